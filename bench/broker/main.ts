@@ -157,21 +157,21 @@ const count = (figure: number): string => Math.round(figure).toLocaleString('en'
 const goals: [goal: string, holds: boolean][] = [['first record within 300 ms of the start', program.ms <= 300]];
 const rows: string[] = [];
 /** A row of the table, reported as soon as it is known. */
-const tell = (row: string): void => {
+const report = (row: string): void => {
   rows.push(row);
   console.log(row);
 };
-tell('| | Test broker | Kafka |');
-tell('| --- | ---: | ---: |');
-tell(`| start to first acknowledged record, ms | ${count(program.ms)} | ${count(real.ms)} |`);
-tell(`| memory at start, MiB | ${count(program.mib)} | ${count(real.mib)} |`);
+report('| | Test broker | Kafka |');
+report('| --- | ---: | ---: |');
+report(`| start to first acknowledged record, ms | ${count(program.ms)} | ${count(real.ms)} |`);
+report(`| memory at start, MiB | ${count(program.mib)} | ${count(real.mib)} |`);
 for (const client of clients) {
   const commands = [memory, kafka].map((broker) => commandOf(client, broker));
   const speeds: Speed[][] = [];
   while (speeds.length < Number(options.rounds)) speeds.push(await takeTurns(commands, Number(options.seconds)));
   const rateOf = (index: number) => overall(speeds.map((round) => round[index]!)).recordsPerSecond;
   const rates = { memory: rateOf(0), kafka: rateOf(1) };
-  tell(`| ${client}, ${count(callers)} callers, records/s | ${count(rates.memory)} | ${count(rates.kafka)} |`);
+  report(`| ${client}, ${count(callers)} callers, records/s | ${count(rates.memory)} | ${count(rates.kafka)} |`);
   goals.push([
     `${client}: at least as fast as with a real broker: ${ratioText(speeds, 1)}`,
     rates.memory >= rates.kafka,
@@ -184,19 +184,21 @@ await using bounded = await startProgram('--retention-bytes', String(retentionMi
 const held = { memory: await heldAfterAMillion(fresh), bounded: await heldAfterAMillion(bounded) };
 const heldByKafka = await heldAfterAMillion(kafka);
 const afterTwo = await heldAfterAMillion(bounded);
-tell(`| memory after a million records of ${valueBytes} bytes, MiB | ${count(held.memory)} | ${count(heldByKafka)} |`);
-tell(`| the same with \`--retention-bytes\` of ${retentionMiB} MiB | ${count(held.bounded)} | |`);
-tell(`| and after another million | ${count(afterTwo)} | |\n`);
+report(
+  `| memory after a million records of ${valueBytes} bytes, MiB | ${count(held.memory)} | ${count(heldByKafka)} |`,
+);
+report(`| the same with \`--retention-bytes\` of ${retentionMiB} MiB | ${count(held.bounded)} | |`);
+report(`| and after another million | ${count(afterTwo)} | |\n`);
 // What has gone is free when the engine comes to collect it.
 goals.push(['retention bounds memory', afterTwo < held.bounded + 2 * retentionMiB]);
 
 const row = (name: string, start: Start) => `| ${name} | ${count(start.ms)} ms | ${count(start.mib)} MiB |`;
-tell('| Other mock broker | First record | Memory |');
-tell('| --- | ---: | ---: |');
-tell(row('kfake (Go)', others.kfake));
-tell(row('librdkafka mock cluster', others.mock));
-const verdicts = goals.map(([goal, holds]) => `${holds ? 'holds ' : 'MISSED'}  ${goal}`).join('\n');
-console.log(verdicts);
+report('| Other mock broker | First record | Memory |');
+report('| --- | ---: | ---: |');
+report(row('kfake (Go)', others.kfake));
+report(row('librdkafka mock cluster', others.mock));
+const goalLines = goals.map(([goal, holds]) => `${holds ? 'holds ' : 'MISSED'}  ${goal}`).join('\n');
+console.log(goalLines);
 
 if (options.write) {
   const page = join(import.meta.dirname, '../../docs/benchmarks.md');

@@ -114,7 +114,7 @@ export class TypeComparison {
     const breaks: Break[] = [];
     const unmatched: Type[] = [];
     for (const member of membersOf(source)) {
-      const results = this.#partnersOf(member, target).map((partner) => {
+      const results = this.#counterpartsOf(member, target).map((partner) => {
         const [old, now] = direction === 'input' ? [member, partner] : [partner, member];
         return this.#compareObjects(old, now, direction, at);
       });
@@ -139,7 +139,7 @@ export class TypeComparison {
       );
       // Programs compare with these names, and no longer compile without them.
       const isGone = (member: Type) =>
-        this.#partnersOf(member, after).length === 0 && !this.#isAssignable(member, after);
+        this.#counterpartsOf(member, after).length === 0 && !this.#isAssignable(member, after);
       report(
         membersOf(before).filter((member) => this.#isVariantOf(member, before) && isGone(member)),
         'is no longer',
@@ -200,7 +200,7 @@ export class TypeComparison {
   }
 
   /** The members of `union` that may be the other version of an object type; none where assignability decides. */
-  #partnersOf(member: Type, union: Type): Type[] {
+  #counterpartsOf(member: Type, union: Type): Type[] {
     if (member.flags & TypeFlags.InstantiableNonPrimitive)
       return membersOf(union).filter(({ flags }) => flags === member.flags);
     if (!isObject(member)) return [];
@@ -219,8 +219,8 @@ export class TypeComparison {
       };
       if (!tags.every(overlaps)) return Number.NEGATIVE_INFINITY;
       const shared = [...properties.keys()].filter((name) => own.has(name)).length;
-      const isNamesake = nameOf(member) !== undefined && nameOf(member) === nameOf(other);
-      return (isNamesake ? 1_000 : 0) + shared - (properties.size - shared) / 100;
+      const hasSameName = nameOf(member) !== undefined && nameOf(member) === nameOf(other);
+      return (hasSameName ? 1_000 : 0) + shared - (properties.size - shared) / 100;
     };
     const scores = candidates.map(similarity);
     const best = Math.max(...scores);
@@ -232,14 +232,14 @@ export class TypeComparison {
     return one.getTarget().id === other.getTarget().id || [one, other].every((type) => this.#checker.isArrayType(type));
   }
 
-  #compareObjects(released: Type, current: Type, direction: Direction, place: string): Break[] {
-    if (!isObject(released)) return this.#compare(released, current, direction, place);
+  #compareObjects(released: Type, current: Type, direction: Direction, path: string): Break[] {
+    if (!isObject(released)) return this.#compare(released, current, direction, path);
     const key = `${released.id} ${current.id} ${direction}`;
     const known = this.#results.get(key);
     if (known !== undefined) return known;
     // Ends the recursion of types that refer to themselves.
     this.#results.set(key, []);
-    const at = nameOf(released) ?? place;
+    const at = nameOf(released) ?? path;
     const breaks =
       isLibraryType(released) || this.#checker.isTupleType(released)
         ? this.#compareTypeArguments(released, current, direction, at)

@@ -38,7 +38,7 @@ describe('package boundaries', () => {
     ['an allowed subpath', `import { a } from '@x/core/contract';`],
     ['a file of its own', `import { a } from './b.ts';`],
     ["Node's own modules", `import { readFile } from 'node:fs/promises';`],
-    ['a door that its package.json names', `import { a } from '#door';`],
+    ['a subpath import that its package.json declares', `import { a } from '#door';`],
   ])('%s may be imported', (_what, source) => {
     expect(violationsOf('packages/wire/src/a.ts', source)).toEqual([]);
   });

@@ -3,9 +3,9 @@ import { relative } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
-import { examplesOf, placeInMarkdown, withWorkspaceImports } from './examples.ts';
+import { examplesOf, lineInMarkdown, withWorkspaceImports } from './examples.ts';
 import { extractExamples } from './extracted.ts';
-import { headingsOf, localLinksOf, namedPlacesOf } from './links.ts';
+import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
 
 const page = [
   '# Title',
@@ -48,7 +48,7 @@ describe('examples in Markdown', () => {
 
   it('an error is reported at the line of the Markdown file', () => {
     const [example] = examplesOf(page);
-    expect(placeInMarkdown(example!, 3)).toBe(7);
+    expect(lineInMarkdown(example!, 3)).toBe(7);
   });
 
   it('imports from the sendonce package lead to the workspaces, and other text is kept', () => {
@@ -96,5 +96,5 @@ it('a heading is linked to by the name that GitHub gives it', () => {
 it('a link from the name of a function to its file names both', () => {
   const markdown =
     '[`Sender.#drain()`](../a/sender.ts), [`sender.ts`](../a/sender.ts), [words](b.ts), [`send`](page.md)';
-  expect(namedPlacesOf(markdown)).toEqual([{ name: '#drain', target: '../a/sender.ts' }]);
+  expect(symbolLinksOf(markdown)).toEqual([{ name: '#drain', target: '../a/sender.ts' }]);
 });

@@ -70,6 +70,6 @@ export function withWorkspaceImports(code: string): string {
 }
 
 /** Turns `file.ts(12,3): error …` of the extracted file into the line in the Markdown file. */
-export function placeInMarkdown(example: DocExample, extractedLine: number): number {
+export function lineInMarkdown(example: DocExample, extractedLine: number): number {
   return example.line + Math.max(0, extractedLine - 1 - example.setupLines);
 }

@@ -34,13 +34,13 @@ export function headingsOf(markdown: string): Set<string> {
 }
 
 /** A link such as [`Sender.#drain`](sender.ts): the file, and the name that should stand in it. */
-export interface NamedPlace {
+export interface SymbolLink {
   readonly name: string;
   readonly target: string;
 }
 
 /** Links from the name of a function, class or type to its TypeScript file. Where the text is the file's own name it is none of these. */
-export function namedPlacesOf(markdown: string): NamedPlace[] {
+export function symbolLinksOf(markdown: string): SymbolLink[] {
   return [...markdown.matchAll(/\[`([^`\n]+)`\]\(([^)\s#]+\.ts)\)/g)]
     .filter(([, text]) => /^[\w.#$]+(\(\))?$/.test(text!) && !text!.endsWith('.ts'))
     .map(([, text, target]) => ({ name: text!.replace('()', '').split('.').at(-1)!, target: target! }));

@@ -3,9 +3,9 @@ import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { listFiles, repositoryRoot } from '../workspaces.ts';
 import { citationProblems } from './citations.ts';
-import { placeInMarkdown } from './examples.ts';
+import { lineInMarkdown } from './examples.ts';
 import { extractExamples, markdownFiles } from './extracted.ts';
-import { headingsOf, localLinksOf, namedPlacesOf } from './links.ts';
+import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
 
 /**
  * Whether the documents are true, as far as a machine can tell: every TypeScript block type-checks, every link leads to a file
@@ -24,7 +24,7 @@ if (extracted.length > 0) {
   });
   const shown = stdout.replaceAll(/^(\S+?)\((\d+),(\d+)\)/gm, (whole, path: string, line: string) => {
     const found = extracted.find(({ file }) => relative(repositoryRoot, file) === path);
-    return found === undefined ? whole : `${found.markdown}:${placeInMarkdown(found.example, Number(line))}`;
+    return found === undefined ? whole : `${found.markdown}:${lineInMarkdown(found.example, Number(line))}`;
   });
   if (status !== 0) {
     console.error(`${shown}${stderr}`);
@@ -57,7 +57,7 @@ for (const markdown of markdownFiles()) {
         report(`${markdown}: links to ${target}#${heading}, and there is no such heading`);
     }
   }
-  for (const { name, target } of namedPlacesOf(page)) {
+  for (const { name, target } of symbolLinksOf(page)) {
     if (existsSync(join(repositoryRoot, beside(target))) && !read(beside(target)).includes(name)) {
       report(`${markdown}: names ${name} in ${target}, where it is not`);
     }

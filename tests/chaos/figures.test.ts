@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest';
 import { figuresOf, idOf, type SentRecord } from './figures.ts';
 
-const record = (serial: number, outcome: SentRecord['outcome'], fate?: string): SentRecord => ({
+const record = (serial: number, outcome: SentRecord['outcome'], deliveryStatus?: string): SentRecord => ({
   partition: 0,
   serial,
   sentAtMs: 0,
   outcome,
   settledAtMs: serial * 10,
-  ...(fate === undefined ? {} : { fate }),
+  ...(deliveryStatus === undefined ? {} : { deliveryStatus }),
 });
 const log = (...serials: number[]) =>
   serials.map((serial, offset) => ({ id: idOf(0, serial), partition: 0, offset: BigInt(offset) }));

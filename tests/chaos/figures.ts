@@ -9,7 +9,7 @@ export interface SentRecord {
   outcome: 'pending' | 'acknowledged' | 'failed';
   settledAtMs?: number;
   /** `unknown` or `not-stored`, where the client reports it. */
-  fate?: string;
+  deliveryStatus?: string;
 }
 
 /** One chaos run in figures. */
@@ -38,9 +38,14 @@ export function idOf(partition: number, serial: number | string): string {
 
 /** Compares what the client reported with what the log holds, and counts. */
 export function figuresOf(sent: readonly SentRecord[], found: readonly FoundRecord[]): Figures {
-  const reported = sent.map(({ partition, serial, outcome, fate }) => ({
+  const reported = sent.map(({ partition, serial, outcome, deliveryStatus }) => ({
     id: idOf(partition, serial),
-    outcome: outcome === 'failed' ? (fate === 'not-stored' ? ('not-stored' as const) : ('unknown' as const)) : outcome,
+    outcome:
+      outcome === 'failed'
+        ? deliveryStatus === 'not-stored'
+          ? ('not-stored' as const)
+          : ('unknown' as const)
+        : outcome,
   }));
   const result = audit(reported, found);
   const failedNotStored = reported.filter(({ outcome }) => outcome === 'not-stored').length;

@@ -119,10 +119,10 @@ class Ledger {
     return record;
   }
 
-  settle(record: SentRecord, outcome: 'acknowledged' | 'failed', fate = 'unknown'): void {
+  settle(record: SentRecord, outcome: 'acknowledged' | 'failed', deliveryStatus = 'unknown'): void {
     record.outcome = outcome;
     record.settledAtMs = performance.now();
-    if (outcome === 'failed') record.fate = fate;
+    if (outcome === 'failed') record.deliveryStatus = deliveryStatus;
     this.pending.delete(record);
   }
 }

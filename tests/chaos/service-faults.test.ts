@@ -14,18 +14,18 @@ function brokerOf(): Server {
 
 test('a broker that exceeds its start timeout is waited for until it responds', async () => {
   const [port] = await pickPorts(1);
-  let looks = 0;
+  let probes = 0;
   const kafka = {
     restart: () => Promise.reject(late),
     brokerPort: () => port!,
     // Called after each probe that got no response.
     state: () => {
-      if (++looks === 2) brokerOf().listen(port, '127.0.0.1');
+      if (++probes === 2) brokerOf().listen(port, '127.0.0.1');
       return 'running' as const;
     },
   };
   await restartBroker(kafka, 1);
-  expect(looks).toBeGreaterThanOrEqual(2);
+  expect(probes).toBeGreaterThanOrEqual(2);
 });
 
 test('a broker that has ended is not waited for', async () => {

@@ -25,7 +25,7 @@ it('D2: a conflict and a record without a key block their own partition, no othe
   const applied: string[] = [];
   const blocked: PartitionBlockedEvent[] = [];
   const passed: string[] = [];
-  let verdict: Verdict = 'throw';
+  let decision: Verdict = 'throw';
   const happened = signal();
   const dedup = createDeduplicator({
     store: memoryStore(),
@@ -52,8 +52,8 @@ it('D2: a conflict and a record without a key block their own partition, no othe
       },
       {
         onUncommittable({ status }, message) {
-          if (verdict === 'commit') passed.push(`${status} ${message.value}`);
-          return verdict;
+          if (decision === 'commit') passed.push(`${status} ${message.value}`);
+          return decision;
         },
       },
     ),
@@ -65,7 +65,7 @@ it('D2: a conflict and a record without a key block their own partition, no othe
   expect(new Set(blocked.map(({ status, source }) => `${status} ${source.offset}`))).toEqual(new Set(['conflict 1']));
   expect(applied).not.toContain('victim');
 
-  verdict = 'commit';
+  decision = 'commit';
   await happened.until(() => applied.includes('last'));
   expect(passed).toEqual(['conflict victim', 'failed no key']);
   expect(ended).toEqual([]);

@@ -204,8 +204,8 @@ describe('when the database is unavailable', () => {
     const held = await small.connect();
     const store = postgresStore({ pool: small });
     const namespace = uniqueName('pool');
-    const hasty = createDeduplicator({ store, namespace, storeTimeoutMs: 100 });
-    const outcome = await hasty.process(messageOf('a'), () => undefined);
+    const shortTimeout = createDeduplicator({ store, namespace, storeTimeoutMs: 100 });
+    const outcome = await shortTimeout.process(messageOf('a'), () => undefined);
     expect(outcome).toMatchObject({ status: 'failed', reason: 'store', error: { code: 'STORE_UNAVAILABLE' } });
     held.release();
     const dedup = createDeduplicator({ store, namespace });

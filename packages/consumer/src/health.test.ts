@@ -66,7 +66,7 @@ test('H1: past incidents stay in health: a frozen process, deleted messages', as
     await group.send(['first']);
     await group.until(() => group.committed() === 1);
     expect(consumer.health().incidents).toEqual([]);
-    const stoodStillAt = new Date(group.runtime.wallClockMs() + 60_000).toISOString().slice(0, 16); // to the minute
+    const frozenAt = new Date(group.runtime.wallClockMs() + 60_000).toISOString().slice(0, 16); // to the minute
     group.runtime.stall(60_000);
     await group.until(() => group.eventsOf('partitions-assigned').length === 2);
     const silence = group.cluster.faults.loseRequest({ api: 'fetch', times: Number.POSITIVE_INFINITY });
@@ -83,7 +83,7 @@ test('H1: past incidents stay in health: a frozen process, deleted messages', as
       { name: 'the group', reason: expect.stringContaining('lost 1 partition:') },
       {
         name: 'the event loop',
-        at: expect.stringContaining(stoodStillAt),
+        at: expect.stringContaining(frozenAt),
         reason: expect.stringContaining('was blocked'),
       },
     ]);

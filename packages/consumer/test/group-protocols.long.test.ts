@@ -20,7 +20,7 @@ test.each([
     const transport = () => createKafkaTransport({ brokers: kafka.bootstrap });
     await using producer = await createProducer({ transport: transport() });
     const handled: string[] = [];
-    const whoGets = async (): Promise<string[]> => {
+    const receiversOfNext = async (): Promise<string[]> => {
       for (const partition of [0, 1]) await producer.send({ topic, partition, value: '20.00' });
       await vi.waitFor(() => expect(handled).toHaveLength(2), pollOptions);
       return handled.splice(0).toSorted();
@@ -35,7 +35,7 @@ test.each([
       handle: () => void handled.push('ours'),
       hooks: { onEvent: (event) => void (event.type === 'partitions-assigned' && spoken.add(event.groupProtocol)) },
     });
-    expect(await whoGets()).toEqual(['ours', 'ours']);
+    expect(await receiversOfNext()).toEqual(['ours', 'ours']);
     expect([...spoken]).toEqual([expected]);
 
     // When kafkajs comes into a classic group, what is not committed is handled again.
@@ -49,8 +49,8 @@ test.each([
     await theirs.subscribe({ topic, fromBeginning: true });
     await theirs.run({ eachMessage: async () => void handled.push('theirs') });
     await vi.waitFor(() => expect(ours.assignment).toHaveLength(1), pollOptions);
-    expect(await whoGets()).toEqual(['ours', 'theirs']);
+    expect(await receiversOfNext()).toEqual(['ours', 'theirs']);
     await ours.close();
-    expect(await whoGets()).toEqual(['theirs', 'theirs']);
+    expect(await receiversOfNext()).toEqual(['theirs', 'theirs']);
   },
 );

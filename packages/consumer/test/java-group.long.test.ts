@@ -20,15 +20,15 @@ test('H5: a group of Java’s client is taken over with its offsets, while both 
     for (const partition of partitions) await producer.send({ topic, partition, value: `${value} ${partition}` });
   };
   const handled: string[] = [];
-  const whoGot = (value: string): string[] =>
+  const receiversOf = (value: string): string[] =>
     handled.filter((each) => each.includes(value)).map((each) => each.split(' ')[0]!);
   const areHandled = (value: string) =>
-    vi.waitFor(() => expect(whoGot(value)).toHaveLength(partitions.length), pollOptions);
+    vi.waitFor(() => expect(receiversOf(value)).toHaveLength(partitions.length), pollOptions);
 
   const tool = [...(await kafkaToolArgs()), 'org.apache.kafka.tools.consumer.ConsoleConsumer'];
   const group = ['--topic', topic, '--group', 'ledger', '--from-beginning'];
-  const hasty = ['--consumer-property', 'heartbeat.interval.ms=100'];
-  const java = spawn('java', [...tool, '--bootstrap-server', address.brokers.join(','), ...group, ...hasty]);
+  const shortTimeouts = ['--consumer-property', 'heartbeat.interval.ms=100'];
+  const java = spawn('java', [...tool, '--bootstrap-server', address.brokers.join(','), ...group, ...shortTimeouts]);
   createInterface(java.stdout).on('line', (line) => handled.push(`java ${line}`));
   await sendToEach('alone');
   await areHandled('alone');
@@ -43,13 +43,13 @@ test('H5: a group of Java’s client is taken over with its offsets, while both 
   await vi.waitFor(() => expect(ours.assignment).toHaveLength(2), pollOptions);
   await sendToEach('together');
   await areHandled('together');
-  expect(whoGot('together').toSorted()).toEqual(['java', 'java', 'ours', 'ours']);
+  expect(receiversOf('together').toSorted()).toEqual(['java', 'java', 'ours', 'ours']);
 
   java.kill('SIGTERM');
   await once(java, 'exit');
   await sendToEach('taken over');
   await areHandled('taken over');
-  expect(whoGot('alone')).toEqual(Array(4).fill('java'));
-  expect(whoGot('taken over')).toEqual(Array(4).fill('ours'));
+  expect(receiversOf('alone')).toEqual(Array(4).fill('java'));
+  expect(receiversOf('taken over')).toEqual(Array(4).fill('ours'));
   expect(handled).toHaveLength(3 * partitions.length);
 });

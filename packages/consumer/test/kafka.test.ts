@@ -4,7 +4,7 @@ import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createConsumer, type MessageHandler } from '../src/index.ts';
-import { MortalProcess } from '../src/testkit/mortal-process.testkit.ts';
+import { KillableProcess } from '../src/testkit/killable-process.testkit.ts';
 
 const partitions = [0, 1, 2, 3];
 const quiet = { info: () => {}, warn: () => {} };
@@ -97,14 +97,14 @@ test.each(['classic', 'consumer'] as const)(
     while (again.assignment.length === 0) await pause(50);
     expect(again.assignment).toEqual(before);
     // A member with the same instance ID takes over, and the fenced one reports why.
-    const usurper = groupProtocol === 'classic' ? await start('two') : null;
-    if (usurper !== null) {
+    const successor = groupProtocol === 'classic' ? await start('two') : null;
+    if (successor !== null) {
       while (again.health().state === 'ready') await pause(50);
       while (!again.health().reason?.includes('groupInstanceId')) await pause(50);
       expect(again.assignment).toEqual([]);
     }
     expect(events.filter((event) => event.startsWith('one'))).toEqual([]);
-    await Promise.all([one, again, usurper].map((consumer) => consumer?.close()));
+    await Promise.all([one, again, successor].map((consumer) => consumer?.close()));
   },
 );
 
@@ -137,9 +137,9 @@ test('X7: on a real Kafka each order has one invoice, although its consumer is k
   };
   for (const api of ['InitProducerId', 'JoinGroup', 'OffsetFetch', 'Produce', 'TxnOffsetCommit', 'EndTxn']) {
     for (const when of ['before', 'after'] as const) {
-      const mortal = new MortalProcess({ api, when });
-      void live(() => mortal.transport(transport()));
-      await mortal.death;
+      const killable = new KillableProcess({ api, when });
+      void live(() => killable.transport(transport()));
+      await killable.death;
     }
   }
   await using _last = await live(transport);

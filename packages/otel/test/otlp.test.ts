@@ -1,14 +1,14 @@
 import { OTLPTraceExporter } from '@opentelemetry/exporter-trace-otlp-http';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { attributesOf, type OtlpSink, type ReceivedSpan, startOtlpSink } from './otlp-sink.ts';
-import { type PaymentStory, playPaymentStory } from './payment-story.ts';
+import { type PaymentScenario, runPaymentScenario } from './payment-scenario.ts';
 
 let sink: OtlpSink;
-let story: PaymentStory;
+let scenario: PaymentScenario;
 
 beforeAll(async () => {
   sink = await startOtlpSink();
-  story = await playPaymentStory(new OTLPTraceExporter({ url: sink.tracesUrl }), 'payments-api');
+  scenario = await runPaymentScenario(new OTLPTraceExporter({ url: sink.tracesUrl }), 'payments-api');
 });
 afterAll(() => sink?.close());
 
@@ -21,7 +21,7 @@ describe('over OTLP arrives what Zipkin drops', () => {
     const batch = named('produce payments').find(
       (span) => attributesOf(span.attributes)['messaging.batch.message_count'] === 2,
     )!;
-    const records = named('send payments').filter(({ traceId }) => traceId !== story.traceId);
+    const records = named('send payments').filter(({ traceId }) => traceId !== scenario.traceId);
     const parent = records.find(({ spanId }) => spanId === batch.parentSpanId)!;
     const other = records.find(({ spanId }) => spanId !== batch.parentSpanId)!;
     expect(linked(batch, other)).toBe(true);
@@ -40,7 +40,7 @@ describe('over OTLP arrives what Zipkin drops', () => {
   test('a link from a duplicate to the span that processed first', () => {
     const [first, duplicate] = named('process payments').filter(
       (span) =>
-        attributesOf(span.attributes)['sendonce.dedup.outcome'] !== 'processed' || span.traceId === story.traceId,
+        attributesOf(span.attributes)['sendonce.dedup.outcome'] !== 'processed' || span.traceId === scenario.traceId,
     );
     expect(attributesOf(duplicate!.attributes)['sendonce.dedup.outcome']).toBe('duplicate');
     expect(linked(duplicate!, first!)).toBe(true);
@@ -48,7 +48,7 @@ describe('over OTLP arrives what Zipkin drops', () => {
   });
 
   test('what happened between attempts, with its facts', () => {
-    const batch = named('produce payments').find(({ traceId }) => traceId === story.traceId)!;
+    const batch = named('produce payments').find(({ traceId }) => traceId === scenario.traceId)!;
     const retries = batch.events.filter(({ name }) => name === 'sendonce.retry');
     expect(retries.map(({ attributes }) => attributesOf(attributes))).toMatchObject([
       { 'sendonce.attempt': 1, 'error.type': 'NOT_LEADER_OR_FOLLOWER', 'sendonce.retry.class': 'leadership' },
@@ -65,7 +65,7 @@ describe('over OTLP arrives what Zipkin drops', () => {
   });
 
   test('numbers as numbers', () => {
-    const sent = named('send payments').find(({ traceId }) => traceId === story.traceId)!;
-    expect(attributesOf(sent.attributes)['kafka.offset']).toBe(Number(story.metadata.offset));
+    const sent = named('send payments').find(({ traceId }) => traceId === scenario.traceId)!;
+    expect(attributesOf(sent.attributes)['kafka.offset']).toBe(Number(scenario.metadata.offset));
   });
 });

@@ -1,18 +1,18 @@
 import { ZipkinExporter } from '@opentelemetry/exporter-zipkin';
 import { startZipkin, type Zipkin, type ZipkinSpan } from '@sendonce/test-services/observability';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type PaymentStory, playPaymentStory } from './payment-story.ts';
+import { type PaymentScenario, runPaymentScenario } from './payment-scenario.ts';
 
 let zipkin: Zipkin;
-let story: PaymentStory;
+let scenario: PaymentScenario;
 let spans: readonly ZipkinSpan[];
 
 beforeAll(async () => {
   zipkin = await startZipkin();
-  story = await playPaymentStory(new ZipkinExporter({ url: zipkin.spansUrl }), 'payments-api');
+  scenario = await runPaymentScenario(new ZipkinExporter({ url: zipkin.spansUrl }), 'payments-api');
   // Zipkin indexes what it was sent a moment later.
   spans = await eventually(
-    () => zipkin.trace(story.traceId),
+    () => zipkin.trace(scenario.traceId),
     ({ length }) => length === 8,
   );
 });
@@ -76,7 +76,7 @@ describe('Zipkin shows a payment from the request to the ledger', () => {
     expect(named('send payments')[0]!.tags).toMatchObject({
       'messaging.destination.name': 'payments',
       'messaging.destination.partition.id': '0',
-      'kafka.offset': String(story.metadata.offset),
+      'kafka.offset': String(scenario.metadata.offset),
       'sendonce.attempts': '3',
       'sendonce.retried': 'true',
       'sendonce.duplicate': 'possible',
@@ -98,10 +98,10 @@ describe('Zipkin shows a payment from the request to the ledger', () => {
       expect(
         found.map(([span]) => span!.traceId),
         annotationQuery,
-      ).toEqual([story.traceId]);
+      ).toEqual([scenario.traceId]);
     }
     const duplicates = await zipkin.traces({ annotationQuery: 'sendonce.dedup.outcome=duplicate' });
     expect(duplicates).toHaveLength(1);
-    expect(duplicates[0]![0]!.traceId).not.toBe(story.traceId);
+    expect(duplicates[0]![0]!.traceId).not.toBe(scenario.traceId);
   });
 });

@@ -54,7 +54,7 @@ export class KafkaTransport implements ProtocolTransport {
   readonly #produceContext: ProduceContext;
   readonly #brokerLinks = new BrokerLinks((address, connection) => this.#createLink(address, connection));
   readonly #controlLinks: ControlLinks;
-  #doubtedClusterId: string | undefined;
+  #droppedForClusterId: string | undefined;
   #isClosed = false;
 
   constructor(options: ResolvedOptions) {
@@ -185,7 +185,8 @@ export class KafkaTransport implements ProtocolTransport {
     return new Promise((resolve, reject) => {
       this.#assertOpen();
       const fail = (error: Error): void => {
-        if (error instanceof TransportError && error.code === 'CLUSTER_CHANGED') this.#doubtCluster(spec.clusterId);
+        if (error instanceof TransportError && error.code === 'CLUSTER_CHANGED')
+          this.#dropControlLinksOnce(spec.clusterId);
         reject(error);
       };
       this.#brokerLinks.to(brokerId, connection).submit(new ApiCall(spec, resolve, fail), timeoutMs);
@@ -193,9 +194,9 @@ export class KafkaTransport implements ProtocolTransport {
   }
 
   /** The metadata connection may still lead to the former cluster. Dropped only once, so that retries cannot starve it. */
-  #doubtCluster(clusterId: string | undefined): void {
-    if (clusterId !== this.clusterId || clusterId === this.#doubtedClusterId) return;
-    this.#doubtedClusterId = clusterId;
+  #dropControlLinksOnce(clusterId: string | undefined): void {
+    if (clusterId !== this.clusterId || clusterId === this.#droppedForClusterId) return;
+    this.#droppedForClusterId = clusterId;
     const why = 'The connection was closed: a broker belongs to another cluster.';
     this.#controlLinks.forgetAll(new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' }));
   }

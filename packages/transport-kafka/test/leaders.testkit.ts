@@ -27,7 +27,7 @@ async function placementOf(kafka: KafkaCluster, topic: string, partition: number
   });
 }
 
-export async function untilPlaced(
+export async function untilPlacement(
   kafka: KafkaCluster,
   topic: string,
   isReached: (placement: Placement) => boolean,
@@ -58,7 +58,7 @@ export async function reassign(
 
 /** Moves the leadership to the next in-sync replica, as kafka-leader-election does. Resolves with the new leader. */
 export async function moveLeader(kafka: KafkaCluster, topic: string, partition = 0): Promise<number> {
-  const { leader, replicas } = await untilPlaced(
+  const { leader, replicas } = await untilPlacement(
     kafka,
     topic,
     ({ replicas: all, inSync }) => inSync.length === all.length,
@@ -67,7 +67,7 @@ export async function moveLeader(kafka: KafkaCluster, topic: string, partition =
   const at = replicas.indexOf(leader) + 1;
   const preferred = [...replicas.slice(at), ...replicas.slice(0, at)];
   await reassign(kafka, topic, preferred, partition);
-  await untilPlaced(kafka, topic, ({ replicas: now }) => now[0] === preferred[0], partition);
+  await untilPlacement(kafka, topic, ({ replicas: now }) => now[0] === preferred[0], partition);
   const name = Buffer.from(topic);
   const body = Buffer.alloc(1 + 4 + 2 + name.length + 4 + 4 + 4);
   body.writeInt8(preferredElection, 0);
@@ -78,6 +78,6 @@ export async function moveLeader(kafka: KafkaCluster, topic: string, partition =
   body.writeInt32BE(partition, 11 + name.length);
   body.writeInt32BE(timeoutMs, 15 + name.length);
   await rawRequest(kafka.brokerPort(leader), electLeadersKey, 1, body, timeoutMs);
-  await untilPlaced(kafka, topic, ({ leader: now }) => now === preferred[0], partition);
+  await untilPlacement(kafka, topic, ({ leader: now }) => now === preferred[0], partition);
   return preferred[0]!;
 }

@@ -19,7 +19,7 @@ import {
   runConformanceCase,
   untilProducerIdsAreGiven,
 } from './conformance-environment.testkit.ts';
-import { moveLeader, reassign, untilPlaced } from './leaders.testkit.ts';
+import { moveLeader, reassign, untilPlacement } from './leaders.testkit.ts';
 import { connectPlacementClient } from './placement-client.testkit.ts';
 import { sendSteadily, until } from './steady-sending.testkit.ts';
 
@@ -89,10 +89,10 @@ describe.each(clusters)('on $name', ({ start }) => {
       for (let round = 0; round < 3; round++) {
         const sent = run.acknowledged.length;
         await until('records', () => run.acknowledged.length > sent + 50);
-        const { leader } = await untilPlaced(cluster.kafka, topic, () => true);
+        const { leader } = await untilPlacement(cluster.kafka, topic, () => true);
         const next = (leader % 3) + 1;
         await reassign(cluster.kafka, topic, [next]);
-        await untilPlaced(
+        await untilPlacement(
           cluster.kafka,
           topic,
           (placement) => placement.leader === next && placement.replicas.length === 1,
@@ -115,7 +115,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       await create(1);
       for (const replicas of [[2], [1]]) {
         await reassign(cluster.kafka, topic, replicas);
-        await untilPlaced(
+        await untilPlacement(
           cluster.kafka,
           topic,
           (placement) => placement.leader === replicas[0] && placement.replicas.length === 1,
@@ -139,8 +139,12 @@ describe.each(clusters)('on $name', ({ start }) => {
   test('KIP-320, KIP-951: a fetch with a wrong leader epoch gets an error and the current leader', async () => {
     const topic = 'terms';
     await cluster.kafka.createTopic({ topic, replicationFactor: 2 });
-    const { leader: former, replicas } = await untilPlaced(cluster.kafka, topic, (placement) => placement.leader > 0);
-    const stranger = cluster.kafka.brokerIds.find((brokerId) => !replicas.includes(brokerId))!;
+    const { leader: former, replicas } = await untilPlacement(
+      cluster.kafka,
+      topic,
+      (placement) => placement.leader > 0,
+    );
+    const nonReplica = cluster.kafka.brokerIds.find((brokerId) => !replicas.includes(brokerId))!;
     const leader = await moveLeader(cluster.kafka, topic);
     const transport = createKafkaTransport({ brokers: cluster.kafka.bootstrap, clientId: 'reader' });
     await using _ = { [Symbol.asyncDispose]: () => transport.close() };
@@ -174,7 +178,7 @@ describe.each(clusters)('on $name', ({ start }) => {
     expect(await fetched(leader, leaderEpoch - 1)).toEqual([74, leader, address]);
     expect(await fetched(leader, leaderEpoch + 1)).toEqual([75, -1, []]);
     expect(await fetched(former, leaderEpoch - 1)).toEqual([74, leader, address]);
-    expect(await fetched(stranger, -1)).toEqual([6, leader, address]);
+    expect(await fetched(nonReplica, -1)).toEqual([6, leader, address]);
     expect(await offsetFound(leader, leaderEpoch - 1)).toBe(74);
     expect(await offsetFound(leader, leaderEpoch + 1)).toBe(75);
   });
@@ -192,7 +196,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       await using _ = producer;
       const run = sendSteadily((serial) => producer.send({ topic, value: String(serial) }));
       await until('records', () => run.acknowledged.length > 20);
-      const { leader } = await untilPlaced(cluster.kafka, topic, ({ inSync }) => inSync.length === 3);
+      const { leader } = await untilPlacement(cluster.kafka, topic, ({ inSync }) => inSync.length === 3);
       const follower = cluster.kafka.brokerIds.find((id) => id !== leader)!;
       await cluster.kafka.kill(follower);
       await until('a refusal', () => errorNames.includes('NOT_ENOUGH_REPLICAS'));
@@ -218,7 +222,7 @@ describe.each(clusters)('on $name', ({ start }) => {
         return until('records', () => runs.every((run, i) => run.acknowledged.length > sent[i]! + 50), 60_000);
       };
       await untilFlowing();
-      const { leader } = await untilPlaced(cluster.kafka, topic, () => true);
+      const { leader } = await untilPlacement(cluster.kafka, topic, () => true);
       await cluster.kafka.restart(leader);
       await untilFlowing();
       const stored = async (partition: number) =>
@@ -245,7 +249,7 @@ describe.each(clusters)('on $name', ({ start }) => {
           [2, 3],
         ]),
       ).toEqual(done);
-      await untilPlaced(cluster.kafka, 'elected', ({ inSync }) => inSync.length === 2);
+      await untilPlacement(cluster.kafka, 'elected', ({ inSync }) => inSync.length === 2);
       const notNeeded = [84, 'Leader election not needed for topic partition.'];
       expect(await client.elect('preferred', 'elected', 0)).toEqual(notNeeded);
       expect(await client.elect('unclean', 'elected', 0)).toEqual(notNeeded);
@@ -319,7 +323,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       await using client = await connectPlacementClient(cluster.kafka.bootstrap.slice(0, 2));
       expect(await client.create('moving', [[1, 2]])).toEqual(done);
       expect(await client.create('offline', [[3]])).toEqual(done);
-      await untilPlaced(cluster.kafka, 'offline', ({ leader }) => leader === 3);
+      await untilPlacement(cluster.kafka, 'offline', ({ leader }) => leader === 3);
       await cluster.kafka.kill(3);
       // Until its session ends it counts as the leader that is preferred.
       await until('a broker that is missed', async () => (await client.elect('preferred', 'offline', 0))[0] !== 84);
@@ -336,7 +340,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       expect(await client.moving('moving')).toEqual([]);
       expect(await client.move('moving', 0, [3])).toEqual(done);
       await cluster.kafka.restart(3);
-      await untilPlaced(cluster.kafka, 'moving', ({ leader, replicas }) => leader === 3 && replicas.length === 1);
+      await untilPlacement(cluster.kafka, 'moving', ({ leader, replicas }) => leader === 3 && replicas.length === 1);
       expect(await client.moving('moving')).toEqual([]);
     });
   });
@@ -348,7 +352,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       await transport.connect();
       // A broker that has just started says for a while that it is still loading its groups.
       await until('the coordinator', async () => (await coordinator()) >= 0);
-      await until('its groups', async () => (await say({ memberEpoch: 3 }))[0] === 69);
+      await until('its groups', async () => (await heartbeat({ memberEpoch: 3 }))[0] === 69);
     }, 60_000);
     afterAll(() => transport?.close());
 
@@ -357,7 +361,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       const asked = { keyType: 0, coordinatorKeys: [groupId] };
       return (await transport.request(null, findCoordinator, asked, options)).body.coordinators[0]!.nodeId;
     };
-    const say = async (request: Given<ValueOf<(typeof consumerGroupHeartbeat)['request']>>, groupId = 'g') => {
+    const heartbeat = async (request: Given<ValueOf<(typeof consumerGroupHeartbeat)['request']>>, groupId = 'g') => {
       const body = { groupId, memberId: 'm', rebalanceTimeoutMs: -1, ...request };
       const response = await transport.request(await coordinator(groupId), consumerGroupHeartbeat, body, options);
       return [response.body.errorCode, response.body.errorMessage];
@@ -380,7 +384,7 @@ describe.each(clusters)('on $name', ({ start }) => {
         );
       };
       const join = (memberId: string, ...subscribedTopicNames: string[]) =>
-        say({ ...joining, memberId, subscribedTopicNames }, 'h');
+        heartbeat({ ...joining, memberId, subscribedTopicNames }, 'h');
       await join('a', 'wide');
       await join('b', 'narrow', 'wide');
       expect(await targets()).toEqual({ a: ['wide 0,1,2,3,4'], b: ['narrow 0,1', 'wide 5,6'] });
@@ -397,9 +401,9 @@ describe.each(clusters)('on $name', ({ start }) => {
     test('invalid heartbeats get these error messages', async () => {
       await cluster.kafka.createTopic({ topic: 'membership' });
       const complete = { ...joining, subscribedTopicNames: ['membership'] };
-      expect(await say({ memberEpoch: 3 })).toEqual([69, 'Consumer group g not found.']);
-      expect(await say({ memberEpoch: -1 })).toEqual([69, 'Group g not found.']);
-      expect(await say({ ...complete, instanceId: 'one' })).toEqual([0, null]);
+      expect(await heartbeat({ memberEpoch: 3 })).toEqual([69, 'Consumer group g not found.']);
+      expect(await heartbeat({ memberEpoch: -1 })).toEqual([69, 'Group g not found.']);
+      expect(await heartbeat({ ...complete, instanceId: 'one' })).toEqual([0, null]);
       for (const [wrong, errorCode, errorMessage] of [
         [{ ...complete, memberId: '' }, 42, "MemberId can't be empty."],
         [{ ...complete, instanceId: ' ' }, 42, "InstanceId can't be empty."],
@@ -436,7 +440,7 @@ describe.each(clusters)('on $name', ({ start }) => {
           'The consumer group member has a greater member epoch (9) than the one known by the group coordinator (1). The member must abandon all its partitions and rejoin.',
         ],
       ] as const)
-        expect(await say(wrong)).toEqual([errorCode, errorMessage]);
+        expect(await heartbeat(wrong)).toEqual([errorCode, errorMessage]);
     });
   });
 });

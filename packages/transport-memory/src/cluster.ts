@@ -72,7 +72,7 @@ export class MemoryCluster {
       producerIdBlocks: (delay) => this.#controller.producerIds.slowDown(delay),
       transactionMarkers: (delay) => transactions.slowDown(delay),
     });
-    const surroundings = {
+    const context = {
       controller: this.#controller,
       groups: this.#groups,
       transactions,
@@ -81,7 +81,7 @@ export class MemoryCluster {
       settings,
     };
     for (let brokerId = 1; brokerId <= settings.brokers; brokerId++) {
-      const broker = new Broker(brokerId, surroundings);
+      const broker = new Broker(brokerId, context);
       this.#brokers.set(brokerId, broker);
       this.#controller.register(broker);
     }

@@ -200,8 +200,8 @@ export const brokenProducers: readonly BrokenProducer[] = [
     patches: [
       {
         file: line,
-        find: "if (batch.left || batch.attempt !== null || batch.state === 'settled') break;",
-        replace: "if (batch.left || batch.state === 'settled') break;",
+        find: "if (batch.wasSent || batch.attempt !== null || batch.state === 'settled') break;",
+        replace: "if (batch.wasSent || batch.state === 'settled') break;",
       },
     ],
   },

@@ -87,7 +87,7 @@ export const brokenTransports: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'what was written to a connection that broke is said not to have left',
+    name: 'what was written to a connection that broke is reported as not sent',
     rule: 'T2',
     seedsMax: 200,
     patches: [

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { checkEvidence } from './checker.ts';
-import type { Evidence, FormerLife, PartitionEvidence } from './evidence.ts';
+import type { Evidence, FormerIncarnation, PartitionEvidence } from './evidence.ts';
 import type { LedgerEntry, Outcome, Session } from './ledger.ts';
 import type { LoggedBatch } from './log-reader.ts';
 
@@ -56,11 +56,11 @@ function evidence(
     readonly session?: Partial<Session>;
     readonly mode?: Evidence['mode'];
     readonly partition?: Partial<PartitionEvidence>;
-    readonly formerLives?: readonly FormerLife[];
+    readonly formerIncarnations?: readonly FormerIncarnation[];
     readonly topicIds?: boolean;
   } = {},
 ): Evidence {
-  const notebook = batches.map((logged) => ({
+  const producerState = batches.map((logged) => ({
     baseSequence: logged.baseSequence,
     lastSequence: logged.baseSequence + logged.recordCount - 1,
     baseOffset: logged.baseOffset,
@@ -72,7 +72,7 @@ function evidence(
     inSync: true,
     logStartOffset: 0,
     batches,
-    notebook: batches.length === 0 ? [] : [{ producerId: 7n, epoch: 0, batches: notebook.slice(-5) }],
+    producerState: batches.length === 0 ? [] : [{ producerId: 7n, epoch: 0, batches: producerState.slice(-5) }],
   };
   return {
     mode: over.mode ?? 'clean',
@@ -82,7 +82,7 @@ function evidence(
       {
         topic: 't',
         partition: 0,
-        life: 1,
+        incarnation: 1,
         createdAtMs: 0,
         batches,
         replicas: [replica],
@@ -91,7 +91,7 @@ function evidence(
         ...over.partition,
       },
     ],
-    formerLives: over.formerLives ?? [],
+    formerIncarnations: over.formerIncarnations ?? [],
     topicIds: over.topicIds ?? true,
     observed: [],
   };
@@ -150,21 +150,21 @@ describe('the checker', () => {
 
   test('finds producer state that differs from the log', () => {
     const right = evidence(good, [batch(0, 0, [0, 1])]).partitions[0]!.replicas[0]!;
-    const known = right.notebook[0]!;
-    for (const notebook of [
+    const known = right.producerState[0]!;
+    for (const producerState of [
       [],
       [{ ...known, epoch: 1 }],
       [{ ...known, batches: [{ ...known.batches[0]!, lastSequence: 5 }] }],
       [known, { ...known, producerId: 8n }],
     ]) {
-      const wrong = evidence(good, [batch(0, 0, [0, 1])], { partition: { replicas: [{ ...right, notebook }] } });
+      const wrong = evidence(good, [batch(0, 0, [0, 1])], { partition: { replicas: [{ ...right, producerState }] } });
       expect(properties(wrong)).toEqual(['the producer state equals one rebuilt from the log']);
     }
   });
 
   test('finds in-sync replicas that differ, and a partition without a leader', () => {
     const leader = evidence(good, [batch(0, 0, [0, 1])]).partitions[0]!.replicas[0]!;
-    const follower = { ...leader, brokerId: 2, isLeader: false, batches: [], notebook: [] };
+    const follower = { ...leader, brokerId: 2, isLeader: false, batches: [], producerState: [] };
     const apart = evidence(good, [batch(0, 0, [0, 1])], { partition: { replicas: [leader, follower] } });
     expect(properties(apart)).toEqual(['in-sync replicas hold the same']);
     const nobody = evidence(good, [batch(0, 0, [0, 1])], { partition: { replicas: [{ ...leader, isLeader: false }] } });
@@ -185,15 +185,15 @@ describe('the checker', () => {
 });
 
 describe('the checker, of a topic that was deleted and recreated', () => {
-  const learnedOf = (life: number, nextEntryId: number): Partial<Session> => ({
-    recreations: new Map([['t', [{ life, nextEntryId }]]]),
+  const learnedOf = (incarnation: number, nextEntryId: number): Partial<Session> => ({
+    recreations: new Map([['t', [{ incarnation, nextEntryId }]]]),
   });
   const recreated = learnedOf(2, 1);
-  const made = { life: 2, createdAtMs: 200 };
-  const former = (batches: readonly LoggedBatch[]): FormerLife => ({
+  const made = { incarnation: 2, createdAtMs: 200 };
+  const former = (batches: readonly LoggedBatch[]): FormerIncarnation => ({
     topic: 't',
     partition: 0,
-    life: 1,
+    incarnation: 1,
     createdAtMs: 0,
     deletedAtMs: 100,
     batches,
@@ -202,32 +202,32 @@ describe('the checker, of a topic that was deleted and recreated', () => {
   const after = entry(1, acknowledged(0), { sentAtMs: 300, settledAtMs: 310 });
 
   test('finds what was acknowledged in the log that is gone, or in the one that is there, and misses it where neither had it', () => {
-    const lives = (log: readonly LoggedBatch[]) =>
+    const incarnations = (log: readonly LoggedBatch[]) =>
       evidence([before, after], [batch(0, 0, [1])], {
         session: recreated,
         partition: made,
-        formerLives: [former(log)],
+        formerIncarnations: [former(log)],
       });
-    expect(properties(lives([batch(0, 0, [0])]))).toEqual([]);
-    expect(properties(lives([]))).toEqual(['acknowledged means stored']);
+    expect(properties(incarnations([batch(0, 0, [0])]))).toEqual([]);
+    expect(properties(incarnations([]))).toEqual(['acknowledged means stored']);
   });
 
   test('lets a record be stored once in each when no response came from the first, and finds one that was sent again although it had', () => {
-    const unheard = entry(0, acknowledged(0), { settledAtMs: 310 });
+    const unacknowledged = entry(0, acknowledged(0), { settledAtMs: 310 });
     const both = (entries: readonly LedgerEntry[]) =>
       evidence(entries, [batch(0, 0, [0])], {
         session: recreated,
         partition: made,
-        formerLives: [former([batch(0, 0, [0])])],
+        formerIncarnations: [former([batch(0, 0, [0])])],
       });
-    expect(properties(both([unheard]))).toEqual([]);
+    expect(properties(both([unacknowledged]))).toEqual([]);
     expect(properties(both([before]))).toEqual(['what was acknowledged is not sent to the recreated topic']);
   });
 
   test('finds order that is not the order of the calls in either log', () => {
     const entries = [entry(0, acknowledged(1)), entry(1, acknowledged(0))];
     const swapped = [batch(0, 0, [1]), batch(1, 1, [0])];
-    expect(properties(evidence(entries, [], { partition: made, formerLives: [former(swapped)] }))).toEqual([
+    expect(properties(evidence(entries, [], { partition: made, formerIncarnations: [former(swapped)] }))).toEqual([
       'acknowledged records are stored in send order',
     ]);
   });
@@ -235,7 +235,7 @@ describe('the checker, of a topic that was deleted and recreated', () => {
   test('finds a producer that continued without reporting it', () => {
     const silent = evidence([before, after], [batch(0, 0, [1])], {
       partition: made,
-      formerLives: [former([batch(0, 0, [0])])],
+      formerIncarnations: [former([batch(0, 0, [0])])],
     });
     expect(properties(silent)).toEqual(['a producer that continues in a recreated topic says so']);
   });
@@ -245,7 +245,7 @@ describe('the checker, of a topic that was deleted and recreated', () => {
       evidence([entry(0, failed('not-stored'), { settledAtMs: 300 })], [], {
         topicIds,
         partition: made,
-        formerLives: [former([batch(0, 0, [0])])],
+        formerIncarnations: [former([batch(0, 0, [0])])],
       });
     expect(properties(lied(true))).toEqual(['failed as not stored means absent']);
     expect(properties(lied(false))).toEqual([]);
@@ -265,12 +265,12 @@ describe('the checker, of a topic that was deleted and recreated', () => {
   });
 
   test('by name: learning of one incarnation says nothing of the next, which was created while the response was in flight', () => {
-    const twice = (life: number) =>
+    const twice = (incarnation: number) =>
       evidence([entry(0, acknowledged(0))], [batch(0, 0, [0]), batch(1, 1, [0])], {
         mode: 'by-name',
         topicIds: false,
-        session: learnedOf(life, 0),
-        partition: { life: 3, createdAtMs: 200 },
+        session: learnedOf(incarnation, 0),
+        partition: { incarnation: 3, createdAtMs: 200 },
       });
     expect(properties(twice(2))).toEqual([]);
     expect(properties(twice(3))).toEqual(['nothing is stored twice']);

@@ -1,13 +1,13 @@
 import { misordered } from './audit.ts';
-import type { Evidence, FormerLife, PartitionEvidence, Violation } from './evidence.ts';
+import type { Evidence, FormerIncarnation, PartitionEvidence, Violation } from './evidence.ts';
 import { entryIdOf, type LedgerEntry } from './ledger.ts';
-import { checkNotebook, checkReplicas } from './replica-checks.ts';
+import { checkProducerState, checkReplicas } from './replica-checks.ts';
 
-interface Place {
+interface Position {
   readonly topic: string;
   readonly partition: number;
   readonly offset: number;
-  readonly life: number;
+  readonly incarnation: number;
   readonly createdAtMs: number;
   readonly deletedAtMs: number;
 }
@@ -18,49 +18,52 @@ interface Place {
  */
 export function checkEvidence(evidence: Evidence): Violation[] {
   const violations: Violation[] = [...evidence.observed];
-  const places = findRecords(evidence, violations);
+  const positions = findRecords(evidence, violations);
   for (const entry of evidence.entries) {
     checkSettled(evidence, entry, violations);
-    checkStored(evidence, entry, places[entry.id] ?? [], violations);
+    checkStored(evidence, entry, positions[entry.id] ?? [], violations);
   }
-  checkOrder(evidence, places, violations);
+  checkOrder(evidence, positions, violations);
   if (evidence.mode === 'unclean') checkCutLogs(evidence, violations);
-  if (evidence.topicIds) checkRecreations(evidence, places, violations);
-  for (const former of evidence.formerLives) checkOffsets(former, violations);
+  if (evidence.topicIds) checkRecreations(evidence, positions, violations);
+  for (const former of evidence.formerIncarnations) checkOffsets(former, violations);
   for (const partition of evidence.partitions) {
-    checkReportedLoss(evidence, partition, places, violations);
+    checkReportedLoss(evidence, partition, positions, violations);
     checkOffsets(partition, violations);
     checkReplicas(partition, violations);
-    checkNotebook(partition, violations);
+    checkProducerState(partition, violations);
   }
   return violations;
 }
 
 /** Where each entry's record is or was stored: expected once in each incarnation of its topic. */
-function findRecords({ entries, formerLives, partitions }: Evidence, violations: Violation[]): (Place[] | undefined)[] {
-  const places: (Place[] | undefined)[] = new Array(entries.length);
+function findRecords(
+  { entries, formerIncarnations, partitions }: Evidence,
+  violations: Violation[],
+): (Position[] | undefined)[] {
+  const positions: (Position[] | undefined)[] = new Array(entries.length);
   const present = partitions.map((each) => ({ ...each, deletedAtMs: Number.POSITIVE_INFINITY }));
-  for (const { batches, ...life } of [...formerLives, ...present]) {
-    const { topic } = life;
+  for (const { batches, ...incarnation } of [...formerIncarnations, ...present]) {
+    const { topic } = incarnation;
     for (const { baseOffset, values } of batches) {
       for (const [index, value] of values.entries()) {
         const id = entryIdOf(value);
         const entry = entries[id];
-        const place = { ...life, offset: baseOffset + index };
+        const position = { ...incarnation, offset: baseOffset + index };
         if (entry === undefined || entry.value !== value || entry.topic !== topic) {
           violations.push({
             property: 'nothing is stored that was not sent',
-            message: `${describePlace(place)} holds "${value.slice(0, 40)}"`,
+            message: `${describePosition(position)} holds "${value.slice(0, 40)}"`,
           });
           continue;
         }
-        const known = places[id];
-        if (known === undefined) places[id] = [place];
-        else known.push(place);
+        const known = positions[id];
+        if (known === undefined) positions[id] = [position];
+        else known.push(position);
       }
     }
   }
-  return places;
+  return positions;
 }
 
 function checkSettled({ sessions }: Evidence, entry: LedgerEntry, violations: Violation[]): void {
@@ -90,35 +93,45 @@ function checkSettled({ sessions }: Evidence, entry: LedgerEntry, violations: Vi
   }
 }
 
-function checkStored(evidence: Evidence, entry: LedgerEntry, places: readonly Place[], violations: Violation[]): void {
+function checkStored(
+  evidence: Evidence,
+  entry: LedgerEntry,
+  positions: readonly Position[],
+  violations: Violation[],
+): void {
   const { outcome } = entry;
   const report = (property: string, problem: string): void => {
-    const stored = places.length === 0 ? 'nowhere' : places.map(describePlace).join(' and ');
+    const stored = positions.length === 0 ? 'nowhere' : positions.map(describePosition).join(' and ');
     violations.push({ property, message: `${describe(entry)} ${problem}; stored at ${stored}`, entryId: entry.id });
   };
   const { idempotence } = evidence.sessions[entry.session]!;
-  const lives = places.filter((place) => !isUnguarded(evidence, entry, place)).map(({ life }) => life);
-  if (idempotence && new Set(lives).size < lives.length) report('nothing is stored twice', 'is stored more than once');
+  const incarnations = positions
+    .filter((position) => !isUnguarded(evidence, entry, position))
+    .map(({ incarnation }) => incarnation);
+  if (idempotence && new Set(incarnations).size < incarnations.length)
+    report('nothing is stored twice', 'is stored more than once');
   if (outcome === null) return;
   if (outcome.kind === 'failed') {
-    const isThere = (place: Place): boolean => !mayBeForgotten(evidence, entry, place);
-    if (outcome.deliveryStatus === 'not-stored' && places.some(isThere)) {
+    const isThere = (position: Position): boolean => !mayBeForgotten(evidence, entry, position);
+    if (outcome.deliveryStatus === 'not-stored' && positions.some(isThere)) {
       report('failed as not stored means absent', `failed as not stored (${outcome.code})`);
     }
     return;
   }
-  if (places.length === 0) {
+  if (positions.length === 0) {
     // What an unclean election lost is counted per partition.
     if (evidence.mode === 'clean' || (evidence.mode === 'by-name' && outcome.offset >= 0))
       report('acknowledged means stored', 'was acknowledged');
     return;
   }
-  const cameBack = places.some(({ createdAtMs }) => createdAtMs > entry.settledAtMs);
+  const cameBack = positions.some(({ createdAtMs }) => createdAtMs > entry.settledAtMs);
   if (evidence.topicIds && cameBack) {
     report('what was acknowledged is not sent to the recreated topic', `was acknowledged at ${entry.settledAtMs} ms`);
   }
   if (outcome.offset < 0) return;
-  const isThere = places.some(({ partition, offset }) => partition === outcome.partition && offset === outcome.offset);
+  const isThere = positions.some(
+    ({ partition, offset }) => partition === outcome.partition && offset === outcome.offset,
+  );
   if (!isThere && evidence.mode !== 'unclean') {
     report(
       'acknowledged means stored at the offset of the response',
@@ -128,34 +141,34 @@ function checkStored(evidence: Evidence, entry: LedgerEntry, places: readonly Pl
 }
 
 /** Where nothing says that another topic has taken the name, what is said about a record is said of the log that is there. */
-function mayBeForgotten({ topicIds }: Evidence, { settledAtMs }: LedgerEntry, { deletedAtMs }: Place): boolean {
+function mayBeForgotten({ topicIds }: Evidence, { settledAtMs }: LedgerEntry, { deletedAtMs }: Position): boolean {
   return !topicIds && deletedAtMs <= settledAtMs;
 }
 
 /** Acknowledged records of one session and one partition lie in the order of the calls, in each incarnation of the topic. */
 function checkOrder(
   evidence: Evidence,
-  places: readonly (readonly Place[] | undefined)[],
+  positions: readonly (readonly Position[] | undefined)[],
   violations: Violation[],
 ): void {
   const { entries, sessions } = evidence;
-  const logs = new Map<string, { readonly entry: LedgerEntry; readonly place: Place }[]>();
+  const logs = new Map<string, { readonly entry: LedgerEntry; readonly position: Position }[]>();
   for (const entry of entries) {
     if (entry.outcome?.kind !== 'acknowledged' || !sessions[entry.session]!.idempotence) continue;
-    for (const place of places[entry.id] ?? []) {
-      if (isUnguarded(evidence, entry, place)) continue;
-      const key = `${entry.session} ${place.topic} ${place.partition} ${place.life}`;
+    for (const position of positions[entry.id] ?? []) {
+      if (isUnguarded(evidence, entry, position)) continue;
+      const key = `${entry.session} ${position.topic} ${position.partition} ${position.incarnation}`;
       const log = logs.get(key);
-      if (log === undefined) logs.set(key, [{ entry, place }]);
-      else log.push({ entry, place });
+      if (log === undefined) logs.set(key, [{ entry, position }]);
+      else log.push({ entry, position });
     }
   }
   for (const log of logs.values()) {
-    log.sort((one, other) => one.place.offset - other.place.offset);
+    log.sort((one, other) => one.position.offset - other.position.offset);
     for (const { record, behind } of misordered(log, ({ entry }) => entry.id)) {
       violations.push({
         property: 'acknowledged records are stored in send order',
-        message: `${describe(record.entry)} is stored at ${describePlace(record.place)}, behind ${describe(behind.entry)} at offset ${behind.place.offset}, which was sent later`,
+        message: `${describe(record.entry)} is stored at ${describePosition(record.position)}, behind ${describe(behind.entry)} at offset ${behind.position.offset}, which was sent later`,
         entryId: record.entry.id,
       });
     }
@@ -166,26 +179,30 @@ function checkOrder(
  * Where requests name topics, what is on its way when one is deleted gets into the next one, in any order and perhaps twice. That ends
  * when the producer learns of it.
  */
-function isUnguarded({ mode, sessions }: Evidence, { id, session, topic }: LedgerEntry, { life }: Place): boolean {
-  if (mode !== 'by-name' || life === 1) return false;
+function isUnguarded(
+  { mode, sessions }: Evidence,
+  { id, session, topic }: LedgerEntry,
+  { incarnation }: Position,
+): boolean {
+  if (mode !== 'by-name' || incarnation === 1) return false;
   const learned = sessions[session]!.recreations.get(topic) ?? [];
-  return !learned.some((recreation) => life <= recreation.life && recreation.nextEntryId <= id);
+  return !learned.some((recreation) => incarnation <= recreation.incarnation && recreation.nextEntryId <= id);
 }
 
 /** A producer whose records were acknowledged in two incarnations of a topic has reported that it was recreated. */
 function checkRecreations(
   { entries, sessions }: Evidence,
-  places: readonly (readonly Place[] | undefined)[],
+  positions: readonly (readonly Position[] | undefined)[],
   violations: Violation[],
 ): void {
-  const lives = new Map<string, Set<number>>();
+  const incarnations = new Map<string, Set<number>>();
   for (const { id, session, topic, outcome } of entries) {
-    const [place, other] = places[id] ?? [];
-    if (outcome?.kind !== 'acknowledged' || place === undefined || other !== undefined) continue;
+    const [position, other] = positions[id] ?? [];
+    if (outcome?.kind !== 'acknowledged' || position === undefined || other !== undefined) continue;
     const key = `${session} ${topic}`;
-    lives.set(key, (lives.get(key) ?? new Set()).add(place.life));
+    incarnations.set(key, (incarnations.get(key) ?? new Set()).add(position.incarnation));
   }
-  for (const [key, { size }] of lives) {
+  for (const [key, { size }] of incarnations) {
     const [session, topic] = key.split(' ') as [string, string];
     const reported = sessions[Number(session)]!.recreations.get(topic)?.length ?? 0;
     if (reported >= size - 1) continue;
@@ -204,9 +221,9 @@ function checkCutLogs({ entries, sessions }: Evidence, violations: Violation[]):
     const { idempotence, crashed, suspected } = sessions[session]!;
     if (outcome?.kind !== 'acknowledged' || outcome.offset < 0) continue;
     if (!idempotence || crashed || suspected.has(topic)) continue;
-    const place = `${session} ${topic} ${outcome.partition}`;
-    const before = latest.get(place);
-    latest.set(place, { offset: outcome.offset, settledAtMs });
+    const position = `${session} ${topic} ${outcome.partition}`;
+    const before = latest.get(position);
+    latest.set(position, { offset: outcome.offset, settledAtMs });
     if (before === undefined || outcome.offset > before.offset) continue;
     if (sentAtMs >= before.settledAtMs || settledAtMs <= before.settledAtMs) continue;
     violations.push({
@@ -221,7 +238,7 @@ function checkCutLogs({ entries, sessions }: Evidence, violations: Violation[]):
 function checkReportedLoss(
   { entries, mode }: Evidence,
   { topic, partition, reportedLost }: PartitionEvidence,
-  places: readonly (readonly Place[] | undefined)[],
+  positions: readonly (readonly Position[] | undefined)[],
   violations: Violation[],
 ): void {
   if (mode !== 'unclean') return;
@@ -230,7 +247,7 @@ function checkReportedLoss(
       sentTo === topic &&
       outcome?.kind === 'acknowledged' &&
       outcome.partition === partition &&
-      places[id] === undefined,
+      positions[id] === undefined,
   );
   if (missing.length > reportedLost) {
     violations.push({
@@ -240,7 +257,10 @@ function checkReportedLoss(
   }
 }
 
-function checkOffsets({ topic, partition, batches }: PartitionEvidence | FormerLife, violations: Violation[]): void {
+function checkOffsets(
+  { topic, partition, batches }: PartitionEvidence | FormerIncarnation,
+  violations: Violation[],
+): void {
   let expected = batches[0]?.baseOffset ?? 0;
   for (const { baseOffset, lastOffset, recordCount } of batches) {
     if (baseOffset !== expected || lastOffset !== baseOffset + recordCount - 1) {
@@ -257,6 +277,6 @@ function describe({ id, session }: LedgerEntry): string {
   return `record ${id} of session ${session}`;
 }
 
-function describePlace({ topic, partition, offset, life }: Place): string {
-  return `${topic}-${partition}:${offset}${life === 1 ? '' : ` (incarnation ${life})`}`;
+function describePosition({ topic, partition, offset, incarnation }: Position): string {
+  return `${topic}-${partition}:${offset}${incarnation === 1 ? '' : ` (incarnation ${incarnation})`}`;
 }

@@ -1,7 +1,7 @@
 import type { PartitionHandle } from '@sendonce/transport-memory';
-import type { PartitionEvidence, PartitionLife, ReplicaEvidence } from './evidence.ts';
+import type { Environment } from './environment.ts';
+import type { PartitionEvidence, PartitionIncarnation, ReplicaEvidence } from './evidence.ts';
 import { type LoggedBatch, readLoggedBatch } from './log-reader.ts';
-import type { Stage } from './stage.ts';
 
 /** Decoded batches by their bytes: replicas hold the same ones, and bytes in a log don't change. */
 const decoded = new WeakMap<Buffer, LoggedBatch>();
@@ -21,15 +21,15 @@ const strayMs = 5000;
 /** Everything that was ever committed to a partition, what was deleted since included. */
 export class CommittedLog {
   readonly handle: PartitionHandle;
-  readonly #life: PartitionLife;
-  readonly #stage: Stage;
+  readonly #incarnation: PartitionIncarnation;
+  readonly #environment: Environment;
   /** Batches that were deleted, in offset order. */
   readonly #deleted: LoggedBatch[] = [];
 
-  constructor(stage: Stage, life: PartitionLife) {
-    this.#stage = stage;
-    this.#life = life;
-    this.handle = stage.cluster.partition(life.topic, life.partition);
+  constructor(environment: Environment, incarnation: PartitionIncarnation) {
+    this.#environment = environment;
+    this.#incarnation = incarnation;
+    this.handle = environment.cluster.partition(incarnation.topic, incarnation.partition);
   }
 
   /**
@@ -37,7 +37,7 @@ export class CommittedLog {
    * that lost its memory of it, would be stored again, and nobody promises otherwise.
    */
   deleteOldRecords(): void {
-    const { plan, runtime, cluster } = this.#stage;
+    const { plan, runtime, cluster } = this.#environment;
     if (this.handle.leader < 0 || cluster.broker(this.handle.leader).state !== 'running') return;
     const longestMs = Math.max(...plan.workloads.map(({ producer }) => producer.deliveryTimeoutMs));
     const oldMs = runtime.wallClockMs() - 2 * longestMs - strayMs - plan.heldBackMaxMs;
@@ -77,12 +77,12 @@ export class CommittedLog {
         inSync: handle.isr.includes(brokerId),
         logStartOffset: handle.log(brokerId)[0]?.baseOffset ?? handle.logEndOffset,
         batches: handle.batches(brokerId).map(decode),
-        notebook: handle.producerState(brokerId),
+        producerState: handle.producerState(brokerId),
       }),
     );
     const { forgotten, reportedLost } = this.#fromEvents();
     return {
-      ...this.#life,
+      ...this.#incarnation,
       batches: this.committedBatches(),
       replicas,
       forgotten,
@@ -93,9 +93,9 @@ export class CommittedLog {
   #fromEvents(): Pick<PartitionEvidence, 'forgotten' | 'reportedLost'> {
     const forgotten = new Set<bigint>();
     let reportedLost = 0;
-    for (const event of this.#stage.testimony) {
+    for (const event of this.#environment.clusterEvents) {
       if (!('partition' in event)) continue;
-      if (event.topic !== this.#life.topic || event.partition !== this.#life.partition) continue;
+      if (event.topic !== this.#incarnation.topic || event.partition !== this.#incarnation.partition) continue;
       if (event.type === 'producer-forgotten') forgotten.add(event.producerId);
       if (event.type === 'unclean-election') reportedLost += event.recordsLost;
     }

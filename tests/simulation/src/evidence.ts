@@ -3,7 +3,7 @@ import type { LoggedBatch } from './log-reader.ts';
 import type { Mode } from './plan.ts';
 
 /** What a replica remembers of one producer id, as the cluster shows it. */
-export interface NotebookEntry {
+export interface ProducerStateEntry {
   readonly producerId: bigint;
   readonly epoch: number;
   /** Oldest first. */
@@ -21,25 +21,25 @@ export interface ReplicaEvidence {
   readonly inSync: boolean;
   readonly logStartOffset: number;
   readonly batches: readonly LoggedBatch[];
-  readonly notebook: readonly NotebookEntry[];
+  readonly producerState: readonly ProducerStateEntry[];
 }
 
 /** A partition of a topic that may be deleted and recreated. */
-export interface PartitionLife {
+export interface PartitionIncarnation {
   readonly topic: string;
   readonly partition: number;
   /** Counts how often the topic was created. */
-  readonly life: number;
+  readonly incarnation: number;
   readonly createdAtMs: number;
 }
 
 /** What a partition's log had held when its topic was deleted. */
-export interface FormerLife extends PartitionLife {
+export interface FormerIncarnation extends PartitionIncarnation {
   readonly deletedAtMs: number;
   readonly batches: readonly LoggedBatch[];
 }
 
-export interface PartitionEvidence extends PartitionLife {
+export interface PartitionEvidence extends PartitionIncarnation {
   /**
    * Every batch that was ever committed, those that were deleted since included, in offset order. After an unclean election:
    * what survived.
@@ -58,7 +58,7 @@ export interface Evidence {
   readonly entries: readonly LedgerEntry[];
   readonly sessions: readonly Session[];
   readonly partitions: readonly PartitionEvidence[];
-  readonly formerLives: readonly FormerLife[];
+  readonly formerIncarnations: readonly FormerIncarnation[];
   /** Whether requests identify a topic's incarnation by its id. */
   readonly topicIds: boolean;
   /** What was seen on the wire, and errors that nobody handled. */

@@ -1,9 +1,9 @@
 import { protocolErrorCodes as code } from '@sendonce/producer-core/transport';
 import type { ArmedFault, FaultMatch } from '@sendonce/transport-memory';
 import type { CommittedLog } from './committed-log.ts';
-import { Dice } from './dice.ts';
 import { type FaultKind, faultKinds, longestDownMs } from './plan.ts';
-import type { TopicShape } from './topic-lives.ts';
+import { Rng } from './rng.ts';
+import type { TopicShape } from './topic-incarnations.ts';
 import { pause, type World } from './world.ts';
 
 export const replyDelayMaxMs = 3000;
@@ -92,148 +92,147 @@ export class FaultInjector {
 
   async #injectRepeatedly(kind: FaultKind, gapMs: number): Promise<void> {
     const stream = this.#world.runtime.fork(`fault ${kind}`);
-    const dice = new Dice(() => stream.random());
+    const rng = new Rng(() => stream.random());
     for (;;) {
-      await pause(this.#world, dice.gapMs(gapMs));
+      await pause(this.#world, rng.gapMs(gapMs));
       if (this.#isOver) return;
       this.#world.coverage.add(`fault: ${kind}`);
       this.#world.trace.note('fault', () => kind);
-      await this.#inject(kind, dice);
+      await this.#inject(kind, rng);
     }
   }
 
-  #inject(kind: FaultKind, dice: Dice): void | Promise<void> {
+  #inject(kind: FaultKind, rng: Rng): void | Promise<void> {
     const { cluster, plan, runtime } = this.#world;
     const { faults } = cluster;
     switch (kind) {
       case 'loseRequest':
-        faults.loseRequest(this.#match(dice));
+        faults.loseRequest(this.#match(rng));
         return;
       case 'loseReply':
-        faults.loseReply(this.#match(dice));
+        faults.loseReply(this.#match(rng));
         return;
       case 'delayRequest':
         // Delays of one request add up, and nothing may arrive later than the plan allows.
         this.#delay?.cancel();
-        this.#delay = faults.delay(this.#match(dice), {
-          requestMs: dice.chance(0.3) ? plan.requestDelayMaxMs : dice.scale(1, plan.requestDelayMaxMs),
+        this.#delay = faults.delay(this.#match(rng), {
+          requestMs: rng.chance(0.3) ? plan.requestDelayMaxMs : rng.scale(1, plan.requestDelayMaxMs),
         });
         return;
       case 'delayReply':
         // Delays of one request add up, and nothing may arrive later than the plan allows.
         this.#delay?.cancel();
-        this.#delay = faults.delay(this.#match(dice), { replyMs: dice.scale(1, replyDelayMaxMs) });
+        this.#delay = faults.delay(this.#match(rng), { replyMs: rng.scale(1, replyDelayMaxMs) });
         return;
       case 'duplicate':
-        faults.duplicate(this.#match(dice), { afterMs: dice.pick([0, dice.scale(1, plan.requestDelayMaxMs)]) });
+        faults.duplicate(this.#match(rng), { afterMs: rng.pick([0, rng.scale(1, plan.requestDelayMaxMs)]) });
         return;
       case 'resetBefore':
-        faults.resetConnection(this.#match(dice), 'before');
+        faults.resetConnection(this.#match(rng), 'before');
         return;
       case 'resetAfter':
-        faults.resetConnection(this.#match(dice), 'after');
+        faults.resetConnection(this.#match(rng), 'after');
         return;
       case 'refuseBefore':
-        this.#refuse(dice);
+        this.#refuse(rng);
         return;
       case 'refuseAfter':
-        faults.injectError(dice.pick(errorCodesAfter), this.#match(dice, 'produce'), { when: 'after' });
+        faults.injectError(rng.pick(errorCodesAfter), this.#match(rng, 'produce'), { when: 'after' });
         return;
       case 'kill':
-        return this.#takeDown(dice, (brokerId) => cluster.broker(brokerId).kill());
+        return this.#takeDown(rng, (brokerId) => cluster.broker(brokerId).kill());
       case 'killWhileHandling':
-        return this.#killWhileHandling(dice);
+        return this.#killWhileHandling(rng);
       case 'restart': {
-        const brokerId = dice.pick(this.#brokerIds);
+        const brokerId = rng.pick(this.#brokerIds);
         if (cluster.broker(brokerId).state === 'running') cluster.broker(brokerId).restart();
         return;
       }
       case 'pause':
-        return this.#takeDown(dice, (brokerId) => cluster.broker(brokerId).pause());
+        return this.#takeDown(rng, (brokerId) => cluster.broker(brokerId).pause());
       case 'moveLeader':
-        this.#moveLeader(dice);
+        this.#moveLeader(rng);
         return;
       case 'loseSnapshots':
-        this.#log(dice)?.handle.loseSnapshots();
+        this.#log(rng)?.handle.loseSnapshots();
         return;
       case 'damageSnapshots':
-        this.#log(dice)?.handle.damageSnapshots();
+        this.#log(rng)?.handle.damageSnapshots();
         return;
       case 'deleteRecords':
-        this.#log(dice)?.deleteOldRecords();
+        this.#log(rng)?.deleteOldRecords();
         return;
       case 'expireProducers':
-        this.#log(dice)?.handle.expireProducers();
+        this.#log(rng)?.handle.expireProducers();
         return;
       case 'restartController':
         cluster.restartController();
         return;
       case 'slowProducerIds':
-        faults.delayProducerIdBlocks(dice.int(0, 500));
+        faults.delayProducerIdBlocks(rng.int(0, 500));
         return;
       case 'wallClock':
-        runtime.moveWallClock(dice.int(-300, 300));
+        runtime.moveWallClock(rng.int(-300, 300));
         return;
       case 'uncleanElection':
-        return this.#electUnclean(dice);
+        return this.#electUnclean(rng);
       case 'addPartitions':
-        this.#addPartitions(dice);
+        this.#addPartitions(rng);
         return;
       case 'recreateTopic':
-        return this.#recreateTopic(dice);
+        return this.#recreateTopic(rng);
       case 'deleteTopic':
         this.#deleteTopic();
         return;
       case 'holdBack':
-        faults.delay(this.#match(dice, 'produce'), { afterCloseMs: dice.scale(1, plan.heldBackMaxMs) });
+        faults.delay(this.#match(rng, 'produce'), { afterCloseMs: rng.scale(1, plan.heldBackMaxMs) });
     }
   }
 
-  #match(dice: Dice, api?: FaultMatch['api']): FaultMatch {
+  #match(rng: Rng, api?: FaultMatch['api']): FaultMatch {
     return {
-      api: api ?? dice.pick(['produce', 'produce', 'produce', 'produce', 'produce', 'metadata', 'initProducerId']),
-      nth: dice.pick([1, 1, 1, 2, 4]),
-      times: dice.pick([1, 1, 1, 2, 5]),
+      api: api ?? rng.pick(['produce', 'produce', 'produce', 'produce', 'produce', 'metadata', 'initProducerId']),
+      nth: rng.pick([1, 1, 1, 2, 4]),
+      times: rng.pick([1, 1, 1, 2, 5]),
     };
   }
 
   /** Undefined while no topic exists. */
-  #log(dice: Dice): CommittedLog | undefined {
+  #log(rng: Rng): CommittedLog | undefined {
     const { logs } = this.#world.topics;
-    return logs.length === 0 ? undefined : dice.pick(logs);
+    return logs.length === 0 ? undefined : rng.pick(logs);
   }
 
-  #refuse(dice: Dice): void {
+  #refuse(rng: Rng): void {
     const { faults } = this.#world.cluster;
-    if (dice.chance(0.1)) {
-      faults.injectError(dice.pick(initProducerIdErrorCodes), this.#match(dice, 'initProducerId'));
+    if (rng.chance(0.1)) {
+      faults.injectError(rng.pick(initProducerIdErrorCodes), this.#match(rng, 'initProducerId'));
     } else {
-      const responses = dice.chance(0.02) ? fatalErrorCodes : errorCodesBefore;
-      faults.injectError(dice.pick(responses), this.#match(dice, 'produce'));
+      const responses = rng.chance(0.02) ? fatalErrorCodes : errorCodesBefore;
+      faults.injectError(rng.pick(responses), this.#match(rng, 'produce'));
     }
   }
 
-  async #takeDown(dice: Dice, act: (brokerId: number) => void): Promise<void> {
-    const brokerId = dice.pick(this.#brokerIds);
+  async #takeDown(rng: Rng, act: (brokerId: number) => void): Promise<void> {
+    const brokerId = rng.pick(this.#brokerIds);
     if (this.#world.cluster.broker(brokerId).state !== 'running') return;
     act(brokerId);
-    await this.#keepDown(brokerId, dice);
+    await this.#keepDown(brokerId, rng);
   }
 
-  async #killWhileHandling(dice: Dice): Promise<void> {
+  async #killWhileHandling(rng: Rng): Promise<void> {
     const { cluster } = this.#world;
-    const armed = cluster.faults.kill({ nth: dice.int(1, 5) }, dice.pick(['before', 'after']));
-    await pause(this.#world, dice.scale(10, 500));
+    const armed = cluster.faults.kill({ nth: rng.int(1, 5) }, rng.pick(['before', 'after']));
+    await pause(this.#world, rng.scale(10, 500));
     armed.cancel();
     for (const brokerId of this.#brokerIds) {
-      if (cluster.broker(brokerId).state === 'killed' && !this.#down.has(brokerId))
-        await this.#keepDown(brokerId, dice);
+      if (cluster.broker(brokerId).state === 'killed' && !this.#down.has(brokerId)) await this.#keepDown(brokerId, rng);
     }
   }
 
-  async #keepDown(brokerId: number, dice: Dice): Promise<void> {
+  async #keepDown(brokerId: number, rng: Rng): Promise<void> {
     this.#down.add(brokerId);
-    await pause(this.#world, dice.scale(10, longestDownMs));
+    await pause(this.#world, rng.scale(10, longestDownMs));
     if (!this.#down.delete(brokerId)) return;
     this.#bringUp(brokerId);
   }
@@ -245,33 +244,33 @@ export class FaultInjector {
     else if (broker.state === 'paused') broker.resume();
   }
 
-  #moveLeader(dice: Dice): void {
+  #moveLeader(rng: Rng): void {
     const { cluster } = this.#world;
-    const handle = this.#log(dice)?.handle;
+    const handle = this.#log(rng)?.handle;
     if (handle === undefined) return;
     const candidates = handle.isr.filter((id) => id !== handle.leader && cluster.broker(id).state === 'running');
-    if (candidates.length > 0) handle.moveLeader(dice.pick(candidates));
+    if (candidates.length > 0) handle.moveLeader(rng.pick(candidates));
   }
 
-  #addPartitions(dice: Dice): void {
+  #addPartitions(rng: Rng): void {
     const { topics } = this.#world;
     if (topics.names.length === 0) return;
-    const topic = dice.pick(topics.names);
-    const partitions = topics.partitionsOf(topic) + dice.int(1, 2);
+    const topic = rng.pick(topics.names);
+    const partitions = topics.partitionsOf(topic) + rng.int(1, 2);
     if (partitions <= partitionsMax) topics.grow(topic, partitions);
   }
 
   /** As many partitions, fewer or more, at once or after a time in which the topic does not exist. */
-  async #recreateTopic(dice: Dice): Promise<void> {
+  async #recreateTopic(rng: Rng): Promise<void> {
     const { topics } = this.#world;
     if (topics.names.length === 0) return;
-    const topic = dice.pick(topics.names);
+    const topic = rng.pick(topics.names);
     const before = topics.shapeOf(topic);
     // A batch that the former one took may be too large for the next, and is split on its way there.
-    const next = { partitions: dice.int(1, partitionsMax), maxMessageBytes: dice.int(400, 1500) };
-    this.#unmade.set(topic, dice.pick([before, before, next]));
+    const next = { partitions: rng.int(1, partitionsMax), maxMessageBytes: rng.int(400, 1500) };
+    this.#unmade.set(topic, rng.pick([before, before, next]));
     topics.delete(topic);
-    const goneMs = dice.pick([0, dice.scale(1, 50), dice.scale(10, 3000)]);
+    const goneMs = rng.pick([0, rng.scale(1, 50), rng.scale(10, 3000)]);
     if (goneMs > 0) await pause(this.#world, goneMs);
     this.#makeAgain(topic);
   }
@@ -291,23 +290,23 @@ export class FaultInjector {
   }
 
   /** Cuts a follower off, lets the others continue and die, and makes the follower lead with what it has. */
-  async #electUnclean(dice: Dice): Promise<void> {
+  async #electUnclean(rng: Rng): Promise<void> {
     const { cluster, coverage } = this.#world;
-    const handle = this.#log(dice)?.handle;
+    const handle = this.#log(rng)?.handle;
     if (handle === undefined) return;
-    const behind = dice.pick(handle.replicas.filter((id) => id !== handle.leader));
+    const behind = rng.pick(handle.replicas.filter((id) => id !== handle.leader));
     if (behind === undefined) return;
     const others = handle.replicas.filter((id) => id !== behind);
     cluster.broker(behind).kill();
-    await pause(this.#world, dice.scale(10, 1000));
+    await pause(this.#world, rng.scale(10, 1000));
     for (const brokerId of others) cluster.broker(brokerId).kill();
-    await pause(this.#world, dice.scale(1, 600));
+    await pause(this.#world, rng.scale(1, 600));
     if (cluster.broker(behind).state === 'killed') cluster.broker(behind).restart();
     if (handle.leader < 0 && cluster.broker(behind).state === 'running') {
       handle.uncleanElection(behind);
       coverage.add('fault: unclean election of a replica that was behind');
     }
-    await pause(this.#world, dice.scale(1, 1000));
+    await pause(this.#world, rng.scale(1, 1000));
     for (const brokerId of others) this.#bringUp(brokerId);
   }
 }

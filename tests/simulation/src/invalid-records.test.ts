@@ -21,9 +21,9 @@ function namingNoRecord(transport: Transport): Transport {
 }
 
 test('C11: one invalid record costs one more request, and no epoch', async () => {
-  const scene = new SmallCluster({ topics });
-  await scene.play(async () => {
-    await using producer = await createProducer(scene.producerOptions());
+  const fixture = new SmallCluster({ topics });
+  await fixture.play(async () => {
+    await using producer = await createProducer(fixture.producerOptions());
     const sent = indexes(50).map((index) => producer.send(record(index, index !== 20)));
     const outcomes = await Promise.all(sent.map(outcomeOf));
     expect(outcomes).toEqual(
@@ -53,22 +53,22 @@ test.each<[string, Partial<ProducerOptions>, boolean]>([
   'C11: only invalid records fail, and the others are written once and in order, with %s',
   async (_, options, names) => {
     for (let seed = 1; seed <= 12; seed++) {
-      const scene = new SmallCluster({ topics, profile: seed % 2 === 0 ? 'tutorial' : 'kafka-4' }, seed);
-      const { runtime, cluster } = scene;
-      await scene.play(async () => {
+      const fixture = new SmallCluster({ topics, profile: seed % 2 === 0 ? 'tutorial' : 'kafka-4' }, seed);
+      const { runtime, cluster } = fixture;
+      await fixture.play(async () => {
         const transport = names ? cluster.transport() : namingNoRecord(cluster.transport());
         await using producer = await createProducer(
-          scene.producerOptions({ transport, batchSize: 512, lingerMs: 0, ...options }),
+          fixture.producerOptions({ transport, batchSize: 512, lingerMs: 0, ...options }),
         );
         const isValid = indexes(200).map(() => runtime.random() > (seed % 3 === 0 ? 0.3 : 0.03));
         const outcomes: Promise<number | string>[] = [];
         for (const [index, valid] of isValid.entries()) {
           outcomes.push(outcomeOf(producer.send(record(index, valid))));
-          if (runtime.random() < 0.1) await scene.pause(runtime.random() * 20);
+          if (runtime.random() < 0.1) await fixture.pause(runtime.random() * 20);
         }
         let offset = 0;
         expect(await Promise.all(outcomes)).toEqual(isValid.map((valid) => (valid ? offset++ : 'REFUSED')));
-        expect(scene.values('accounts')).toEqual(
+        expect(fixture.values('accounts')).toEqual(
           indexes(200)
             .filter((index) => isValid[index])
             .map(String),
@@ -80,20 +80,20 @@ test.each<[string, Partial<ProducerOptions>, boolean]>([
 );
 
 test('an injected INVALID_RECORD fails the whole batch', async () => {
-  const scene = new SmallCluster({ topics });
-  await scene.play(async () => {
-    await using producer = await createProducer(scene.producerOptions());
-    scene.cluster.faults.injectError(87, { api: 'produce', times: 1 });
+  const fixture = new SmallCluster({ topics });
+  await fixture.play(async () => {
+    await using producer = await createProducer(fixture.producerOptions());
+    fixture.cluster.faults.injectError(87, { api: 'produce', times: 1 });
     const sent = indexes(2).map((index) => outcomeOf(producer.send(record(index, true))));
     expect(await Promise.all(sent)).toEqual(['REFUSED', 'REFUSED']);
   });
 });
 
 test('C9: a batch that may have been written is not split', async () => {
-  const scene = new SmallCluster({ topics });
-  await scene.play(async () => {
-    await using producer = await createProducer(scene.producerOptions());
-    scene.cluster.faults.loseReply({ api: 'produce', times: 1 });
+  const fixture = new SmallCluster({ topics });
+  await fixture.play(async () => {
+    await using producer = await createProducer(fixture.producerOptions());
+    fixture.cluster.faults.loseReply({ api: 'produce', times: 1 });
     const sent = [producer.send(record(0, true)), producer.send(record(1, false))];
     for (const each of await Promise.allSettled(sent))
       expect(each).toMatchObject({ reason: { deliveryStatus: 'unknown' } });
@@ -103,9 +103,9 @@ test('C9: a batch that may have been written is not split', async () => {
 test.each([1, 2] as const)(
   'X1: an invalid record aborts its transaction, and only it is blamed (version %i)',
   async (transactionVersion) => {
-    const scene = new SmallCluster({ topics, transactionVersion });
-    await scene.play(async () => {
-      await using producer = await createProducer({ ...scene.producerOptions(), transactionalId: 'billing' });
+    const fixture = new SmallCluster({ topics, transactionVersion });
+    await fixture.play(async () => {
+      await using producer = await createProducer({ ...fixture.producerOptions(), transactionalId: 'billing' });
       let outcomes: unknown;
       const failing = producer.transaction(async (tx) => {
         outcomes = await Promise.all(indexes(3).map((index) => outcomeOf(tx.send(record(index, index !== 1)))));
@@ -113,7 +113,7 @@ test.each([1, 2] as const)(
       await expect(failing).rejects.toMatchObject({ outcome: 'aborted' });
       expect(outcomes).toEqual(['TRANSACTION_ABORTED', 'REFUSED', 'TRANSACTION_ABORTED']);
       await producer.transaction((tx) => tx.send(record(3, true)));
-      expect(scene.values('accounts')).toEqual(['3']);
+      expect(fixture.values('accounts')).toEqual(['3']);
     });
   },
 );

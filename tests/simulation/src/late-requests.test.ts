@@ -5,14 +5,14 @@ import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-mem
 import { describe, expect, test } from 'vitest';
 import { type Audit, audit, type ReportedRecord } from './audit.ts';
 
-interface Stage {
+interface Environment {
   readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
   /** Sends the next record, and does not wait for it. */
   send(): void;
 }
 
-interface Circumstances {
+interface ScenarioOptions {
   readonly onBump?: (cluster: MemoryCluster) => void;
   /** How long the broker remembers a producer. */
   readonly producerIdExpirationMs?: number;
@@ -20,8 +20,8 @@ interface Circumstances {
 
 /** Runs `scenario` with a producer that has short timeouts and has stored two records, and compares the log with what it reported. */
 async function play(
-  story: (stage: Stage) => Promise<void>,
-  { onBump, producerIdExpirationMs = 86_400_000 }: Circumstances = {},
+  scenario: (environment: Environment) => Promise<void>,
+  { onBump, producerIdExpirationMs = 86_400_000 }: ScenarioOptions = {},
 ): Promise<Audit> {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const memory = { producerIdExpirationMs, producerIdExpirationCheckMs: 1_000 };
@@ -56,7 +56,7 @@ async function play(
   await runtime.advance(100);
   send();
   await runtime.advance(100);
-  await story({ runtime, cluster, send });
+  await scenario({ runtime, cluster, send });
   await runtime.advance(30_000);
   await runtime.runUntilSettled(producer.close({ timeoutMs: 0 }));
   const found = cluster

@@ -22,7 +22,7 @@ export interface LedgerEntry {
 /** A producer learned that a topic was recreated. */
 export interface Recreation {
   /** The incarnation of the topic that it learned of. */
-  readonly life: number;
+  readonly incarnation: number;
   /** The first entry that was sent after that: many things happen in one instant, so the clock cannot order them. */
   readonly nextEntryId: number;
 }
@@ -88,9 +88,9 @@ export class Ledger {
     return entry;
   }
 
-  recreated(session: Session, topic: string, life: number): void {
+  recreated(session: Session, topic: string, incarnation: number): void {
     const earlier = session.recreations.get(topic) ?? [];
-    session.recreations.set(topic, [...earlier, { life, nextEntryId: this.entries.length }]);
+    session.recreations.set(topic, [...earlier, { incarnation, nextEntryId: this.entries.length }]);
   }
 
   settle(entry: LedgerEntry, outcome: Outcome): void {

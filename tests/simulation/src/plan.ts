@@ -1,5 +1,5 @@
 import { SimulatedRuntime } from '@sendonce/producer-core/testing';
-import { Dice } from './dice.ts';
+import { Rng } from './rng.ts';
 
 /**
  * - `clean`: faults that Kafka survives without losing what it acknowledged. Every promise holds.
@@ -170,17 +170,17 @@ export function planOf(seed: number, mode: Mode, given: Focus = {}): Plan {
   const wire = mode === 'wire' ? planWire(seed) : null;
   const focus = wire?.hasLongTimeouts ? { ...given, producer: { ...longTimeoutProducer, ...given.producer } } : given;
   const stream = new SimulatedRuntime({ seed }).fork('plan');
-  const dice = new Dice(() => stream.random());
-  const workloads = Array.from({ length: dice.pick([1, 1, 1, 2, 3]) }, () => focusWorkload(planWorkload(dice), focus));
+  const rng = new Rng(() => stream.random());
+  const workloads = Array.from({ length: rng.pick([1, 1, 1, 2, 3]) }, () => focusWorkload(planWorkload(rng), focus));
   const deliveryTimeoutMaxMs = Math.max(...workloads.map(({ producer }) => producer.deliveryTimeoutMs));
   const profile = mode === 'by-name' ? 'kafka-4' : focus.profile;
-  const drawn = { ...planCluster(dice, mode, deliveryTimeoutMaxMs, profile), ...focus.cluster };
-  const drawnGapsMs = planFaults(dice, mode, drawn);
+  const drawn = { ...planCluster(rng, mode, deliveryTimeoutMaxMs, profile), ...focus.cluster };
+  const drawnGapsMs = planFaults(rng, mode, drawn);
   const faultGapsMs = focus.faultGapsMs ?? drawnGapsMs;
-  const drawnDelayMaxMs = dice.scale(20, 450);
+  const drawnDelayMaxMs = rng.scale(20, 450);
   const cluster = faultGapsMs.duplicate === undefined ? drawn : withoutRefusals(drawn);
   const heldBackMaxMs = faultGapsMs.holdBack === undefined ? 0 : 30_000;
-  const drawnDurationMs = dice.scale(1000, 15_000);
+  const drawnDurationMs = rng.scale(1000, 15_000);
   return {
     seed,
     mode,
@@ -198,13 +198,13 @@ export function planOf(seed: number, mode: Mode, given: Focus = {}): Plan {
 /** From a stream of its own, so that a seed is the same run otherwise. */
 export function planWire(seed: number): WirePlan {
   const stream = new SimulatedRuntime({ seed }).fork('wire plan');
-  const dice = new Dice(() => stream.random());
+  const rng = new Rng(() => stream.random());
   return {
-    latencyMaxMs: dice.pick([0, 1, 5]),
-    cuts: dice.pick([0, 0.1, 0.5]),
-    stalls: dice.pick([0, 0.002, 0.01]),
-    sessionLifetimeMs: dice.pick([0, 0, dice.scale(300, 10_000)]),
-    hasLongTimeouts: dice.chance(0.25),
+    latencyMaxMs: rng.pick([0, 1, 5]),
+    cuts: rng.pick([0, 0.1, 0.5]),
+    stalls: rng.pick([0, 0.002, 0.01]),
+    sessionLifetimeMs: rng.pick([0, 0, rng.scale(300, 10_000)]),
+    hasLongTimeouts: rng.chance(0.25),
   };
 }
 
@@ -212,36 +212,36 @@ function focusWorkload(drawn: WorkloadPlan, { workload, producer }: Focus): Work
   return { ...drawn, ...workload, producer: { ...drawn.producer, ...producer } };
 }
 
-function planDelay(dice: Dice, maxMs: number): DelayPlan {
-  const limit = dice.pick([0, dice.scale(1, maxMs), dice.scale(1, maxMs)]);
-  return { minMs: dice.chance(0.5) ? 0 : limit / 2, maxMs: limit };
+function planDelay(rng: Rng, maxMs: number): DelayPlan {
+  const limit = rng.pick([0, rng.scale(1, maxMs), rng.scale(1, maxMs)]);
+  return { minMs: rng.chance(0.5) ? 0 : limit / 2, maxMs: limit };
 }
 
 function planCluster(
-  dice: Dice,
+  rng: Rng,
   mode: Mode,
   deliveryTimeoutMaxMs: number,
   profile: ProfileName | undefined,
 ): ClusterPlan {
-  const brokers = mode === 'unclean' ? dice.int(2, 3) : dice.pick([1, 2, 3, 3, 3, 4]);
+  const brokers = mode === 'unclean' ? rng.int(2, 3) : rng.pick([1, 2, 3, 3, 3, 4]);
   // Drawn whether or not it is given, so that a seed is the same run otherwise.
-  const drawn: ProfileName = dice.chance(0.5) ? 'kafka-4' : 'tutorial';
-  const expires = dice.chance(0.3);
+  const drawn: ProfileName = rng.chance(0.5) ? 'kafka-4' : 'tutorial';
+  const expires = rng.chance(0.3);
   return {
     profile: profile ?? drawn,
     topicIds: mode !== 'by-name' && (profile ?? drawn) === 'kafka-4',
     brokers,
-    topics: Array.from({ length: dice.pick([1, 1, 2]) }, (_, index) => planTopic(dice, brokers, `topic-${index}`)),
-    latencyMs: planDelay(dice, 30),
-    replicationDelayMs: planDelay(dice, 30),
-    metadataDelayMs: planDelay(dice, 100),
-    electionDelayMs: dice.pick([0, dice.scale(1, 500)]),
-    sessionTimeoutMs: dice.scale(200, 4000),
-    producerIdBlockSize: dice.pick([1, 2, 1000]),
-    producerIdBlockDelayMs: planDelay(dice, 300),
+    topics: Array.from({ length: rng.pick([1, 1, 2]) }, (_, index) => planTopic(rng, brokers, `topic-${index}`)),
+    latencyMs: planDelay(rng, 30),
+    replicationDelayMs: planDelay(rng, 30),
+    metadataDelayMs: planDelay(rng, 100),
+    electionDelayMs: rng.pick([0, rng.scale(1, 500)]),
+    sessionTimeoutMs: rng.scale(200, 4000),
+    producerIdBlockSize: rng.pick([1, 2, 1000]),
+    producerIdBlockDelayMs: planDelay(rng, 300),
     // Longer than any batch may be under way, or lie in a frozen broker: beyond that no broker recognises a repeat, and nobody promises it.
     producerIdExpirationMs: expires ? 3 * deliveryTimeoutMaxMs + 2000 + longestDownMs : dayMs,
-    producerIdExpirationCheckMs: expires ? dice.scale(100, 2000) : 600_000,
+    producerIdExpirationCheckMs: expires ? rng.scale(100, 2000) : 600_000,
   };
 }
 
@@ -250,55 +250,55 @@ function withoutRefusals(cluster: ClusterPlan): ClusterPlan {
   return { ...cluster, topics: cluster.topics.map((topic) => ({ ...topic, minInsyncReplicas: 1 })) };
 }
 
-function planTopic(dice: Dice, brokers: number, name: string): TopicPlan {
-  const replicationFactor = Math.min(brokers, dice.pick([1, 2, 3, 3, 3]));
+function planTopic(rng: Rng, brokers: number, name: string): TopicPlan {
+  const replicationFactor = Math.min(brokers, rng.pick([1, 2, 3, 3, 3]));
   return {
     name,
-    partitions: dice.pick([1, 1, 2, 4]),
+    partitions: rng.pick([1, 1, 2, 4]),
     replicationFactor,
-    minInsyncReplicas: Math.min(replicationFactor, dice.pick([1, 1, 2])),
-    segmentBytes: dice.scale(300, 50_000),
-    maxMessageBytes: dice.chance(0.15) ? dice.int(400, 1500) : 1_048_588,
-    timestampType: dice.chance(0.2) ? 'LogAppendTime' : 'CreateTime',
+    minInsyncReplicas: Math.min(replicationFactor, rng.pick([1, 1, 2])),
+    segmentBytes: rng.scale(300, 50_000),
+    maxMessageBytes: rng.chance(0.15) ? rng.int(400, 1500) : 1_048_588,
+    timestampType: rng.chance(0.2) ? 'LogAppendTime' : 'CreateTime',
   };
 }
 
-function planProducer(dice: Dice): ProducerPlan {
-  const batchSize = dice.pick([512, 512, 1024, 4096]);
-  const maxRequestSize = dice.pick([batchSize, 4 * batchSize, 1_048_576]);
-  const lingerMs = dice.pick([0, 5, 50]);
+function planProducer(rng: Rng): ProducerPlan {
+  const batchSize = rng.pick([512, 512, 1024, 4096]);
+  const maxRequestSize = rng.pick([batchSize, 4 * batchSize, 1_048_576]);
+  const lingerMs = rng.pick([0, 5, 50]);
   // Longer than the slowest way to connect, ask, replicate and respond: what times out is a fault's doing.
-  const requestTimeoutMs = dice.scale(250, 1500);
-  const retryBackoffMs = dice.scale(2, 100);
+  const requestTimeoutMs = rng.scale(250, 1500);
+  const retryBackoffMs = rng.scale(2, 100);
   return {
-    idempotence: !dice.chance(0.03),
-    maxInFlight: dice.pick([1, 2, 5, 5, 5, 5]),
+    idempotence: !rng.chance(0.03),
+    maxInFlight: rng.pick([1, 2, 5, 5, 5, 5]),
     lingerMs,
     batchSize,
     maxRequestSize,
-    bufferMemory: Math.max(maxRequestSize, dice.pick([8192, 32_768, 33_554_432])),
-    maxBlockMs: dice.scale(50, 5000),
+    bufferMemory: Math.max(maxRequestSize, rng.pick([8192, 32_768, 33_554_432])),
+    maxBlockMs: rng.scale(50, 5000),
     requestTimeoutMs,
-    deliveryTimeoutMs: requestTimeoutMs + lingerMs + dice.scale(20, 6000),
+    deliveryTimeoutMs: requestTimeoutMs + lingerMs + rng.scale(20, 6000),
     retryBackoffMs,
-    retryBackoffMaxMs: retryBackoffMs * dice.pick([1, 4, 10]),
-    metadataMaxAgeMs: dice.pick([dice.scale(200, 5000), 300_000]),
-    compresses: dice.chance(0.1),
-    firstEpoch: dice.chance(0.1) ? dice.int(32_760, 32_767) : 0,
+    retryBackoffMaxMs: retryBackoffMs * rng.pick([1, 4, 10]),
+    metadataMaxAgeMs: rng.pick([rng.scale(200, 5000), 300_000]),
+    compresses: rng.chance(0.1),
+    firstEpoch: rng.chance(0.1) ? rng.int(32_760, 32_767) : 0,
   };
 }
 
-function planWorkload(dice: Dice): WorkloadPlan {
+function planWorkload(rng: Rng): WorkloadPlan {
   return {
-    producer: planProducer(dice),
-    gapMs: dice.scale(5, 300),
-    burstMax: dice.pick([1, 5, 20]),
-    valueBytesMax: dice.pick([40, 150, 400]),
-    flush: dice.pick([0, 0.05]),
-    restart: dice.pick([0, 0.02]),
-    crash: dice.pick([0, 0.02]),
-    freeze: dice.pick([0, 0.03]),
-    idle: dice.pick([0, 0.02]),
+    producer: planProducer(rng),
+    gapMs: rng.scale(5, 300),
+    burstMax: rng.pick([1, 5, 20]),
+    valueBytesMax: rng.pick([40, 150, 400]),
+    flush: rng.pick([0, 0.05]),
+    restart: rng.pick([0, 0.02]),
+    crash: rng.pick([0, 0.02]),
+    freeze: rng.pick([0, 0.03]),
+    idle: rng.pick([0, 0.02]),
   };
 }
 
@@ -310,11 +310,11 @@ const chances: Readonly<Partial<Record<FaultKind, number>>> = {
 };
 const slowKinds: readonly FaultKind[] = ['addPartitions', 'recreateTopic', 'deleteTopic'];
 
-function planFaults(dice: Dice, mode: Mode, { brokers, topics }: ClusterPlan): Plan['faultGapsMs'] {
+function planFaults(rng: Rng, mode: Mode, { brokers, topics }: ClusterPlan): Plan['faultGapsMs'] {
   const gaps: Partial<Record<FaultKind, number>> = {};
   for (const kind of faultKinds) {
-    const gapMs = dice.scale(50, 3000);
-    const isDrawn = dice.chance(chances[kind] ?? 0.3);
+    const gapMs = rng.scale(50, 3000);
+    const isDrawn = rng.chance(chances[kind] ?? 0.3);
     if (!isDrawn && !(kind === 'recreateTopic' && mode === 'by-name')) continue;
     if (!happensIn(kind, mode)) continue;
     if (kind === 'moveLeader' && brokers === 1) continue;

@@ -17,23 +17,23 @@ test.each([
 ])(
   'C10: a producer does not share its ID with one of the cluster that replaced its own, %s',
   async (_, topicIds, hasSent) => {
-    const scene = new SmallCluster({ topics, topicIds });
-    await scene.play(async () => {
-      const create = () => createProducer(scene.producerOptions());
-      await using survivor = createProducerPool({ create, runtime: scene.runtime });
+    const fixture = new SmallCluster({ topics, topicIds });
+    await fixture.play(async () => {
+      const create = () => createProducer(fixture.producerOptions());
+      await using survivor = createProducerPool({ create, runtime: fixture.runtime });
       await survivor.start();
       if (hasSent) await survivor.send({ topic: 'orders', value: 'before' });
-      scene.cluster.replace();
+      fixture.cluster.replace();
       await using newcomer = await create();
       expect(newcomer.stats().producerId).toBe(survivor.stats().producerId);
       for (const topic of ['orders', 'refunds']) {
         const values = ['a', 'b', 'c', 'd'];
         for (const [index, value] of values.entries())
           await (index % 2 === 0 ? newcomer : survivor).send({ topic, value });
-        expect(scene.values(topic)).toEqual(values);
+        expect(fixture.values(topic)).toEqual(values);
       }
       expect(newcomer.stats().producerId).not.toBe(survivor.stats().producerId);
-      expectReportedOnce(scene);
+      expectReportedOnce(fixture);
     });
   },
 );
@@ -41,18 +41,18 @@ test.each([
 test('C10: batches that are pending at the change are written to the new cluster once and in order', async () => {
   for (let seed = 1; seed <= 30; seed++) {
     const replicated = { orders: { replicationFactor: 3 } };
-    const scene = new SmallCluster({ brokers: 3, topics: replicated, topicIds: seed % 2 === 0 }, seed);
-    await scene.play(async () => {
-      await using producer = await createProducer(scene.producerOptions({ lingerMs: 0 }));
+    const fixture = new SmallCluster({ brokers: 3, topics: replicated, topicIds: seed % 2 === 0 }, seed);
+    await fixture.play(async () => {
+      await using producer = await createProducer(fixture.producerOptions({ lingerMs: 0 }));
       const outcomes: Promise<number | string>[] = [];
       let acknowledgedBefore = 0;
       const changeAt = 20 + seed;
       for (let index = 0; index < 80; index++) {
         outcomes.push(outcomeOf(producer.send({ topic: 'orders', value: String(index) })));
-        await scene.pause(scene.runtime.random() * 8);
+        await fixture.pause(fixture.runtime.random() * 8);
         if (index !== changeAt) continue;
         acknowledgedBefore = producer.stats().recordsAcknowledged;
-        scene.cluster.replace();
+        fixture.cluster.replace();
       }
       const offsets = await Promise.all(outcomes);
       // Responses that had left the former cluster may still arrive.
@@ -62,8 +62,8 @@ test('C10: batches that are pending at the change are written to the new cluster
       const later = Array.from({ length: 80 - first }, (_, offset) => offset);
       expect(offsets.filter((offset) => typeof offset === 'string')).toEqual([]);
       expect(offsets.slice(first)).toEqual(later);
-      expect(scene.values('orders')).toEqual(later.map((offset) => String(first + offset)));
-      expectReportedOnce(scene);
+      expect(fixture.values('orders')).toEqual(later.map((offset) => String(first + offset)));
+      expectReportedOnce(fixture);
     });
   }
 });
@@ -76,9 +76,9 @@ test.each([
 ] as const)(
   'X1: version %i commits no part of a transaction if the cluster is replaced %s',
   async (transactionVersion, when) => {
-    const scene = new SmallCluster({ topics, transactionVersion, topicIds: false });
-    await scene.play(async () => {
-      await using producer = await createProducer({ ...scene.producerOptions(), transactionalId: 'billing' });
+    const fixture = new SmallCluster({ topics, transactionVersion, topicIds: false });
+    await fixture.play(async () => {
+      await using producer = await createProducer({ ...fixture.producerOptions(), transactionalId: 'billing' });
       await producer.transaction((tx) => tx.send({ topic: 'orders', value: 'before' }));
       const transact = (between: () => void): Promise<void> =>
         producer.transaction(async (tx) => {
@@ -86,13 +86,13 @@ test.each([
           between();
           await tx.send({ topic: 'orders', value: 'second' });
         });
-      if (when === 'between transactions') scene.cluster.replace();
-      const failure = await transact(() => scene.cluster.replace()).catch((error: unknown) => error);
+      if (when === 'between transactions') fixture.cluster.replace();
+      const failure = await transact(() => fixture.cluster.replace()).catch((error: unknown) => error);
       expect(failure).toBeInstanceOf(TransactionError);
       expect(failure).toMatchObject({ outcome: 'aborted', retriable: true });
       await transact(() => {});
-      expect(scene.values('orders')).toEqual(['first', 'second']);
-      expectReportedOnce(scene);
+      expect(fixture.values('orders')).toEqual(['first', 'second']);
+      expectReportedOnce(fixture);
     });
   },
 );

@@ -1,4 +1,4 @@
-import type { NotebookEntry, PartitionEvidence, ReplicaEvidence, Violation } from './evidence.ts';
+import type { PartitionEvidence, ProducerStateEntry, ReplicaEvidence, Violation } from './evidence.ts';
 import { type LoggedBatch, lastSequenceOf } from './log-reader.ts';
 
 /** In-sync replicas hold the same batches, as far back as both reach (M6). */
@@ -50,10 +50,10 @@ function isSameBatch(one: LoggedBatch, other: LoggedBatch): boolean {
  * What each replica remembers equals what its log says (M4): the same epoch and the same newest batch, and before it only batches
  * that the log has, in order. It may remember fewer (a restart narrows the window, expiry and retention drop entries), never others.
  */
-export function checkNotebook(evidence: PartitionEvidence, violations: Violation[]): void {
+export function checkProducerState(evidence: PartitionEvidence, violations: Violation[]): void {
   for (const replica of evidence.replicas) {
-    const rebuilt = rebuildNotebook(replica.batches);
-    const known = new Map(replica.notebook.map((entry) => [entry.producerId, entry]));
+    const rebuilt = rebuildProducerState(replica.batches);
+    const known = new Map(replica.producerState.map((entry) => [entry.producerId, entry]));
     const report = (producerId: bigint, problem: string): void => {
       violations.push({
         property: 'the producer state equals one rebuilt from the log',
@@ -67,7 +67,7 @@ export function checkNotebook(evidence: PartitionEvidence, violations: Violation
       } else if (!remembers(entry, batches))
         report(producerId, `the producer state says ${show(entry)}, the log ${showBatches(batches)}`);
     }
-    for (const entry of replica.notebook) {
+    for (const entry of replica.producerState) {
       // Entries may outlive their records where records were deleted.
       if (
         !rebuilt.has(entry.producerId) &&
@@ -80,7 +80,7 @@ export function checkNotebook(evidence: PartitionEvidence, violations: Violation
 }
 
 /** The batches of each producer's newest epoch, oldest first. */
-function rebuildNotebook(batches: readonly LoggedBatch[]): Map<bigint, LoggedBatch[]> {
+function rebuildProducerState(batches: readonly LoggedBatch[]): Map<bigint, LoggedBatch[]> {
   const rebuilt = new Map<bigint, LoggedBatch[]>();
   for (const batch of batches) {
     if (batch.producerId < 0n) continue;
@@ -93,7 +93,7 @@ function rebuildNotebook(batches: readonly LoggedBatch[]): Map<bigint, LoggedBat
 
 const rememberedBatches = 5;
 
-function remembers(entry: NotebookEntry, batches: readonly LoggedBatch[]): boolean {
+function remembers(entry: ProducerStateEntry, batches: readonly LoggedBatch[]): boolean {
   if (entry.epoch !== batches[0]!.producerEpoch) return false;
   if (entry.batches.length === 0 || entry.batches.length > rememberedBatches) return false;
   // Batches below the log start may be remembered still: those have nothing to be compared with.
@@ -112,7 +112,7 @@ function remembers(entry: NotebookEntry, batches: readonly LoggedBatch[]): boole
   });
 }
 
-function show({ epoch, batches }: NotebookEntry): string {
+function show({ epoch, batches }: ProducerStateEntry): string {
   return `epoch ${epoch} ${batches.map(({ baseSequence, lastSequence }) => `${baseSequence}-${lastSequence}`).join(' ')}`;
 }
 

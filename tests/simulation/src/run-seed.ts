@@ -8,7 +8,7 @@ import { FaultInjector, fatalErrorCodes, replyDelayMaxMs } from './fault-injecto
 import { Ledger, type Session } from './ledger.ts';
 import { type Focus, type Mode, type Plan, planOf } from './plan.ts';
 import { finishSessions } from './recovery.ts';
-import { TopicLives } from './topic-lives.ts';
+import { TopicIncarnations } from './topic-incarnations.ts';
 import { Trace } from './trace.ts';
 import { traceCluster } from './trace-cluster.ts';
 import { SimulatedNetwork } from './wire/simulated-network.ts';
@@ -79,7 +79,7 @@ export async function runSeed({
 
 type SeedWorld = World & { readonly violations: Violation[] };
 
-const testifying: ReadonlySet<ClusterEvent['type']> = new Set([
+const checkedEventTypes: ReadonlySet<ClusterEvent['type']> = new Set([
   'error-injected',
   'producer-forgotten',
   'unclean-election',
@@ -91,14 +91,14 @@ function createWorld(plan: Plan, traced: boolean, watch: SeedWatch | undefined):
   const trace = new Trace(traced, () => runtime.monotonicMs());
   const { topics, ...cluster } = plan.cluster;
   const violations: Violation[] = [];
-  const testimony: ClusterEvent[] = [];
+  const clusterEvents: ClusterEvent[] = [];
   const memoryCluster = createMemoryCluster({
     ...cluster,
     runtime: runtime.fork('cluster'),
     topics: Object.fromEntries(topics.map(({ name, ...topic }) => [name, topic])),
   });
   memoryCluster.onEvent((event) => {
-    if (testifying.has(event.type)) testimony.push(event);
+    if (checkedEventTypes.has(event.type)) clusterEvents.push(event);
   });
   const { wire } = plan;
   const parts: Omit<SeedWorld, 'topics'> = {
@@ -106,7 +106,7 @@ function createWorld(plan: Plan, traced: boolean, watch: SeedWatch | undefined):
     runtime,
     cluster: memoryCluster,
     network: wire && new SimulatedNetwork(memoryCluster, cluster.brokers, runtime.fork('network'), wire, coverage),
-    testimony,
+    clusterEvents,
     ledger: new Ledger(
       () => runtime.monotonicMs(),
       ({ id, session, outcome }) => {
@@ -128,7 +128,7 @@ function createWorld(plan: Plan, traced: boolean, watch: SeedWatch | undefined):
     violations,
     report: (violation) => violations.push(violation),
   };
-  const world: SeedWorld = { ...parts, topics: new TopicLives(parts) };
+  const world: SeedWorld = { ...parts, topics: new TopicIncarnations(parts) };
   if (traced) traceCluster(world);
   return world;
 }
@@ -166,7 +166,7 @@ async function runPlan(world: SeedWorld): Promise<readonly Violation[]> {
 /** Ends the faults, and waits until those that were already triggered have taken their course. */
 async function heal(world: World, injector: FaultInjector, workloads: readonly Workload[]): Promise<void> {
   injector.stop();
-  world.network?.calm();
+  world.network?.stopFaults();
   const frozenMs = Math.max(0, ...workloads.map(({ frozenUntilMs }) => frozenUntilMs)) - world.runtime.monotonicMs();
   await pause(
     world,
@@ -176,15 +176,15 @@ async function heal(world: World, injector: FaultInjector, workloads: readonly W
 }
 
 /** What a producer says of itself must be true: nobody fenced it but a broker, and nothing is lost in a clean run. */
-function checkEvents({ plan, testimony, coverage, ledger, topics, report }: World): void {
+function checkEvents({ plan, clusterEvents, coverage, ledger, topics, report }: World): void {
   const fatal: readonly number[] = fatalErrorCodes;
-  const wasFenced = testimony.some((event) => event.type === 'error-injected' && fatal.includes(event.errorCode));
+  const wasFenced = clusterEvents.some((event) => event.type === 'error-injected' && fatal.includes(event.errorCode));
   if (coverage.counts.has('event: fatal') && !wasFenced) {
     report({ property: 'a producer stops only when it was fenced', message: 'the event "fatal" without a cause' });
   }
   for (const { id, recreations, suspected } of ledger.sessions) {
     for (const [topic, { length: times }] of recreations) {
-      if (times < topics.livesOf(topic)) continue;
+      if (times < topics.incarnationsOf(topic)) continue;
       report({
         property: 'a topic is said to be recreated only when it was',
         message: `session ${id} said so of ${topic} ${times} times`,
@@ -192,7 +192,7 @@ function checkEvents({ plan, testimony, coverage, ledger, topics, report }: Worl
     }
     for (const topic of suspected) {
       // Without topic ids, the loss of an incarnation's records shows before its deletion does.
-      const explained = plan.mode === 'unclean' || (!plan.cluster.topicIds && topics.livesOf(topic) > 1);
+      const explained = plan.mode === 'unclean' || (!plan.cluster.topicIds && topics.incarnationsOf(topic) > 1);
       if (explained) continue;
       report({
         property: 'no loss is reported where nothing was lost',

@@ -210,7 +210,7 @@ function noteEvent({ coverage, ledger, topics, trace }: World, session: Session,
   const trigger = 'trigger' in event ? ` (${event.trigger})` : '';
   coverage.add(`event: ${event.type}${trigger}`);
   if (event.type === 'topic-recreated') {
-    ledger.recreated(session, event.topic, topics.lifeWithId(event.topic, event.topicId));
+    ledger.recreated(session, event.topic, topics.incarnationWithId(event.topic, event.topicId));
   }
   if (event.type === 'data-loss-suspected') session.suspected.add(event.topic);
   trace.note(`session ${session.id}`, () => {

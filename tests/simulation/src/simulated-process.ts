@@ -16,9 +16,9 @@ export class SimulatedProcess {
     this.runtime = {
       monotonicMs: () => world.monotonicMs(),
       wallClockMs: () => world.wallClockMs(),
-      schedule: (delayMs, callback) => world.schedule(delayMs, () => this.tell(callback)),
+      schedule: (delayMs, callback) => world.schedule(delayMs, () => this.deliver(callback)),
       cancel: (timer: TimerHandle) => world.cancel(timer),
-      endOfTurn: (callback) => world.endOfTurn(() => this.tell(callback)),
+      endOfTurn: (callback) => world.endOfTurn(() => this.deliver(callback)),
       random: () => world.random(),
     };
   }
@@ -50,7 +50,7 @@ export class SimulatedProcess {
   }
 
   /** Something reaches this process from outside: now, later or never. */
-  tell(callback: () => void): void {
+  deliver(callback: () => void): void {
     if (this.#state === 'running') callback();
     else if (this.#state === 'frozen') this.#held.push(callback);
   }
@@ -77,8 +77,8 @@ export class SimulatedProcess {
   #gate<T>(promise: Promise<T>): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       promise.then(
-        (value) => this.tell(() => resolve(value)),
-        (error: unknown) => this.tell(() => reject(error)),
+        (value) => this.deliver(() => resolve(value)),
+        (error: unknown) => this.deliver(() => reject(error)),
       );
     });
   }

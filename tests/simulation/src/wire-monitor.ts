@@ -154,7 +154,7 @@ export class WireMonitor {
     return sent;
   }
 
-  /** No byte of the attempt left: its numbers may go to another batch. */
+  /** No byte of the attempt was sent: its sequence numbers may go to another batch. */
   #neverLeft(sent: SentBatch, topic: string, partition: number): void {
     sent.attempts--;
     if (sent.attempts > 0) return;

@@ -1,7 +1,7 @@
 import type { ProducerRecord } from '@sendonce/producer-core';
-import { Dice } from './dice.ts';
 import type { LedgerEntry } from './ledger.ts';
 import type { WorkloadPlan } from './plan.ts';
+import { Rng } from './rng.ts';
 import { ProducerSession } from './session.ts';
 import { pause, type World } from './world.ts';
 
@@ -15,7 +15,7 @@ const addressings = ['partition', 'partition', 'key', 'none', 'mixed'] as const;
 export class Workload {
   readonly #world: World;
   readonly #plan: WorkloadPlan;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #addressing: (typeof addressings)[number];
   #session: ProducerSession | null = null;
   #records = 0;
@@ -24,8 +24,8 @@ export class Workload {
     this.#world = world;
     this.#plan = plan;
     const stream = world.runtime.fork(`workload ${index}`);
-    this.#dice = new Dice(() => stream.random());
-    this.#addressing = this.#dice.pick(addressings);
+    this.#rng = new Rng(() => stream.random());
+    this.#addressing = this.#rng.pick(addressings);
   }
 
   /** The producer in use; null while none came up. */
@@ -46,7 +46,7 @@ export class Workload {
         this.#burst(session);
         await this.#between(session);
       }
-      await pause(this.#world, this.#dice.gapMs(this.#plan.gapMs));
+      await pause(this.#world, this.#rng.gapMs(this.#plan.gapMs));
     }
   }
 
@@ -61,10 +61,10 @@ export class Workload {
   }
 
   #burst(session: ProducerSession): void {
-    const count = Math.min(this.#dice.int(1, this.#plan.burstMax), recordsMax - this.#records);
+    const count = Math.min(this.#rng.int(1, this.#plan.burstMax), recordsMax - this.#records);
     const { topics } = this.#world.plan.cluster;
-    if (this.#dice.chance(0.2)) {
-      const { name } = this.#dice.pick(topics);
+    if (this.#rng.chance(0.2)) {
+      const { name } = this.#rng.pick(topics);
       const entries = Array.from({ length: count }, () => this.#open(session, name));
       session.sendBatch(
         entries.map((entry) => this.#record(entry)),
@@ -72,13 +72,13 @@ export class Workload {
       );
       return;
     }
-    const enqueues = this.#dice.chance(0.4);
+    const enqueues = this.#rng.chance(0.4);
     for (let index = 0; index < count; index++) {
-      const entry = this.#open(session, this.#dice.pick(topics).name);
+      const entry = this.#open(session, this.#rng.pick(topics).name);
       const record = this.#record(entry);
       if (enqueues) {
         if (!session.enqueue(record, entry)) this.#world.coverage.add('workload: enqueue had no room');
-      } else session.send(record, entry, this.#dice.chance(0.02) ? this.#abortSoon() : undefined);
+      } else session.send(record, entry, this.#rng.chance(0.02) ? this.#abortSoon() : undefined);
     }
   }
 
@@ -86,23 +86,23 @@ export class Workload {
   async #between(session: ProducerSession): Promise<void> {
     const { coverage } = this.#world;
     const { flush, restart, crash, freeze, idle, producer } = this.#plan;
-    if (this.#dice.chance(flush)) {
+    if (this.#rng.chance(flush)) {
       coverage.add('workload: flush');
       const flushed = session.producer.flush();
-      if (this.#dice.chance(0.5)) await flushed;
+      if (this.#rng.chance(0.5)) await flushed;
     }
-    if (this.#dice.chance(restart)) {
+    if (this.#rng.chance(restart)) {
       coverage.add('workload: close');
-      const closed = session.close(this.#dice.chance(0.5) ? this.#dice.int(0, 500) : undefined);
-      if (this.#dice.chance(0.5)) await closed;
-    } else if (this.#dice.chance(crash)) {
+      const closed = session.close(this.#rng.chance(0.5) ? this.#rng.int(0, 500) : undefined);
+      if (this.#rng.chance(0.5)) await closed;
+    } else if (this.#rng.chance(crash)) {
       session.crash();
-    } else if (this.#dice.chance(freeze)) {
+    } else if (this.#rng.chance(freeze)) {
       coverage.add('workload: freeze');
-      session.freeze(this.#dice.scale(10, 2 * producer.deliveryTimeoutMs));
-    } else if (this.#dice.chance(idle)) {
+      session.freeze(this.#rng.scale(10, 2 * producer.deliveryTimeoutMs));
+    } else if (this.#rng.chance(idle)) {
       coverage.add('workload: idle');
-      await pause(this.#world, this.#dice.scale(10, 2 * this.#idleMaxMs()));
+      await pause(this.#world, this.#rng.scale(10, 2 * this.#idleMaxMs()));
     }
   }
 
@@ -114,21 +114,21 @@ export class Workload {
 
   #open(session: ProducerSession, topic: string): LedgerEntry {
     this.#records++;
-    return this.#world.ledger.open(session.session, topic, this.#dice.int(10, this.#plan.valueBytesMax));
+    return this.#world.ledger.open(session.session, topic, this.#rng.int(10, this.#plan.valueBytesMax));
   }
 
   #record({ topic, value }: LedgerEntry): ProducerRecord {
-    const addressing = this.#addressing === 'mixed' ? this.#dice.pick(addressings.slice(0, 4)) : this.#addressing;
+    const addressing = this.#addressing === 'mixed' ? this.#rng.pick(addressings.slice(0, 4)) : this.#addressing;
     if (addressing === 'none') return { topic, value };
-    if (addressing === 'key') return { topic, value, key: `key ${this.#dice.int(0, 9)}` };
+    if (addressing === 'key') return { topic, value, key: `key ${this.#rng.int(0, 9)}` };
     const partitions = Math.max(1, this.#world.topics.partitionsOf(topic));
-    return { topic, value, partition: this.#dice.int(0, partitions - 1) };
+    return { topic, value, partition: this.#rng.int(0, partitions - 1) };
   }
 
   #abortSoon(): AbortSignal {
     const controller = new AbortController();
     this.#world.coverage.add('workload: abort');
-    this.#world.runtime.schedule(this.#dice.int(0, 100), () => controller.abort());
+    this.#world.runtime.schedule(this.#rng.int(0, 100), () => controller.abort());
     return controller.signal;
   }
 }

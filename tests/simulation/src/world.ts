@@ -1,15 +1,15 @@
 import type { ProducerHooks } from '@sendonce/producer-core';
 import type { Coverage } from './coverage.ts';
+import type { Environment } from './environment.ts';
 import type { Violation } from './evidence.ts';
 import type { Ledger, Session } from './ledger.ts';
-import type { Stage } from './stage.ts';
-import type { TopicLives } from './topic-lives.ts';
+import type { TopicIncarnations } from './topic-incarnations.ts';
 import type { Trace } from './trace.ts';
 import type { SimulatedNetwork } from './wire/simulated-network.ts';
 
 /** What the parts of one run share. */
-export interface World extends Stage {
-  readonly topics: TopicLives;
+export interface World extends Environment {
+  readonly topics: TopicIncarnations;
   /** Where producers reach the cluster over connections, and not by the memory broker's transport. */
   readonly network: SimulatedNetwork | null;
   readonly ledger: Ledger;

@@ -2,7 +2,7 @@ import { alignedRows, type Connection, type ConnectionFlags, connectionOf } from
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { howToSetPostgres, openPostgres, type PostgresFlags, readPostgres } from '../databases/postgres.ts';
 import { howToSetRedis, openRedis, readRedis } from '../databases/redis.ts';
-import { judgePostgres, judgeRedis } from '../doctor/database-checks.ts';
+import { checkPostgres, checkRedis } from '../doctor/database-checks.ts';
 import { examineKafka } from '../doctor/examine-kafka.ts';
 import { exitCodeOf, type Finding, findingOf, type Status, skipped } from '../doctor/finding.ts';
 import { type Fact, factOf, type PostgresFacts, Unknown } from '../model/facts.ts';
@@ -43,8 +43,8 @@ export async function doctor(
     ...(kafka
       ? await examineKafka(kafka, topics, { retryTopics, deadLetterTopics, keyRetentionMs }, session)
       : notSet('kafka', 'Set --brokers or KAFKA_BROKERS.')),
-    ...(postgres ? judgePostgres(postgres) : notSet('postgres', howToSetPostgres)),
-    ...(nodes ? judgeRedis(nodes) : notSet('redis', howToSetRedis)),
+    ...(postgres ? checkPostgres(postgres) : notSet('postgres', howToSetPostgres)),
+    ...(nodes ? checkRedis(nodes) : notSet('redis', howToSetRedis)),
   ];
   return { json: { findings }, lines: linesOf(findings), exitCode: exitCodeOf(findings, flags.strict ?? false) };
 }

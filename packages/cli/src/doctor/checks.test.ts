@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { type OpenTransaction, type PostgresFacts, type TopicFacts, Unknown } from '../model/facts.ts';
-import { judgeConnection } from './connection-checks.ts';
-import { judgePostgres } from './database-checks.ts';
+import { checkConnection } from './connection-checks.ts';
+import { checkPostgres } from './database-checks.ts';
 import type { Finding } from './finding.ts';
-import { judgeProducers } from './producer-checks.ts';
-import { judgeTopics } from './topic-checks.ts';
+import { checkProducers } from './producer-checks.ts';
+import { checkTopics } from './topic-checks.ts';
 
 const statusOf = (findings: readonly Finding[], wanted: string): string =>
   findings.flatMap(({ check, status }) => (check.endsWith(`.${wanted}`) ? [status] : [])).join();
@@ -30,13 +30,13 @@ test.for([
   ['a compacted orders-DLT', [topic('orders-DLT', 3, 3, { 'cleanup.policy': 'compact' })], 'retry-topics', 'failed'],
   ['a compacted "retrying"', [topic('retrying', 3, 3, { 'cleanup.policy': 'compact' })], 'retry-topics', 'skipped'],
 ] as const)('topics: %s', ([, topics, check, status]) => {
-  const findings = judgeTopics(topics, { retryTopics: [], deadLetterTopics: [], keyRetentionMs: 1_000 });
+  const findings = checkTopics(topics, { retryTopics: [], deadLetterTopics: [], keyRetentionMs: 1_000 });
   expect(statusOf(findings, check)).toBe(status);
 });
 
 test('a finding names a few topics in its message, and all of them as subjects', () => {
   const topics = Array.from('abcdefg', (name) => topic(name, 1, 1));
-  const [finding] = judgeTopics(topics, { retryTopics: [], deadLetterTopics: [], keyRetentionMs: null });
+  const [finding] = checkTopics(topics, { retryTopics: [], deadLetterTopics: [], keyRetentionMs: null });
   expect(finding).toMatchObject({
     message: expect.stringMatching(/^a, b, c, d, e and 2 more: /),
     subjects: [...'abcdefg'],
@@ -52,7 +52,7 @@ test.for<[OpenTransaction['coordinator'], number, string]>([
 ])('a transaction whose coordinator is %j, idle for %i ms, is %s', ([coordinator, idleMs, status]) => {
   const transactions = [{ producerId: 1n, startOffset: 0n, idleMs, coordinator }];
   expect(
-    statusOf(judgeProducers([{ name: 'a-0', state: { lastSequences: [], transactions } }]), 'hanging-transactions'),
+    statusOf(checkProducers([{ name: 'a-0', state: { lastSequences: [], transactions } }]), 'hanging-transactions'),
   ).toBe(status);
 });
 
@@ -62,7 +62,7 @@ test.for([
   [1_000, 5, 'warning'],
 ] as const)('churn: %i producers up to sequence number %i are %s', ([count, sequence, status]) => {
   const state = { lastSequences: Array(count).fill(sequence), transactions: [] };
-  expect(statusOf(judgeProducers([{ name: 'a-0', state }]), 'producer-churn')).toBe(status);
+  expect(statusOf(checkProducers([{ name: 'a-0', state }]), 'producer-churn')).toBe(status);
 });
 
 test.for([
@@ -71,7 +71,7 @@ test.for([
   ['SSL://kafka.invalid:9093', undefined, [], 'ok'],
   ['kafka.invalid:9093', true, ['Certificates are not verified.'], 'warning'],
 ] as const)('TLS to %s with ssl %s and caveats %j is %s', ([brokers, ssl, limits, status]) => {
-  expect(statusOf(judgeConnection({ options: { brokers, ssl }, limits, brokers: [] }), 'tls')).toBe(status);
+  expect(statusOf(checkConnection({ options: { brokers, ssl }, limits, brokers: [] }), 'tls')).toBe(status);
 });
 
 const schema = { version: 4, requiredVersion: 3, latestVersion: 4, missing: [] };
@@ -91,5 +91,5 @@ test.for<[Partial<PostgresFacts>, string, string]>([
 ])('Postgres with %j: %s is %s', ([changes, check, status]) => {
   const settings = { version: '17', isStandby: false, fsync: 'on', synchronousCommit: 'on', keyRetentionMs: null };
   const replicas = [{ name: 'standby', syncState: 'sync' }];
-  expect(statusOf(judgePostgres({ ...settings, replicas, schemas: [], ...changes }), check)).toBe(status);
+  expect(statusOf(checkPostgres({ ...settings, replicas, schemas: [], ...changes }), check)).toBe(status);
 });

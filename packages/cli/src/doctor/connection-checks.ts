@@ -3,10 +3,10 @@ import { type Fact, Unknown } from '../model/facts.ts';
 import { counted, reasonOf } from '../model/text.ts';
 import {
   type Assessment,
+  checkEach,
   type Finding,
   failed,
   findingOf,
-  judgeEach,
   notConnected,
   ok,
   skipped,
@@ -23,7 +23,7 @@ export interface ConnectionFacts {
   readonly brokers: readonly { readonly name: string; readonly response: Fact<unknown> }[];
 }
 
-export function judgeConnection({ options, limits, brokers }: ConnectionFacts): Finding[] {
+export function checkConnection({ options, limits, brokers }: ConnectionFacts): Finding[] {
   const unreachable = 'Make the address in its advertised.listeners reachable from here, with the same TLS and SASL.';
   const { sasl, ssl } = options;
   const hasCertificate = typeof ssl === 'object' && (ssl.cert ?? ssl.pfx) !== undefined;
@@ -31,18 +31,18 @@ export function judgeConnection({ options, limits, brokers }: ConnectionFacts): 
     ? ok('The handshake succeeded with a client certificate.')
     : skipped('No login is configured, and the listener needs none.', 'To log in, set the KAFKA_SASL_* variables.');
   return [
-    ...judgeEach(
+    ...checkEach(
       'kafka.connection',
       brokers,
       ({ response }) => (response instanceof Unknown ? failed(`${response.reason}.`, unreachable) : null),
       ok(`Reached ${counted(brokers.length, 'broker')}.`),
     ),
-    findingOf('kafka.tls', judgeTls(options, limits)),
+    findingOf('kafka.tls', checkTls(options, limits)),
     findingOf('kafka.login', sasl ? ok(`Logged in with ${sasl.mechanism}.`) : withoutSasl),
   ];
 }
 
-function judgeTls({ brokers, ssl }: ConnectionFacts['options'], limits: readonly string[]): Assessment {
+function checkTls({ brokers, ssl }: ConnectionFacts['options'], limits: readonly string[]): Assessment {
   const remedy = 'Use a TLS listener with KAFKA_SSL=true, and KAFKA_SSL_CA for a private authority.';
   if (limits.length > 0) return warning(limits.join(' '), remedy);
   if (ssl || /(ssl|kafkas|tls):\/\//i.test(String(brokers))) return ok('Certificates and host names are verified.');
@@ -53,7 +53,7 @@ function judgeTls({ brokers, ssl }: ConnectionFacts['options'], limits: readonly
 }
 
 /** Attributes a failed connection attempt to the step at which it failed. */
-export function judgeFailedConnection(error: unknown): Finding[] {
+export function checkFailedConnection(error: unknown): Finding[] {
   const [check, remedy] = causeOf(error);
   return connectionChecks.flatMap((each) =>
     each === check ? findingOf(check, failed(`${reasonOf(error)}.`, remedy)) : notConnected('Kafka', [each]),

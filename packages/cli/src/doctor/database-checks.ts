@@ -2,17 +2,17 @@ import { type Fact, type PostgresFacts, type RedisNodeFacts, type SchemaFacts, U
 import { counted, listed } from '../model/text.ts';
 import {
   type Assessment,
+  checkEach,
   type Finding,
   failed,
   findingOf,
-  judgeEach,
   notConnected,
   ok,
   unknown,
   warning,
 } from './finding.ts';
 
-export function judgePostgres(facts: Fact<PostgresFacts>): Finding[] {
+export function checkPostgres(facts: Fact<PostgresFacts>): Finding[] {
   if (facts instanceof Unknown) {
     return [
       findingOf('postgres.connection', failed(`${facts.reason}.`, 'Check the server, the URL and the password.')),
@@ -24,13 +24,13 @@ export function judgePostgres(facts: Fact<PostgresFacts>): Finding[] {
     : ok(`Connected to PostgreSQL ${facts.version}.`);
   return [
     findingOf('postgres.connection', connection),
-    findingOf('postgres.fsync', judgeDurability(facts)),
-    ...judgeReplicas(facts),
-    ...judgeMigrations(facts),
+    findingOf('postgres.fsync', checkDurability(facts)),
+    ...checkReplicas(facts),
+    ...checkMigrations(facts),
   ];
 }
 
-function judgeDurability({ fsync, synchronousCommit }: PostgresFacts): Assessment {
+function checkDurability({ fsync, synchronousCommit }: PostgresFacts): Assessment {
   if (fsync !== 'on')
     return failed('fsync is off: a power failure can lose commits, with their keys and events.', 'Set fsync = on.');
   if (synchronousCommit !== 'off') return ok('Commits wait for the disk.');
@@ -40,13 +40,13 @@ function judgeDurability({ fsync, synchronousCommit }: PostgresFacts): Assessmen
   );
 }
 
-function judgeReplicas({ replicas, synchronousCommit, isStandby }: PostgresFacts): Finding[] {
+function checkReplicas({ replicas, synchronousCommit, isStandby }: PostgresFacts): Finding[] {
   const check = 'postgres.replicas';
   const grant = 'Grant pg_monitor to this role.';
   if (isStandby) return notConnected('the primary', [check]);
   if (replicas instanceof Unknown) return [findingOf(check, unknown(replicas, grant))];
   const waitsForReplicas = synchronousCommit !== 'off' && synchronousCommit !== 'local';
-  const judge = ({ syncState }: (typeof replicas)[number]): Assessment | null => {
+  const evaluate = ({ syncState }: (typeof replicas)[number]): Assessment | null => {
     if (syncState === null) return unknown(new Unknown('this role may not see whether it is synchronous'), grant);
     if (waitsForReplicas && (syncState === 'sync' || syncState === 'quorum')) return null;
     return warning(
@@ -56,32 +56,32 @@ function judgeReplicas({ replicas, synchronousCommit, isStandby }: PostgresFacts
   };
   const sound =
     replicas.length === 0 ? 'No replica is connected.' : `${counted(replicas.length, 'replica')}, all synchronous.`;
-  return judgeEach(check, replicas, judge, ok(sound));
+  return checkEach(check, replicas, evaluate, ok(sound));
 }
 
 const isAbsent = ({ version, retentionMs }: SchemaFacts): boolean => version === 0 && !retentionMs;
 
-function judgeMigrations({ schemas }: PostgresFacts): Finding[] {
+function checkMigrations({ schemas }: PostgresFacts): Finding[] {
   const remedy = 'Start the client without migrate: false, or run ensureSchema() as the owner of the tables.';
   const elsewhere = `${remedy} For other names, pass --outbox-table or --keys-table.`;
   // A service may use only the outbox, or only deduplication.
   const hasNone = schemas.every(({ schema }) => !(schema instanceof Unknown) && isAbsent(schema));
-  const judge = (schema: SchemaFacts): Assessment | null => {
+  const evaluate = (schema: SchemaFacts): Assessment | null => {
     const { version, requiredVersion, latestVersion, missing } = schema;
     if (isAbsent(schema)) return (hasNone ? failed : warning)('No migration has been applied.', elsewhere);
     if (missing.length > 0) return failed(`Dropped: ${listed(missing)}.`, remedy);
     if (version >= latestVersion) return null;
     return (version < requiredVersion ? failed : warning)(`Migrations up to ${latestVersion} are pending.`, remedy);
   };
-  return judgeEach(
+  return checkEach(
     'postgres.migrations',
     schemas.map(({ table, schema }) => ({ name: table, schema })),
-    ({ schema }) => (schema instanceof Unknown ? unknown(schema, 'Use the service’s own role.') : judge(schema)),
+    ({ schema }) => (schema instanceof Unknown ? unknown(schema, 'Use the service’s own role.') : evaluate(schema)),
     ok(`${schemas.map(({ table }) => table).join(' and ')} are up to date.`),
   );
 }
 
-export function judgeRedis(nodes: Fact<readonly RedisNodeFacts[]>): Finding[] {
+export function checkRedis(nodes: Fact<readonly RedisNodeFacts[]>): Finding[] {
   if (nodes instanceof Unknown) {
     return [
       findingOf('redis.connection', failed(`${nodes.reason}.`, 'Check the server, the URL and the password.')),
@@ -104,7 +104,7 @@ export function judgeRedis(nodes: Fact<readonly RedisNodeFacts[]>): Finding[] {
   );
   return [
     findingOf('redis.connection', ok('Connected.')),
-    ...judgeEach('redis.eviction', nodes, eviction, ok(`Keys are never evicted on ${counted(nodes.length, 'node')}.`)),
-    ...judgeEach('redis.persistence', nodes, persistence, ok('The append-only file is on.')),
+    ...checkEach('redis.eviction', nodes, eviction, ok(`Keys are never evicted on ${counted(nodes.length, 'node')}.`)),
+    ...checkEach('redis.persistence', nodes, persistence, ok('The append-only file is on.')),
   ];
 }

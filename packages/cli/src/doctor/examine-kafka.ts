@@ -5,10 +5,10 @@ import { readProducers } from '../kafka/producers.ts';
 import { withConfigs } from '../kafka/topic-configs.ts';
 import { factOf, type ProducerFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
-import { judgeConnection, judgeFailedConnection } from './connection-checks.ts';
+import { checkConnection, checkFailedConnection } from './connection-checks.ts';
 import { type Finding, notConnected } from './finding.ts';
-import { judgeProducers, producerChecks } from './producer-checks.ts';
-import { judgeTopics, type TopicExpectations, topicChecks } from './topic-checks.ts';
+import { checkProducers, producerChecks } from './producer-checks.ts';
+import { checkTopics, type TopicExpectations, topicChecks } from './topic-checks.ts';
 
 /** Without `names`, it examines every topic that this user may describe. */
 export async function examineKafka(
@@ -39,11 +39,11 @@ export async function examineKafka(
     );
     const partitions = layouts.flatMap(({ partitions }) => (partitions instanceof Unknown ? [] : (partitions ?? [])));
     return [
-      ...judgeConnection({ options, limits: transport.limits ?? [], brokers }),
-      ...judgeTopics(topics, expected),
-      ...judgeProducers([...hidden, ...(await readProducers(cluster, partitions, session))]),
+      ...checkConnection({ options, limits: transport.limits ?? [], brokers }),
+      ...checkTopics(topics, expected),
+      ...checkProducers([...hidden, ...(await readProducers(cluster, partitions, session))]),
     ];
   } catch (error) {
-    return [...judgeFailedConnection(error), ...notConnected('Kafka', [...topicChecks, ...producerChecks])];
+    return [...checkFailedConnection(error), ...notConnected('Kafka', [...topicChecks, ...producerChecks])];
   }
 }

@@ -35,15 +35,15 @@ export function notConnected(server: string, checks: readonly string[]): Finding
   return checks.map((check) => findingOf(check, assessment));
 }
 
-/** One finding for each distinct assessment, or `sound` if `judge` has none. */
-export function judgeEach<T extends { readonly name: string }>(
+/** One finding for each distinct assessment, or `sound` if `evaluate` has none. */
+export function checkEach<T extends { readonly name: string }>(
   check: string,
   subjects: readonly T[],
-  judge: (subject: T) => Assessment | readonly Assessment[] | null,
+  evaluate: (subject: T) => Assessment | readonly Assessment[] | null,
   sound: Assessment,
 ): Finding[] {
   const assessments = subjects.flatMap((subject) =>
-    [judge(subject) ?? []].flat().map((assessment) => ({ assessment, name: subject.name })),
+    [evaluate(subject) ?? []].flat().map((assessment) => ({ assessment, name: subject.name })),
   );
   if (assessments.length === 0) return [findingOf(check, sound)];
   return Array.from(Map.groupBy(assessments, ({ assessment }) => JSON.stringify(assessment)).values(), (same) => {

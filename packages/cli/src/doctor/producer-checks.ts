@@ -1,6 +1,6 @@
 import { type OpenTransaction, type ProducerFacts, Unknown } from '../model/facts.ts';
 import { counted } from '../model/text.ts';
-import { type Assessment, type Finding, failed, judgeEach, ok, unknown, warning } from './finding.ts';
+import { type Assessment, checkEach, type Finding, failed, ok, unknown, warning } from './finding.ts';
 import { noTopics } from './topic-checks.ts';
 
 export const producerChecks = ['kafka.hanging-transactions', 'kafka.producer-churn'] as const;
@@ -15,25 +15,25 @@ const shortLivedRecords = 5;
 const grant =
   'This needs Kafka 3.0, a leader for each partition, READ on the topics and DESCRIBE on transactional IDs.';
 
-export function judgeProducers(partitions: readonly ProducerFacts[]): Finding[] {
+export function checkProducers(partitions: readonly ProducerFacts[]): Finding[] {
   const sound = partitions.length > 0 ? ok(`None on ${counted(partitions.length, 'partition')}.`) : noTopics;
   return [
-    ...judgeEach(
+    ...checkEach(
       'kafka.hanging-transactions',
       partitions,
-      ({ state }) => (state instanceof Unknown ? unknown(state, grant) : state.transactions.flatMap(judgeTransaction)),
+      ({ state }) => (state instanceof Unknown ? unknown(state, grant) : state.transactions.flatMap(checkTransaction)),
       sound,
     ),
-    ...judgeEach(
+    ...checkEach(
       'kafka.producer-churn',
       partitions,
-      ({ state }) => (state instanceof Unknown ? unknown(state, grant) : judgeChurn(state.lastSequences)),
+      ({ state }) => (state instanceof Unknown ? unknown(state, grant) : checkChurn(state.lastSequences)),
       sound,
     ),
   ];
 }
 
-function judgeTransaction({ producerId, startOffset, idleMs, coordinator }: OpenTransaction): Assessment[] {
+function checkTransaction({ producerId, startOffset, idleMs, coordinator }: OpenTransaction): Assessment[] {
   if (coordinator === 'tracks') return [];
   if (coordinator instanceof Unknown) return [unknown(coordinator, grant)];
   const transaction = `producer ${producerId} has an open transaction at offset ${startOffset}`;
@@ -49,7 +49,7 @@ function judgeTransaction({ producerId, startOffset, idleMs, coordinator }: Open
   ];
 }
 
-function judgeChurn(lastSequences: readonly number[]): Assessment | null {
+function checkChurn(lastSequences: readonly number[]): Assessment | null {
   const shortLived = lastSequences.filter((sequence) => sequence < shortLivedRecords).length;
   const problem =
     shortLived >= manyShortLived

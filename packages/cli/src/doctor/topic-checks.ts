@@ -2,10 +2,10 @@ import { type Fact, type PartitionLayout, type TopicFacts, Unknown } from '../mo
 import { counted, durationText } from '../model/text.ts';
 import {
   type Assessment,
+  checkEach,
   type Finding,
   failed,
   findingOf,
-  judgeEach,
   ok,
   skipped,
   unknown,
@@ -33,29 +33,29 @@ const deadLetterName = /(^|[._-])(dlq|dlt|dead[._-]?letters?|parked)($|[._-])/i;
 const grant = 'Grant DESCRIBE and DESCRIBE_CONFIGS on the topics, or name only those that this user may describe.';
 const missing = failed('The topic does not exist.', 'Create it, for example with ensureTopics, or correct the name.');
 
-export function judgeTopics(topics: readonly TopicFacts[], expected: TopicExpectations): Finding[] {
+export function checkTopics(topics: readonly TopicFacts[], expected: TopicExpectations): Finding[] {
   const isDeadLetter = ({ name }: TopicFacts) => expected.deadLetterTopics.includes(name) || deadLetterName.test(name);
   const isRetry = ({ name }: TopicFacts) => expected.retryTopics.includes(name) || retryName.test(name);
   const failureTopics = topics.filter((topic) => isRetry(topic) || isDeadLetter(topic));
   const existing = topics.filter(({ partitions }) => partitions !== null);
   const absent = topics.filter((topic) => topic.partitions === null && !failureTopics.includes(topic));
-  const forEach = (check: string, judge: (topic: TopicFacts) => Assessment | null, sound: string): Finding[] =>
-    judgeEach(
+  const forEach = (check: string, evaluate: (topic: TopicFacts) => Assessment | null, sound: string): Finding[] =>
+    checkEach(
       check,
       existing,
-      judge,
+      evaluate,
       existing.length > 0 ? ok(`${sound} on ${counted(existing.length, 'topic')}.`) : noTopics,
     );
   const hasNamed = expected.retryTopics.length + expected.deadLetterTopics.length > 0;
   return [
-    ...(absent.length > 0 ? judgeEach('kafka.topics', absent, () => missing, missing) : []),
-    ...forEach('kafka.replication-factor', judgeReplicationFactor, 'At least 3 replicas'),
-    ...forEach('kafka.min-insync-replicas', judgeMinInSync, 'At least 2, with a replica to spare,'),
-    ...forEach('kafka.unclean-elections', judgeUncleanElections, 'Disabled'),
-    ...judgeEach(
+    ...(absent.length > 0 ? checkEach('kafka.topics', absent, () => missing, missing) : []),
+    ...forEach('kafka.replication-factor', checkReplicationFactor, 'At least 3 replicas'),
+    ...forEach('kafka.min-insync-replicas', checkMinInSync, 'At least 2, with a replica to spare,'),
+    ...forEach('kafka.unclean-elections', checkUncleanElections, 'Disabled'),
+    ...checkEach(
       'kafka.retry-topics',
       failureTopics,
-      judgeFailureTopic,
+      checkFailureTopic,
       hasNamed
         ? ok(`${counted(failureTopics.length, 'retry or dead-letter topic')}, none missing or compacted.`)
         : skipped(
@@ -64,7 +64,7 @@ export function judgeTopics(topics: readonly TopicFacts[], expected: TopicExpect
           ),
     ),
     // A dead letter has had no effect, so it needs no key. Topics with a leading underscore belong to Kafka and its tools.
-    ...judgeRetention(
+    ...checkRetention(
       existing.filter((topic) => !topic.name.startsWith('_') && !isDeadLetter(topic)),
       expected.keyRetentionMs,
     ),
@@ -78,24 +78,24 @@ export const noTopics: Assessment = unknown(
 
 function withPartitions(
   { partitions }: TopicFacts,
-  judge: (fewest: (field: 'replicas' | 'inSyncReplicas') => number) => Assessment | null,
+  evaluate: (fewest: (field: 'replicas' | 'inSyncReplicas') => number) => Assessment | null,
 ): Assessment | null {
   if (partitions instanceof Unknown) return unknown(partitions, grant);
   const layout: readonly PartitionLayout[] = partitions ?? [];
-  return judge((field) => layout.reduce((least, each) => Math.min(least, each[field]), Number.POSITIVE_INFINITY));
+  return evaluate((field) => layout.reduce((least, each) => Math.min(least, each[field]), Number.POSITIVE_INFINITY));
 }
 
 function withConfig(
   { configs }: TopicFacts,
   name: string,
-  judge: (value: string) => Assessment | null,
+  evaluate: (value: string) => Assessment | null,
 ): Assessment | null {
   if (configs instanceof Unknown) return unknown(configs, grant);
   const value = configs.get(name);
-  return value ? judge(value) : unknown(new Unknown(`the broker does not report ${name}`), 'Ask your provider.');
+  return value ? evaluate(value) : unknown(new Unknown(`the broker does not report ${name}`), 'Ask your provider.');
 }
 
-function judgeReplicationFactor(topic: TopicFacts): Assessment | null {
+function checkReplicationFactor(topic: TopicFacts): Assessment | null {
   const remedy = 'In production, use 3 brokers and 3 replicas. kafka-reassign-partitions.sh adds replicas.';
   return withPartitions(topic, (fewest) => {
     if (fewest('replicas') < 2)
@@ -106,7 +106,7 @@ function judgeReplicationFactor(topic: TopicFacts): Assessment | null {
   });
 }
 
-function judgeMinInSync(topic: TopicFacts): Assessment | null {
+function checkMinInSync(topic: TopicFacts): Assessment | null {
   const remedy = 'Set min.insync.replicas=2, with replication factor 3.';
   return withConfig(topic, 'min.insync.replicas', (value) =>
     withPartitions(topic, (fewest) => {
@@ -124,7 +124,7 @@ function judgeMinInSync(topic: TopicFacts): Assessment | null {
   );
 }
 
-function judgeUncleanElections(topic: TopicFacts): Assessment | null {
+function checkUncleanElections(topic: TopicFacts): Assessment | null {
   return withConfig(topic, 'unclean.leader.election.enable', (value) =>
     value.toLowerCase() === 'false'
       ? null
@@ -135,7 +135,7 @@ function judgeUncleanElections(topic: TopicFacts): Assessment | null {
   );
 }
 
-function judgeFailureTopic(topic: TopicFacts): Assessment | null {
+function checkFailureTopic(topic: TopicFacts): Assessment | null {
   if (topic.partitions === null) return missing;
   return withConfig(topic, 'cleanup.policy', (policy) =>
     policy.includes('compact')
@@ -147,13 +147,13 @@ function judgeFailureTopic(topic: TopicFacts): Assessment | null {
   );
 }
 
-function judgeRetention(topics: readonly TopicFacts[], keyRetentionMs: Fact<number | null>): Finding[] {
+function checkRetention(topics: readonly TopicFacts[], keyRetentionMs: Fact<number | null>): Finding[] {
   const check = 'kafka.retention';
   const howToSet = 'Pass the deduplicator’s retentionMs as --key-retention, such as 7d.';
   if (keyRetentionMs instanceof Unknown) return [findingOf(check, unknown(keyRetentionMs, howToSet))];
   if (keyRetentionMs === null) return [findingOf(check, skipped('No deduplication store is in use.', howToSet))];
   const keys = durationText(keyRetentionMs);
-  const judge = (topic: TopicFacts): Assessment | null =>
+  const evaluate = (topic: TopicFacts): Assessment | null =>
     withConfig(topic, 'cleanup.policy', (policy) =>
       withConfig(topic, 'retention.ms', (value) => {
         const retentionMs = policy.includes('delete') && Number(value) >= 0 ? Number(value) : Number.POSITIVE_INFINITY;
@@ -164,10 +164,10 @@ function judgeRetention(topics: readonly TopicFacts[], keyRetentionMs: Fact<numb
         );
       }),
     );
-  return judgeEach(
+  return checkEach(
     check,
     topics,
-    judge,
+    evaluate,
     topics.length > 0 ? ok(`No topic keeps records for longer than keys, ${keys}.`) : noTopics,
   );
 }

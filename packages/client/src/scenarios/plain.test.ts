@@ -108,10 +108,10 @@ describe('ensureTopics', () => {
 
   it('waits for brokers, and names the option when it gives up', async () => {
     const kafka = createMemoryCluster({ brokers: 1 });
-    const [pollOptions, hasty] = [await start({ kafka }), await start({ kafka, waitForBrokersMs: 1 })];
+    const [pollOptions, shortTimeout] = [await start({ kafka }), await start({ kafka, waitForBrokersMs: 1 })];
     kafka.broker(1).kill();
     const creating = pollOptions.sendonce.ensureTopics({ refunds: {} });
-    await expect(hasty.sendonce.ensureTopics({ refunds: {} })).rejects.toThrow('Gave up after waitForBrokersMs');
+    await expect(shortTimeout.sendonce.ensureTopics({ refunds: {} })).rejects.toThrow('Gave up after waitForBrokersMs');
     kafka.broker(1).restart();
     await creating;
     expect(kafka.records('refunds')).toEqual([]);

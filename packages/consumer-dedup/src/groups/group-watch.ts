@@ -65,19 +65,19 @@ export class StoreGroupWatch implements GroupWatch {
     // The sum grows with each check of any member, as a time would.
     this.#checks++;
     const checks = new Map<string, number>();
-    for (const other of this.#rivalsInProcess()) {
+    for (const other of this.#otherGroupsInProcess()) {
       const { groupId } = other.#reader;
       checks.set(groupId, (checks.get(groupId) ?? 0) + other.#checks);
     }
     this.#inProcess.update(checks);
     const announced = await this.#context.whenOpen(() => this.#announce());
-    if (announced !== undefined) this.#inStore.update(this.#latestOfRivals(announced));
+    if (announced !== undefined) this.#inStore.update(this.#latestOfOtherGroups(announced));
     return this.#report();
   }
 
   checkProcess(): Error | null {
     if (this.#error !== null || this.#watches.size === 1) return this.#error;
-    const other = this.#rivalsInProcess().find((each) => !each.#closesLate);
+    const other = this.#otherGroupsInProcess().find((each) => !each.#closesLate);
     if (other === undefined) return null;
     this.#inProcess.confirm(other.#reader.groupId, other.#checks);
     return this.#report();
@@ -87,14 +87,14 @@ export class StoreGroupWatch implements GroupWatch {
     this.#watches.delete(this);
   }
 
-  #rivalsInProcess(): StoreGroupWatch[] {
+  #otherGroupsInProcess(): StoreGroupWatch[] {
     const { namespace } = this.#context.settings;
     return [...this.#watches].filter(
       (other) => other.#context.settings.namespace === namespace && competes(this.#reader, other.#reader),
     );
   }
 
-  #latestOfRivals(announced: readonly Announcement[]): ReadonlyMap<string, number> {
+  #latestOfOtherGroups(announced: readonly Announcement[]): ReadonlyMap<string, number> {
     const latest = new Map<string, number>();
     for (const { entry, atMs } of announced) {
       const other = readerIn(entry);

@@ -57,7 +57,7 @@ export class ClusterView {
   }
 
   /** As {@link refresh}, with a request that is sent after this call. */
-  async refreshAnew(): Promise<void> {
+  async refreshAfterNow(): Promise<void> {
     if (this.#refreshing !== null) await Promise.allSettled([this.#refreshing]);
     await this.refresh();
   }

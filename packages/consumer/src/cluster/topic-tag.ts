@@ -17,6 +17,6 @@ export function topicTagOf(clusterId: string | undefined, topic: string, topicId
  * Whether the tags are of two topics that had the same name in the same cluster. A commit with a tag from elsewhere was copied on purpose,
  * as by MirrorMaker, which translates the offset and keeps the metadata.
  */
-export function areNamesakes(one: string, other: string): boolean {
+export function areIncarnationsOfOneTopic(one: string, other: string): boolean {
   return one !== other && one.slice(0, scopeLength) === other.slice(0, scopeLength);
 }

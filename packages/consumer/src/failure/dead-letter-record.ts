@@ -71,7 +71,7 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
     'error-code': typeof code === 'string' ? code.slice(0, errorTextMax) : undefined,
   };
   // The innermost message, without the error's name.
-  const gist = (reasons.at(-1) ?? '').replace(/^\w*Error: /, '');
+  const rootReason = (reasons.at(-1) ?? '').replace(/^\w*Error: /, '');
   const own = headersToKeep(message, from !== message, isDelayed);
   const positions = from === message ? positionsAfter(message, failure.topicId) : positionsKept(message);
   const recordWith = (added: Headers, provenance: Provenance): MovedRecord => ({
@@ -84,7 +84,7 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
     recordWith(positions, full),
     recordWith(positions, { ...full, error: joinedReasons(reasons, 100) }),
     recordWith([], { ...least, error: joinedReasons(reasons, 100), 'error-code': full['error-code'] }),
-    recordWith([], { ...least, error: joinedReasons([gist], 30) }),
+    recordWith([], { ...least, error: joinedReasons([rootReason], 30) }),
     recordWith([], least),
   ];
 }

@@ -119,7 +119,7 @@ export class Recovery {
     this.#failures.set(partition, (this.#failures.get(partition) ?? 0) + 1);
     this.#needsMetadata.add(partition);
     partition.fetching.validate(null);
-    partition.doubtTopic();
+    partition.unconfirmTopic();
   }
 
   /** Refreshes metadata with exponential backoff, so that a leaderless partition costs almost nothing. */

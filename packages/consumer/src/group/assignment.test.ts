@@ -160,8 +160,8 @@ test('of two members that claim a partition the one with the later generation ke
 });
 
 test('a subscription survives encoding and decoding', () => {
-  const said = { topics: ['a', 'b'], owned: [{ topic: 'a', partition: 3 }], generation: 9 };
-  expect(decodeSubscription('m', encodeSubscription(said))).toEqual({ memberId: 'm', ...said });
+  const declared = { topics: ['a', 'b'], owned: [{ topic: 'a', partition: 3 }], generation: 9 };
+  expect(decodeSubscription('m', encodeSubscription(declared))).toEqual({ memberId: 'm', ...declared });
 });
 
 describe('assignment is fast for any group', () => {
@@ -190,7 +190,7 @@ describe('assignment is fast for any group', () => {
   });
 
   test('an implausibly large group is refused', () => {
-    const dealing = () => assignPartitions('range', membersOf(1_000, 'a'), new Map([['a', 20_000]]));
-    expect(dealing).toThrow(expect.objectContaining({ code: 'GROUP_TOO_LARGE' }));
+    const assigning = () => assignPartitions('range', membersOf(1_000, 'a'), new Map([['a', 20_000]]));
+    expect(assigning).toThrow(expect.objectContaining({ code: 'GROUP_TOO_LARGE' }));
   });
 });

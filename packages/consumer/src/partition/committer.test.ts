@@ -131,7 +131,7 @@ function setUp({ intervalMs = 0 as number | null, inTransactions = false } = {})
     intervalMs,
     transactions: inTransactions ? transactions : undefined,
     partitions: new Map([first, second].map((each) => [each.name, each])),
-    cluster: { isMissing: () => broker.isTopicMissing, refreshAnew: async () => {} },
+    cluster: { isMissing: () => broker.isTopicMissing, refreshAfterNow: async () => {} },
     coordinator: { request, actionFor: groupActionFor },
     errors: {
       find: (source: string) => errors.has(source),

@@ -168,7 +168,7 @@ export class Partition implements TopicPartition {
     this.#topicConfirmedAtMs = atMs;
   }
 
-  doubtTopic(): void {
+  unconfirmTopic(): void {
     this.#topicConfirmedAtMs = Number.NEGATIVE_INFINITY;
   }
 
@@ -311,7 +311,7 @@ export class Partition implements TopicPartition {
 
   #change(): void {
     this.#changes++;
-    this.doubtTopic();
+    this.unconfirmTopic();
     // A paused partition must not keep its turn. Its worker queues again if it still needs to.
     if (this.isPaused) this.buffer.budget.stopWaiting(this.buffer.account);
     this.wake();

@@ -2,7 +2,7 @@ import { listOffsets, offsetFetch, protocolErrorCodes, protocolErrorName } from 
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { areNamesakes } from '../cluster/topic-tag.ts';
+import { areIncarnationsOfOneTopic } from '../cluster/topic-tag.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
@@ -82,10 +82,10 @@ async function dropOfDeletedTopics(offsets: Map<string, GroupOffset>, cluster: C
     ({ topic, topicTag }) => topicTag !== null && topicTag !== tagOf(topic) && cluster.isSubscribed(topic),
   );
   // Only metadata that is newer than the commit shows which of the two is outdated.
-  if (doubtful.length > 0) await cluster.refreshAnew();
+  if (doubtful.length > 0) await cluster.refreshAfterNow();
   for (const offset of doubtful) {
     const tag = tagOf(offset.topic);
-    if (tag === null || !areNamesakes(offset.topicTag!, tag)) continue;
+    if (tag === null || !areIncarnationsOfOneTopic(offset.topicTag!, tag)) continue;
     offsets.delete(nameOf(offset));
     cluster.noteRecreated(offset.topic);
   }

@@ -9,7 +9,7 @@ import {
   createConsumer,
   type DedupOutcome,
   type MessageDeduplicator,
-  type ReadPlace,
+  type ReadPosition,
   retryThenDeadLetter,
   UnprocessableError,
 } from '../index.ts';
@@ -66,7 +66,7 @@ test(
 test('H4: messages with a conflicting or missing key are dead-lettered at the first attempt', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
   const handled: string[] = [];
-  const parked: ConsumerMessage[] = [];
+  const deadLetters: ConsumerMessage[] = [];
   await group.play(async () => {
     await group.send(['pays 5'], 0, keyed('order-1'));
     await group.send(['pays 5,000'], 0, keyed('order-1'));
@@ -79,11 +79,11 @@ test('H4: messages with a conflicting or missing key are dead-lettered at the fi
       onFailure: retryThenDeadLetter({ producer, topic: 'failed' }),
     });
     await group.until(() => group.committed() === 4);
-    await group.consume({ groupId: 'support', topics: ['failed'], handle: (message) => parked.push(message) });
-    await group.until(() => parked.length === 2);
+    await group.consume({ groupId: 'support', topics: ['failed'], handle: (message) => deadLetters.push(message) });
+    await group.until(() => deadLetters.length === 2);
   });
   expect(handled).toEqual(['pays 5', 'last']);
-  expect(parked.map((message) => [textOf(message), String(message.headers.get('parked-error-code'))])).toEqual([
+  expect(deadLetters.map((message) => [textOf(message), String(message.headers.get('parked-error-code'))])).toEqual([
     ['pays 5,000', 'CONFLICT'],
     ['no key', 'MISSING_KEY'],
   ]);
@@ -92,8 +92,8 @@ test('H4: messages with a conflicting or missing key are dead-lettered at the fi
 
 test('the deduplicator gets the topic ID, to which offsets are scoped', async () => {
   const group = new SimulatedGroup(1);
-  const positions: ReadPlace[] = [];
-  const note = (at: ReadPlace): { readonly status: 'processed' } => {
+  const positions: ReadPosition[] = [];
+  const note = (at: ReadPosition): { readonly status: 'processed' } => {
     positions.push(at);
     return { status: 'processed' };
   };

@@ -27,8 +27,8 @@ test('waitForBrokersMs waits for brokers that start later', async () => {
     for (const broker of brokers) broker.kill();
     await expect(group.consume({ handle: () => {} })).rejects.toThrow('set waitForBrokersMs');
     const beganMs = group.runtime.monotonicMs();
-    const inVain = group.consume({ waitForBrokersMs: 5_000, handle: () => {} });
-    await expect(inVain).rejects.toThrow('Gave up after waitForBrokersMs (5000 ms)');
+    const timingOut = group.consume({ waitForBrokersMs: 5_000, handle: () => {} });
+    await expect(timingOut).rejects.toThrow('Gave up after waitForBrokersMs (5000 ms)');
     expect(group.runtime.monotonicMs() - beganMs).toBeGreaterThan(3_000);
     const starting = group.consume({ waitForBrokersMs: 60_000, handle: () => {} });
     await group.pause(20_000);

@@ -91,7 +91,7 @@ test('H3: an outage of half a minute dead-letters nothing, unless the backoff is
 
 test('H3: a message is dead-lettered with its provenance, and its offset moves only when that is acknowledged', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {} } });
-  const parked: ConsumerMessage[] = [];
+  const deadLetters: ConsumerMessage[] = [];
   await group.play(async () => {
     await group.send(['bad'], 0, {
       key: 'k',
@@ -118,13 +118,13 @@ test('H3: a message is dead-lettered with its provenance, and its offset moves o
     await group.consume({
       topics: ['payments.failed'],
       groupId: 'support',
-      handle: (message) => parked.push(message),
+      handle: (message) => deadLetters.push(message),
     });
-    await group.until(() => parked.length > 0);
+    await group.until(() => deadLetters.length > 0);
   });
-  expect(parked).toHaveLength(1);
-  const { key, headers } = parked[0]!;
-  expect([String(key), textOf(parked[0]!)]).toEqual(['k', 'bad']);
+  expect(deadLetters).toHaveLength(1);
+  const { key, headers } = deadLetters[0]!;
+  expect([String(key), textOf(deadLetters[0]!)]).toEqual(['k', 'bad']);
   expect(Object.fromEntries(headers.map(([name, value]) => [name, String(value)]))).toEqual({
     trace: '1',
     'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+$/),

@@ -52,15 +52,19 @@ async function topicIdOf({ cluster }: SimulatedGroup, topic: string): Promise<st
 
 test('a message in a retry topic is retried, and dead-lettered with its origin', async () => {
   const group = createGroup();
-  const parked: ConsumerMessage[] = [];
+  const deadLetters: ConsumerMessage[] = [];
   await group.play(async () => {
     await group.send(['one'], 0, { topic: 'payments.retry', headers: retryHeaders });
     const error = Object.assign(new Error('no such account'), { code: 'E_ACCOUNT' });
     await group.consume({ onFailure: await policyOf(group), handle: () => Promise.reject(error) });
-    await group.consume({ groupId: 'support', topics: ['failed'], handle: (message) => void parked.push(message) });
-    await group.until(() => parked.length === 1);
+    await group.consume({
+      groupId: 'support',
+      topics: ['failed'],
+      handle: (message) => void deadLetters.push(message),
+    });
+    await group.until(() => deadLetters.length === 1);
   });
-  expect(headersOf(parked[0]!)).toEqual(deadLetterHeaders);
+  expect(headersOf(deadLetters[0]!)).toEqual(deadLetterHeaders);
 });
 
 test('messages in a retry topic and from a dead-letter topic have the position key of their original', async () => {

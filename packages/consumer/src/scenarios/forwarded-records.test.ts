@@ -1,7 +1,7 @@
 import { createProducer, createProducerPool, type ProducerOptions, partitionForKey } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
 import { replayDeadLetters, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
-import type { ParkingProducer } from '../model/moved-record.ts';
+import type { DeadLetterProducer } from '../model/moved-record.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const logger = { info: () => {}, warn: () => {} };
@@ -29,7 +29,7 @@ const interfering: Record<string, Partial<ProducerOptions>> = {
   },
 };
 
-const wrappers: Record<string, (producer: ParkingProducer) => ParkingProducer> = {
+const wrappers: Record<string, (producer: DeadLetterProducer) => DeadLetterProducer> = {
   directly: (producer) => producer,
   'through a wrapper that copies the record': (producer) => ({
     send: (record) => producer.send({ ...record, key: Buffer.from(record.key!), value: Buffer.from(record.value!) }),

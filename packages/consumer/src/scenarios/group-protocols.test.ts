@@ -6,7 +6,7 @@ import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const handle = (): void => {};
-const spokenIn = (group: SimulatedGroup) =>
+const protocolsIn = (group: SimulatedGroup) =>
   group.eventsOf('partitions-assigned').map(({ groupProtocol }) => groupProtocol);
 
 test.each([
@@ -19,7 +19,7 @@ test.each([
   async (options, expected) => {
     const group = new SimulatedGroup(1);
     await group.play(async () => (await group.consume({ ...options, handle })).ready());
-    expect(spokenIn(group)).toEqual([expected]);
+    expect(protocolsIn(group)).toEqual([expected]);
   },
 );
 
@@ -33,7 +33,7 @@ test('H5: a group of classic members is not converted automatically until it is 
     await Promise.all([first.close(), second.close()]);
     await (await group.consume({ handle })).ready();
   });
-  expect(spokenIn(group)).toEqual(['classic', 'classic', 'consumer']);
+  expect(protocolsIn(group)).toEqual(['classic', 'classic', 'consumer']);
 });
 
 describe.each(['does not know the request', 'refuses it'])('a broker without KIP-848 that %s', (how) => {
@@ -51,7 +51,7 @@ describe.each(['does not know the request', 'refuses it'])('a broker without KIP
   test('H5: gets the classic protocol, without a warning', async () => {
     const group = new SimulatedGroup(1);
     await group.play(async () => (await group.consume({ transport: transportOf(group), handle })).ready());
-    expect([spokenIn(group), group.warnings]).toEqual([['classic'], []]);
+    expect([protocolsIn(group), group.warnings]).toEqual([['classic'], []]);
   });
 
   test('H5: supported it before: the member loses its partitions and rejoins', async () => {
@@ -65,7 +65,7 @@ describe.each(['does not know the request', 'refuses it'])('a broker without KIP
       await group.send(['after']);
       await group.until(() => group.committed() === 1);
     });
-    expect(spokenIn(group)).toEqual(['consumer', 'classic']);
+    expect(protocolsIn(group)).toEqual(['consumer', 'classic']);
   });
 
   test('H5: is reported at once, with advice, if the protocol is required', async () => {

@@ -2,7 +2,7 @@ import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
 import { createConsumer, messagesOf, retryThenDeadLetter } from '../index.ts';
-import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
+import { KillableProcess } from '../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const topics = { payments: {}, invoices: {}, 'payments.failed': {} };
@@ -21,7 +21,7 @@ test('H3, X7: killed between any two requests, a consumer never both dead-letter
   const ends: string[] = [];
   while (ends.at(-1) !== 'lived') {
     const group = new SimulatedGroup(1, { topics });
-    const mortal = new MortalProcess(ends.length + 1);
+    const killable = new KillableProcess(ends.length + 1);
     const { runtime } = group;
     const work = async (transport: () => ProtocolTransport, isMended: boolean): Promise<'lived'> => {
       const transactions = await createProducer({
@@ -53,8 +53,8 @@ test('H3, X7: killed between any two requests, a consumer never both dead-letter
     };
     await group.play(async () => {
       for (const value of ['one', 'bad', 'two']) await group.send([value]);
-      const mortalTransport = () => mortal.transport(group.cluster.transport());
-      ends.push(await Promise.race([work(mortalTransport, false), mortal.death]));
+      const killableTransport = () => killable.transport(group.cluster.transport());
+      ends.push(await Promise.race([work(killableTransport, false), killable.death]));
       await work(() => group.cluster.transport(), true);
       const found = [...(await readAll(group, 'invoices')), ...(await readAll(group, 'payments.failed'))];
       expect(found.toSorted(), `killed at request ${ends.length}`).toEqual(['bad', 'one', 'two']);
@@ -97,8 +97,13 @@ test('X2, H3: when the commit of a dead-letter write gets no response, the messa
   await group.play(async () => {
     await group.send(['bad', 'good']);
     const { cluster, runtime } = group;
-    const hasty = { requestTimeoutMs: 500, deliveryTimeoutMs: 1_000, transactionalId: 'billing' };
-    await using transactions = await createProducer({ transport: cluster.transport(), runtime, logger, ...hasty });
+    const shortTimeouts = { requestTimeoutMs: 500, deliveryTimeoutMs: 1_000, transactionalId: 'billing' };
+    await using transactions = await createProducer({
+      transport: cluster.transport(),
+      runtime,
+      logger,
+      ...shortTimeouts,
+    });
     const lost = cluster.faults.loseReply({ api: 'endTxn', times: 3 });
     const handled: string[] = [];
     const consumer = await group.consume({

@@ -37,8 +37,8 @@ function setUp(options: Partial<DeduplicatorOptions<LeaseStore>> = {}) {
       handle: () => Promise.reject(new Error('no')),
     });
   };
-  const parked = (count: number) => group.until(() => group.eventsOf('message-parked').length === count);
-  return { group, dedup, seen, fail, parked };
+  const untilDeadLettered = (count: number) => group.until(() => group.eventsOf('message-parked').length === count);
+  return { group, dedup, seen, fail, untilDeadLettered };
 }
 
 test.each([
@@ -48,22 +48,25 @@ test.each([
 ] as const)(
   '%s stays the same through retry topics, two dead-letter topics and replays',
   async (_, options, headers) => {
-    const { group, seen, fail, parked } = setUp({ ...options, originalTopics: { failed: byHeader, lost: byHeader } });
+    const { group, seen, fail, untilDeadLettered } = setUp({
+      ...options,
+      originalTopics: { failed: byHeader, lost: byHeader },
+    });
     await group.play(async () => {
       await group.send(['one'], 0, { headers });
       await fail(['payments'], ['retry-1', 'retry-2'], 'failed');
-      await parked(1);
+      await untilDeadLettered(1);
       await returnFrom(group, 'failed', () => false);
       await returnFrom(group, 'failed');
-      await parked(2);
+      await untilDeadLettered(2);
       await returnFrom(group, 'failed');
-      await parked(3);
+      await untilDeadLettered(3);
       await fail(['failed'], ['failed.retry'], 'lost');
-      await parked(7);
+      await untilDeadLettered(7);
       await returnFrom(group, 'lost');
-      await parked(11);
+      await untilDeadLettered(11);
       await fail(['lost'], [], 'refunds');
-      await parked(19);
+      await untilDeadLettered(19);
     });
     expect(new Set(seen.map(({ topic }) => topic))).toEqual(new Set(names.filter((name) => name !== 'refunds')));
     expect(new Set(seen.map(({ key }) => key))).toEqual(new Set([seen[0]!.key]));
@@ -89,7 +92,7 @@ test('a message that a group without a deduplicator dead-letters is a duplicate 
 });
 
 test('a producer can’t claim the position of another topic or of a later message, not even through a retry topic', async () => {
-  const { group, seen, fail, parked } = setUp();
+  const { group, seen, fail, untilDeadLettered } = setUp();
   const digest = 'e3b0c44298fc1c14';
   const forged = [
     'refunds:0:0:',
@@ -101,7 +104,7 @@ test('a producer can’t claim the position of another topic or of a later messa
   await group.play(async () => {
     for (const positions of forged) await group.send([''], 0, { headers: { 'sendonce-positions': positions } });
     await fail(['payments'], ['retry-1'], 'failed');
-    await parked(forged.length);
+    await untilDeadLettered(forged.length);
   });
   const expected = forged.map((_, offset) => expect.stringMatching(`^payments//position:0:${offset}:payments:`));
   for (const topic of ['payments', 'retry-1'])
@@ -109,12 +112,12 @@ test('a producer can’t claim the position of another topic or of a later messa
 });
 
 test('a dead-letter topic that originalTopics does not name has keys of its own', async () => {
-  const { group, seen, fail, parked } = setUp();
+  const { group, seen, fail, untilDeadLettered } = setUp();
   await group.play(async () => {
     await group.send(['one']);
     await fail(['payments'], [], 'failed');
     await fail(['failed'], ['failed.retry'], 'lost');
-    await parked(2);
+    await untilDeadLettered(2);
   });
   expect(seen.map(({ key }) => key.split(':').slice(0, 4).join(':'))).toEqual([
     'payments//position:0:0:payments',
@@ -124,12 +127,12 @@ test('a dead-letter topic that originalTopics does not name has keys of its own'
 });
 
 test('a new message that copies the headers of a replayed one has its own key', async () => {
-  const { group, dedup, fail, parked } = setUp();
+  const { group, dedup, fail, untilDeadLettered } = setUp();
   const handled: ConsumerMessage[] = [];
   await group.play(async () => {
     await group.send(['one']);
     const failing = await fail(['payments'], [], 'failed');
-    await parked(1);
+    await untilDeadLettered(1);
     await failing.close();
     await returnFrom(group, 'failed');
     await group.consume({ groupId: 'payments', dedup, handle: (message) => void handled.push(message) });

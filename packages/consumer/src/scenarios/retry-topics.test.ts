@@ -5,16 +5,16 @@ import { expect, test } from 'vitest';
 import {
   type ConsumerMessage,
   createConsumer,
-  type DelayThenParkOptions,
   type FailurePolicy,
   messagesOf,
+  type RetryTopicsThenDeadLetterOptions,
   replayDeadLetters,
   retryThenDeadLetter,
   retryTopicsThenDeadLetter,
   UnprocessableError,
 } from '../index.ts';
 import { breakableStore } from '../testkit/breakable-store.testkit.ts';
-import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
+import { KillableProcess } from '../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const deadLetterTopic = 'payments.failed';
@@ -34,7 +34,10 @@ const broken = (): never => {
   throw new Error('no such account');
 };
 
-async function policyOf(group: SimulatedGroup, options: Partial<DelayThenParkOptions> = {}): Promise<FailurePolicy> {
+async function policyOf(
+  group: SimulatedGroup,
+  options: Partial<RetryTopicsThenDeadLetterOptions> = {},
+): Promise<FailurePolicy> {
   return retryTopicsThenDeadLetter({ delays, producer: await group.producer(), topic: deadLetterTopic, ...options });
 }
 
@@ -77,8 +80,8 @@ test('H3: a message is retried from each retry topic when it is due, then dead-l
     ]);
     await group.pause(31_000);
     expect(group.warnings).toEqual(['The message at offset 0 of payments.retry-2min-0 was dead-lettered: failed 3']);
-    const [parked] = await readAll(group, deadLetterTopic);
-    expect(headersOf(parked!)).toEqual({
+    const [deadLettered] = await readAll(group, deadLetterTopic);
+    expect(headersOf(deadLettered!)).toEqual({
       trace: '1',
       'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+$/),
       'parked-topic': 'payments',
@@ -274,7 +277,7 @@ test('H1, H3: killed between any two requests, a consumer loses nothing through 
   const ends: string[] = [];
   while (ends.at(-1) !== 'lived') {
     const group = new SimulatedGroup(1, { topics });
-    const mortal = new MortalProcess(ends.length + 1);
+    const killable = new KillableProcess(ends.length + 1);
     const store = memoryStore();
     const applied: string[] = [];
     const { runtime } = group;
@@ -301,8 +304,8 @@ test('H1, H3: killed between any two requests, a consumer loses nothing through 
     };
     await group.play(async () => {
       for (const value of ['a', 'b']) await group.send([value], 0, { headers: { 'idempotency-key': value } });
-      const mortalTransport = () => mortal.transport(group.cluster.transport());
-      ends.push(await Promise.race([start(mortalTransport, breakable), mortal.death]));
+      const killableTransport = () => killable.transport(group.cluster.transport());
+      ends.push(await Promise.race([start(killableTransport, breakable), killable.death]));
       // What is dead handles nothing, though its code still runs.
       state.isAway = true;
       if (ends.at(-1) === 'killed') await start(() => group.cluster.transport(), store);

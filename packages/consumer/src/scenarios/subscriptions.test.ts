@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeAssignment, encodeAssignment } from '../group/member-messages.ts';
 import { type Consumer, retryTopicsThenDeadLetter } from '../index.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
-import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
+import { KillableProcess } from '../testkit/killable-process.testkit.ts';
 import { groupProtocols, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const topics = { payments: { partitions: 2 }, refunds: { partitions: 2 }, retries: {}, failed: {} };
@@ -97,9 +97,9 @@ describe.each([0, 1])('static member %i of a classic group', (pod) => {
     await group.play(async () => {
       const { pods, start } = await startPods(group, {});
       await pods[pod]!.close();
-      const mortal = new MortalProcess({ api: 'SyncGroup', when: 'after' });
-      await start(pod, { topics: ['payments', 'refunds'], transport: mortal.transport(group.cluster.transport()) });
-      await mortal.death;
+      const killable = new KillableProcess({ api: 'SyncGroup', when: 'after' });
+      await start(pod, { topics: ['payments', 'refunds'], transport: killable.transport(group.cluster.transport()) });
+      await killable.death;
       group.consumers.pop();
       const successor = await start(pod, { topics: ['payments', 'refunds'] });
       await successor.ready();

@@ -24,9 +24,9 @@ async function join(group: SimulatedGroup, name: string, groupProtocol: 'classic
     maxBatchMessages: 3,
     handleBatch: async (messages, { tx }) => {
       for (const { value } of messages) await tx.send({ topic: 'invoices', value: String(value) });
-      const luck = runtime.random();
-      if (luck < 0.05) throw new Error('not yet');
-      await group.pause(luck > 0.97 ? 5_000 : 300 * luck);
+      const draw = runtime.random();
+      if (draw < 0.05) throw new Error('not yet');
+      await group.pause(draw > 0.97 ? 5_000 : 300 * draw);
     },
   });
   return { pool, consumer };

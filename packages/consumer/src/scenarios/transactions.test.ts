@@ -10,7 +10,7 @@ import { type ProtocolTransport, protocolErrorCodes, type SendonceError } from '
 import { expect, test } from 'vitest';
 import { splitBatches } from '../fetch/split-batches.ts';
 import { type ConsumerMessage, createConsumer } from '../index.ts';
-import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
+import { KillableProcess } from '../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const topics = { payments: { partitions: 1 }, invoices: { partitions: 1 } };
@@ -24,7 +24,7 @@ function transactional(
 }
 
 /** It soon gives up on a response. */
-const hasty = { requestTimeoutMs: 500, deliveryTimeoutMs: 1_000 };
+const shortDelivery = { requestTimeoutMs: 500, deliveryTimeoutMs: 1_000 };
 
 /** What a reader of committed records finds. */
 async function readAll(group: SimulatedGroup, topic: string, count: number): Promise<string[]> {
@@ -66,7 +66,7 @@ test('X2, X7: when a commit gets no response the group’s offset resolves it, a
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['only']);
-    const producer = await transactional(group, hasty);
+    const producer = await transactional(group, shortDelivery);
     let runs = 0;
     const lost = group.cluster.faults.loseReply({ api: 'endTxn', times: 10 });
     await group.consume({
@@ -91,7 +91,7 @@ test('X2, X7: a batch whose commit got no response is not bisected and repeated'
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(numbers(4));
-    const producer = await transactional(group, hasty);
+    const producer = await transactional(group, shortDelivery);
     const lost = group.cluster.faults.loseReply({ api: 'endTxn', times: 10 });
     await group.consume({
       handleBatch: (messages, { group: member }) =>
@@ -113,7 +113,7 @@ test('X7: killed between any two requests, a consumer writes no result twice', a
   const outcomes: string[] = [];
   while (outcomes.at(-1) !== 'lived') {
     const group = new SimulatedGroup(1, { topics });
-    const mortal = new MortalProcess(outcomes.length + 1);
+    const killable = new KillableProcess(outcomes.length + 1);
     const work = async (transport: () => ProtocolTransport): Promise<'lived'> => {
       const options = { runtime: group.runtime, logger: { info: () => {}, warn: () => {} } };
       const producer = await createProducer({ transport: transport(), transactionalId: 'billing', ...options });
@@ -139,7 +139,7 @@ test('X7: killed between any two requests, a consumer writes no result twice', a
       await group.send(numbers(6));
       // So long that the consumer would commit by itself meanwhile.
       group.cluster.faults.delay({ api: 'endTxn', times: 10 }, { replyMs: 700 });
-      outcomes.push(await Promise.race([work(() => mortal.transport(group.cluster.transport())), mortal.death]));
+      outcomes.push(await Promise.race([work(() => killable.transport(group.cluster.transport())), killable.death]));
       await work(() => group.cluster.transport());
       const found = await readAll(group, 'invoices', 6);
       expect(found, `killed at request ${outcomes.length}`).toEqual(numbers(6).map((value) => `for ${value}`));
@@ -366,26 +366,26 @@ test('X7: a handler that outlives its transaction is signalled, fails, and ends 
   await group.play(async () => {
     await group.send(['only']);
     const producer = await shortTimeouts(group);
-    const story: string[] = [];
+    const steps: string[] = [];
     await group.consume({
       transactions: producer,
       handle: async ({ value }, { tx, attempt, signal }) => {
-        story.push(`${attempt} begins`);
+        steps.push(`${attempt} begins`);
         await tx.send({ topic: 'invoices', value: `for ${value}` });
         if (attempt < 4) await group.pause(30_000);
-        story.push(`${attempt} ends${signal.aborted ? ' late' : ''}`);
+        steps.push(`${attempt} ends${signal.aborted ? ' late' : ''}`);
         if (attempt === 2) signal.throwIfAborted();
         if (attempt === 3) await tx.send({ topic: 'invoices', value: 'too late' });
       },
       onFailure: ({ error, attempt }) => {
-        story.push(`${attempt} failed: ${(error as SendonceError).code}`);
+        steps.push(`${attempt} failed: ${(error as SendonceError).code}`);
         return { outcome: 'retry', afterMs: 1 };
       },
     });
     await group.until(() => group.committed() === 1);
     const late = [1, 2, 3].flatMap((attempt) => [`${attempt} begins`, `${attempt} failed: `, `${attempt} ends late`]);
-    expect(story.map((line) => line.replace(/(?<=failed: ).*/, ''))).toEqual([...late, '4 begins', '4 ends']);
-    expect(story[1]).toBe('1 failed: TRANSACTION_TIMEOUT');
+    expect(steps.map((line) => line.replace(/(?<=failed: ).*/, ''))).toEqual([...late, '4 begins', '4 ends']);
+    expect(steps[1]).toBe('1 failed: TRANSACTION_TIMEOUT');
     expect(await readAll(group, 'invoices', 1)).toEqual(['for only']);
     await producer.close();
   });
@@ -494,7 +494,7 @@ test('X7: a rejected commit of the start offset is not retried during the first 
 test('X7: a commit without a response does not erase the group’s offset', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
-    const producer = await transactional(group, { ...hasty, ...quiet });
+    const producer = await transactional(group, { ...shortDelivery, ...quiet });
     await group.consume({
       transactions: producer,
       handle: async ({ value }, { tx }) => void (await tx.send({ topic: 'invoices', value: `for ${value}` })),
@@ -518,7 +518,7 @@ test('X7: a commit without a response does not erase the group’s offset', asyn
 test.each([1, 3])('X7: closing while the commit of %i messages gets no response repeats nothing', async (count) => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
-    const producer = await transactional(group, { ...hasty, ...quiet });
+    const producer = await transactional(group, { ...shortDelivery, ...quiet });
     const work = () =>
       group.consume({
         transactions: producer,

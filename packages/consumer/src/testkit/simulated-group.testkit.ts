@@ -77,8 +77,8 @@ export class SimulatedGroup {
   }
 
   /** Runs a scenario on virtual time, and closes everything at its end. */
-  async play(story: () => Promise<void>, untilMs = 3_600_000): Promise<void> {
-    const played = story().finally(async () => {
+  async play(scenario: () => Promise<void>, untilMs = 3_600_000): Promise<void> {
+    const played = scenario().finally(async () => {
       await Promise.all(this.consumers.map((consumer) => consumer.close({ timeoutMs: 1_000 })));
       await this.#producer?.close();
     });

@@ -8,7 +8,7 @@ import {
   replayDeadLetters,
   retryThenDeadLetter,
 } from '../index.ts';
-import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
+import { KillableProcess } from '../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const topic = 'payments.failed';
@@ -18,7 +18,10 @@ function createGroup(): SimulatedGroup {
   return new SimulatedGroup(3, { topics: { payments: { partitions: 3 }, [topic]: { partitions: 2 } } });
 }
 
-function createReturner(group: SimulatedGroup, options: Partial<ProducerOptions> = {}): Promise<TransactionalProducer> {
+function createReplayProducer(
+  group: SimulatedGroup,
+  options: Partial<ProducerOptions> = {},
+): Promise<TransactionalProducer> {
   const transport = group.cluster.transport();
   return createProducer({ transport, runtime: group.runtime, transactionalId: 'returner', logger, ...options });
 }
@@ -29,7 +32,7 @@ async function runOnce(
   options: Partial<ReplayDeadLettersOptions> = {},
   producerOptions: Partial<ProducerOptions> = {},
 ): Promise<ReturnedCounts> {
-  await using producer = await createReturner(group, producerOptions);
+  await using producer = await createReplayProducer(group, producerOptions);
   const { runtime } = group;
   return await replayDeadLetters({
     transport: group.cluster.transport(),
@@ -135,10 +138,10 @@ test('X1, H3: killed between any two requests, it loses nothing, and the next ru
   const outcomes: string[] = [];
   while (outcomes.at(-1) !== 'lived') {
     const group = createGroup();
-    const mortal = new MortalProcess(outcomes.length + 1);
+    const killable = new KillableProcess(outcomes.length + 1);
     const run = async (): Promise<'lived'> => {
-      const producer = await createReturner(group, { transport: mortal.transport(group.cluster.transport()) });
-      const transport = mortal.transport(group.cluster.transport());
+      const producer = await createReplayProducer(group, { transport: killable.transport(group.cluster.transport()) });
+      const transport = killable.transport(group.cluster.transport());
       await replayDeadLetters({ transport, producer, topic, runtime: group.runtime, logger });
       await producer.close();
       return 'lived';
@@ -148,7 +151,7 @@ test('X1, H3: killed between any two requests, it loses nothing, and the next ru
       await deadLetter(group, numbers(502));
       await deadLetter(group, ['a', 'b'], 1);
       group.cluster.faults.delay({ api: 'endTxn', times: 10 }, { replyMs: 700 });
-      outcomes.push(await Promise.race([run(), mortal.death]));
+      outcomes.push(await Promise.race([run(), killable.death]));
       await runOnce(group);
       expect(valuesOf(await readAll(group)), `killed at request ${outcomes.length}`).toEqual([
         ...numbers(502),
@@ -222,7 +225,7 @@ test('a run whose transactional id another one takes ends with that', async () =
   await group.play(async () => {
     await deadLetter(group, ['a']);
     const select = async (): Promise<boolean> => {
-      await (await createReturner(group)).close();
+      await (await createReplayProducer(group)).close();
       return true;
     };
     await expect(runOnce(group, { select })).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });

@@ -3,14 +3,14 @@ import { type ConsumerOptions, retryThenDeadLetter } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { describe, expect, test } from 'vitest';
-import { fail, type GroupStage, inGroup } from '../testkit/consumer-causes.testkit.ts';
+import { fail, type GroupFixture, inGroup } from '../testkit/consumer-causes.testkit.ts';
 import { hasFailed, inSpan, isChildOf, linksTo, observed } from '../testkit/observed.testkit.ts';
 
 const ledger = { 'messaging.consumer.group.name': 'ledger' };
 const traceIdOf = (digit: string): string => digit.repeat(32);
 
 /** A payment whose trace ID consists of its value, a digit. */
-const pay = ({ producer }: GroupStage, digit: string, headers: Record<string, string> = {}, partition = 0) =>
+const pay = ({ producer }: GroupFixture, digit: string, headers: Record<string, string> = {}, partition = 0) =>
   producer.send({
     topic: 'payments',
     partition,
@@ -38,16 +38,16 @@ describe('spans', () => {
     const { telemetry, spans } = observed();
     let baggage: unknown;
     let active: string | undefined;
-    await inGroup(telemetry, async (stage) => {
-      await pay(stage, '1', { baggage: 'region=eu,user=ann' });
-      await pay(stage, '2', { baggage: 'region=eu,user=bob' });
-      await stage.consume({
+    await inGroup(telemetry, async (fixture) => {
+      await pay(fixture, '1', { baggage: 'region=eu,user=ann' });
+      await pay(fixture, '2', { baggage: 'region=eu,user=bob' });
+      await fixture.consume({
         handleBatch() {
           baggage = propagation.getBaggage(context.active())?.getAllEntries();
           active = trace.getActiveSpan()?.spanContext().spanId;
         },
       });
-      await stage.wait(10_000);
+      await fixture.wait(10_000);
     });
     const batch = spans.one('process_batch payments');
     const members = spans.named('process payments');
@@ -64,16 +64,16 @@ describe('spans', () => {
     async (form) => {
       const { telemetry, spans, collect } = observed();
       const other = observed();
-      await inGroup(telemetry, async (stage) => {
-        await pay(stage, '1');
-        await pay(stage, '1');
+      await inGroup(telemetry, async (fixture) => {
+        await pay(fixture, '1');
+        await pay(fixture, '1');
         const dedup = createDeduplicator({
           store: memoryStore(),
           namespace: 'ledger',
           hooks: other.telemetry.dedupHooks,
         });
-        await stage.consume({ dedup, [form]: () => {} });
-        await stage.wait(10_000);
+        await fixture.consume({ dedup, [form]: () => {} });
+        await fixture.wait(10_000);
       });
       const [first, duplicate, ...more] = spans.named('process payments');
       expect([...more, ...other.spans.ended]).toEqual([]);
@@ -91,28 +91,28 @@ describe('spans', () => {
     'with %s, each dead letter is sent in its own message’s trace',
     async (form) => {
       const { telemetry, spans } = observed();
-      await inGroup(telemetry, async (stage) => {
-        await Promise.all([pay(stage, '1'), pay(stage, '2'), pay(stage, '3', {}, 1)]);
+      await inGroup(telemetry, async (fixture) => {
+        await Promise.all([pay(fixture, '1'), pay(fixture, '2'), pay(fixture, '3', {}, 1)]);
         const hooks = telemetry.producerHooks;
-        const handler = () => stage.wait(10).then(fail);
+        const handler = () => fixture.wait(10).then(fail);
         const onFailure = retryThenDeadLetter({
-          producer: await stage.produce({ hooks }),
+          producer: await fixture.produce({ hooks }),
           topic: 'failed',
           attempts: 2,
         });
-        if (form === 'batches') await stage.consume({ handleBatch: handler, onFailure });
-        else if (form === 'concurrency') await stage.consume({ handle: handler, concurrency: 2, onFailure });
+        if (form === 'batches') await fixture.consume({ handleBatch: handler, onFailure });
+        else if (form === 'concurrency') await fixture.consume({ handle: handler, concurrency: 2, onFailure });
         else {
-          const { cluster, runtime } = stage;
+          const { cluster, runtime } = fixture;
           const transactions = await createProducer({
             transport: cluster.transport(),
             runtime,
             hooks,
             transactionalId: 'ledger',
           });
-          await stage.consume({ handle: handler, transactions, onFailure });
+          await fixture.consume({ handle: handler, transactions, onFailure });
         }
-        await stage.wait(10_000);
+        await fixture.wait(10_000);
       });
       const sends = spans.named('send failed');
       expect(sends.map((span) => span.spanContext().traceId).sort()).toEqual(['1', '2', '3'].map(traceIdOf));
@@ -123,10 +123,10 @@ describe('spans', () => {
 
   test('a value that cannot be decoded fails the attempt’s span', async () => {
     const { telemetry, spans } = observed();
-    await inGroup(telemetry, async (stage) => {
-      await pay(stage, '1');
-      await stage.consume({ decode: fail, handle: () => {}, onFailure: () => ({ outcome: 'skipped' }) });
-      await stage.wait(10_000);
+    await inGroup(telemetry, async (fixture) => {
+      await pay(fixture, '1');
+      await fixture.consume({ decode: fail, handle: () => {}, onFailure: () => ({ outcome: 'skipped' }) });
+      await fixture.wait(10_000);
     });
     expect(spans.one('process payments').attributes['error.type']).toBe('INVALID_VALUE');
   });
@@ -134,14 +134,14 @@ describe('spans', () => {
   test('a trace that is not sampled gets no span, and the handler still runs in it', async () => {
     const { telemetry, spans } = observed();
     let seen: string | undefined;
-    await inGroup(telemetry, async (stage) => {
-      await pay(stage, '1', { traceparent: `00-${traceIdOf('1')}-${'c'.repeat(16)}-00` });
-      await stage.consume({
+    await inGroup(telemetry, async (fixture) => {
+      await pay(fixture, '1', { traceparent: `00-${traceIdOf('1')}-${'c'.repeat(16)}-00` });
+      await fixture.consume({
         handle() {
           seen = trace.getActiveSpan()?.spanContext().traceId;
         },
       });
-      await stage.wait(10_000);
+      await fixture.wait(10_000);
     });
     expect([seen, spans.started]).toEqual([traceIdOf('1'), 0]);
   });
@@ -159,10 +159,10 @@ describe('spans', () => {
 
   test('the span of a handler that outlasts close is ended', async () => {
     const { telemetry, spans } = observed();
-    await inGroup(telemetry, async (stage) => {
-      await pay(stage, '1');
-      const consumer = await stage.consume({ handle: () => new Promise(() => {}) });
-      await stage.wait(10_000);
+    await inGroup(telemetry, async (fixture) => {
+      await pay(fixture, '1');
+      const consumer = await fixture.consume({ handle: () => new Promise(() => {}) });
+      await fixture.wait(10_000);
       await consumer.close({ timeoutMs: 0 });
     });
     expect(hasFailed(spans.one('process payments'))).toBe(true);
@@ -176,11 +176,11 @@ describe('metrics', () => {
 
   test('retries and dead letters are counted by group, topic and error type', async () => {
     const { telemetry, collect } = observed();
-    await inGroup(telemetry, async (stage) => {
-      await pay(stage, '1');
-      const onFailure = retryThenDeadLetter({ producer: stage.producer, topic: 'failed', attempts: 3 });
-      const consumer = await stage.consume({ handle: fail, onFailure });
-      await stage.wait(10_000);
+    await inGroup(telemetry, async (fixture) => {
+      await pay(fixture, '1');
+      const onFailure = retryThenDeadLetter({ producer: fixture.producer, topic: 'failed', attempts: 3 });
+      const consumer = await fixture.consume({ handle: fail, onFailure });
+      await fixture.wait(10_000);
       await consumer.close();
     });
     const { sum, points } = await collect();

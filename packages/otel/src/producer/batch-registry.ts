@@ -26,11 +26,11 @@ export class BatchRegistry {
 
   settled(facts: BatchFacts): void {
     facts.isSettled = true;
-    this.looked(facts);
+    this.forgetIfOver(facts);
   }
 
   /** Forgets a batch that is over. */
-  looked(facts: BatchFacts): void {
+  forgetIfOver(facts: BatchFacts): void {
     if (facts.isOver) this.#facts.delete(facts.batch);
   }
 

@@ -97,7 +97,7 @@ export function createProducerHooks({
       facts.attemptEnded(attempt, outcome, positions);
       metrics.attemptEnded(facts, attempt.startedAtMs, outcome);
       spans.attemptEnded(facts, attempt, outcome);
-      registry.looked(facts);
+      registry.forgetIfOver(facts);
     }),
     onBatchSettled: whenEnabled((batch, outcome) => {
       const facts = registry.of(batch);

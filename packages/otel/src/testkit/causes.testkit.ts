@@ -10,7 +10,7 @@ import { transactionCauses, transactionsAreWell } from './transaction-causes.tes
 type Hooks = Pick<Telemetry, 'producerHooks' | 'consumerHooks' | 'dedupHooks'>;
 
 /** What a cause plays on. */
-interface Stage {
+interface Fixture {
   readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
   readonly producer: Producer;
@@ -35,7 +35,7 @@ const dayMs = 86_400_000;
 const always = { times: Number.POSITIVE_INFINITY };
 
 /** A producer of its own before a cluster of its own, on virtual time; closed at the end. */
-function onStage(setting: Setting, play: (stage: Stage) => Promise<unknown>): Cause {
+function withFixture(setting: Setting, play: (fixture: Fixture) => Promise<unknown>): Cause {
   return async ({ producerHooks }) => {
     const runtime = createSimulatedRuntime({ seed: 5 });
     // Older brokers respond with every error of newer ones, and with UNKNOWN_PRODUCER_ID besides.
@@ -72,14 +72,14 @@ function onStage(setting: Setting, play: (stage: Stage) => Promise<unknown>): Ca
 
 /** A record that is stored first, so that what follows meets a partition in its stride. */
 const afterOne =
-  (play: (stage: Stage) => Promise<unknown>) =>
-  async (stage: Stage): Promise<void> => {
-    await stage.send();
-    await play(stage);
+  (play: (fixture: Fixture) => Promise<unknown>) =>
+  async (fixture: Fixture): Promise<void> => {
+    await fixture.send();
+    await play(fixture);
   };
 
 const responded = (errorCode: number, when: 'before' | 'after' = 'before'): Cause =>
-  onStage({}, async ({ cluster, send }) => {
+  withFixture({}, async ({ cluster, send }) => {
     cluster.faults.injectError(errorCode, {}, { when });
     await send();
   });
@@ -110,14 +110,14 @@ const message = (key: string, value = '20.00 EUR') => ({
 
 /** By the names that docs/runbook.md has for them. */
 export const causes: Readonly<Record<string, Cause>> = {
-  'Leader change': onStage(
+  'Leader change': withFixture(
     {},
     afterOne(async ({ cluster, send }) => {
       cluster.partition(topic, 0).moveLeader();
       await send();
     }),
   ),
-  'Broker crash': onStage(
+  'Broker crash': withFixture(
     { cluster: { electionDelayMs: 500, latencyMs: 5 } },
     afterOne(async ({ cluster, send, wait }) => {
       const sent = send();
@@ -126,7 +126,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await sent;
     }),
   ),
-  'Brokers unreachable': onStage(
+  'Brokers unreachable': withFixture(
     { producer: { deliveryTimeoutMs: 3_000 } },
     afterOne(async ({ cluster, send, wait }) => {
       for (const id of [1, 2, 3]) cluster.broker(id).kill();
@@ -134,11 +134,11 @@ export const causes: Readonly<Record<string, Cause>> = {
       await send();
     }),
   ),
-  'Lost responses': onStage({}, async ({ cluster, send }) => {
+  'Lost responses': withFixture({}, async ({ cluster, send }) => {
     cluster.faults.loseReply();
     await send();
   }),
-  'Too few in-sync replicas': onStage(
+  'Too few in-sync replicas': withFixture(
     { cluster: { topics: { [topic]: { minInsyncReplicas: 2 } } } },
     afterOne(async ({ cluster, send, wait }) => {
       const { leader } = cluster.partition(topic, 0);
@@ -150,22 +150,22 @@ export const causes: Readonly<Record<string, Cause>> = {
     }),
   ),
   'Replicas lag after the append': responded(20, 'after'),
-  'Retry of an earlier batch': onStage(
+  'Retry of an earlier batch': withFixture(
     { producer: { batchSize: 512 } },
     afterOne(async ({ cluster, send }) => {
       cluster.faults.loseRequest();
       await Promise.all([0, 1, 2].map(() => send({ value: 'x'.repeat(400) })));
     }),
   ),
-  'Oversized batches': onStage({ cluster: { topics: { [topic]: { maxMessageBytes: 1_000 } } } }, ({ send }) =>
+  'Oversized batches': withFixture({ cluster: { topics: { [topic]: { maxMessageBytes: 1_000 } } } }, ({ send }) =>
     Promise.all([0, 1, 2, 3].map(() => send({ value: 'x'.repeat(400) }))),
   ),
 
-  'Delivery timeout': onStage({}, async ({ cluster, send }) => {
+  'Delivery timeout': withFixture({}, async ({ cluster, send }) => {
     cluster.faults.loseRequest(always);
     await send();
   }),
-  'In flight behind a failed batch': onStage(
+  'In flight behind a failed batch': withFixture(
     { producer: { deliveryTimeoutMs: 3_000 } },
     afterOne(async ({ cluster, send, wait }) => {
       cluster.faults.loseRequest({ times: 2 });
@@ -175,37 +175,37 @@ export const causes: Readonly<Record<string, Cause>> = {
       await Promise.all([first, send()]);
     }),
   ),
-  'Metadata unavailable': onStage({ producer: { maxBlockMs: 3_000 } }, async ({ cluster, send }) => {
+  'Metadata unavailable': withFixture({ producer: { maxBlockMs: 3_000 } }, async ({ cluster, send }) => {
     cluster.faults.resetConnection({ api: 'metadata', ...always });
     await send();
   }),
-  'Missing topic': onStage({ producer: { maxBlockMs: 30_000 } }, ({ send }) => send({ topic: 'paymens' })),
+  'Missing topic': withFixture({ producer: { maxBlockMs: 30_000 } }, ({ send }) => send({ topic: 'paymens' })),
   'Missing topic ACL': responded(29),
   'Invalid record': responded(87),
-  'Oversized record': onStage({ producer: { maxRequestSize: 1_000 } }, ({ send }) =>
+  'Oversized record': withFixture({ producer: { maxRequestSize: 1_000 } }, ({ send }) =>
     send({ value: 'x'.repeat(2_000) }),
   ),
-  'Buffer exhausted': onStage(
+  'Buffer exhausted': withFixture(
     { producer: { bufferMemory: 4_096, maxRequestSize: 4_096, batchSize: 4_096 } },
     afterOne(async ({ cluster, send }) => {
       cluster.faults.loseRequest(always);
       await Promise.all([send({ value: 'x'.repeat(3_900) }), send({ value: 'x'.repeat(3_900) })]);
     }),
   ),
-  'Closed with pending records': onStage({}, async ({ cluster, producer, send, wait }) => {
+  'Closed with pending records': withFixture({}, async ({ cluster, producer, send, wait }) => {
     cluster.faults.loseRequest(always);
     const sent = send();
     await wait(10);
     await producer.close({ timeoutMs: 100 });
     await sent;
   }),
-  'Unhandled failures': onStage({}, async ({ cluster, producer, wait }) => {
+  'Unhandled failures': withFixture({}, async ({ cluster, producer, wait }) => {
     cluster.faults.injectError(87);
     producer.enqueue(payment);
     await wait(100);
   }),
 
-  'Sequence gap after a timeout': onStage(
+  'Sequence gap after a timeout': withFixture(
     { producer: { deliveryTimeoutMs: 1_500 } },
     afterOne(async ({ cluster, send, wait }) => {
       cluster.faults.loseRequest({ times: 2 });
@@ -214,7 +214,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await Promise.all([first, send()]);
     }),
   ),
-  'Log truncated without an error': onStage(
+  'Log truncated without an error': withFixture(
     { cluster: { profile: 'kafka-4', topics: { [topic]: { minInsyncReplicas: 1 } } } },
     async ({ cluster, send, wait }) => {
       const { leader } = cluster.partition(topic, 0);
@@ -229,7 +229,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await send();
     },
   ),
-  'Overtaken by a later batch': onStage(
+  'Overtaken by a later batch': withFixture(
     { cluster: { profile: 'kafka-4', latencyMs: 5 }, producer: { batchSize: 512 } },
     afterOne(async ({ cluster, send }) => {
       cluster.faults.injectError(45, { baseSequence: 1 });
@@ -237,7 +237,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await Promise.all([0, 1].map(() => send({ value: 'x'.repeat(400) })));
     }),
   ),
-  'Topic recreated': onStage(
+  'Topic recreated': withFixture(
     {},
     afterOne(async ({ cluster, send, wait }) => {
       cluster.deleteTopic(topic);
@@ -247,7 +247,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await sent;
     }),
   ),
-  'Unclean election': onStage(
+  'Unclean election': withFixture(
     { cluster: { topics: { [topic]: { minInsyncReplicas: 1 } } } },
     afterOne(async ({ cluster, send, wait }) => {
       const { leader } = cluster.partition(topic, 0);
@@ -261,21 +261,21 @@ export const causes: Readonly<Record<string, Cause>> = {
       await send();
     }),
   ),
-  'Producer state lost': onStage(
+  'Producer state lost': withFixture(
     {},
     afterOne(async ({ cluster, send }) => {
       cluster.partition(topic, 0).forgetProducers();
       await send();
     }),
   ),
-  'Producer state expired': onStage(
+  'Producer state expired': withFixture(
     {},
     afterOne(async ({ send, wait }) => {
       await wait(2 * dayMs);
       await send();
     }),
   ),
-  'Retention removed its records': onStage(
+  'Retention removed its records': withFixture(
     {},
     afterOne(async ({ cluster, send }) => {
       const partition = cluster.partition(topic, 0);
@@ -293,7 +293,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       initProducerId: async () => ({ producerId: 7n, epoch: epoch++ }),
       produce: (brokerId, request) => transport.produce(brokerId, request),
     });
-    await onStage(
+    await withFixture(
       { transport: sharedId },
       afterOne(async ({ cluster, runtime, send }) => {
         const successor = await createProducer({ transport: sharedId(cluster.transport()), runtime, logger });
@@ -303,12 +303,12 @@ export const causes: Readonly<Record<string, Cause>> = {
       }),
     )(hooks);
   },
-  'Old timestamps': onStage({}, ({ runtime, send }) => send({ timestamp: runtime.wallClockMs() - 2 * dayMs })),
+  'Old timestamps': withFixture({}, ({ runtime, send }) => send({ timestamp: runtime.wallClockMs() - 2 * dayMs })),
 
   'One producer per request': async (hooks) => {
-    for (let index = 0; index < 12; index++) await onStage({}, ({ send }) => send())(hooks);
+    for (let index = 0; index < 12; index++) await withFixture({}, ({ send }) => send())(hooks);
   },
-  'Producer ID unavailable': onStage({ cluster: { producerIdBlockDelayMs: 300 } }, ({ send }) => send()),
+  'Producer ID unavailable': withFixture({ cluster: { producerIdBlockDelayMs: 300 } }, ({ send }) => send()),
 
   ...transactionCauses,
   ...consumerCauses,
@@ -361,7 +361,7 @@ export const causes: Readonly<Record<string, Cause>> = {
 
 /** Nothing goes wrong: what is not 0 after this says nothing. */
 export const allIsWell: Cause = async (hooks) => {
-  await onStage({}, ({ send }) => Promise.all([send(), send()]))(hooks);
+  await withFixture({}, ({ send }) => Promise.all([send(), send()]))(hooks);
   await transactionsAreWell(hooks);
   await consumersAreWell(hooks);
   await deduplicating({}, (dedup) => dedup.process(message('payment-17'), async () => {}))(hooks);

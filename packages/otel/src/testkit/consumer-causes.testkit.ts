@@ -12,7 +12,7 @@ import type { Telemetry } from '../telemetry.ts';
 
 type Hooks = Pick<Telemetry, 'consumerHooks'>;
 
-export interface GroupStage {
+export interface GroupFixture {
   readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
   /** It has no hooks. */
@@ -26,12 +26,15 @@ export interface GroupStage {
 const logger = { info: () => {}, warn: () => {} };
 
 /** Plays on virtual time, which then stands still: consumers that are not closed keep their gauges, and hold no resources. */
-export async function inGroup({ consumerHooks }: Hooks, play: (stage: GroupStage) => Promise<unknown>): Promise<void> {
+export async function inGroup(
+  { consumerHooks }: Hooks,
+  play: (fixture: GroupFixture) => Promise<unknown>,
+): Promise<void> {
   const runtime = createSimulatedRuntime({ seed: 5 });
   const cluster = createMemoryCluster({ runtime, topics: { payments: { partitions: 2 }, failed: {} } });
   const connected = () => ({ transport: cluster.transport(), runtime, logger });
-  const produce: GroupStage['produce'] = (options) => createProducer({ ...connected(), ...options });
-  const consume: GroupStage['consume'] = (options) =>
+  const produce: GroupFixture['produce'] = (options) => createProducer({ ...connected(), ...options });
+  const consume: GroupFixture['consume'] = (options) =>
     createConsumer({ ...connected(), groupId: 'ledger', topics: ['payments'], hooks: consumerHooks, ...options });
   const wait = (ms: number): Promise<void> => new Promise((resolve) => void runtime.schedule(ms, resolve));
   await runtime.runUntilSettled(
@@ -44,11 +47,13 @@ export const fail = (): never => {
 };
 
 /** Three payments in one partition, and half a minute of one consumer. */
-const consuming = (optionsOf: (stage: GroupStage) => Partial<ConsumerOptions>) => (hooks: Hooks) =>
-  inGroup(hooks, async (stage) => {
-    await Promise.all(['1', '2', '3'].map((value) => stage.producer.send({ topic: 'payments', partition: 0, value })));
-    await stage.consume(optionsOf(stage));
-    await stage.wait(30_000);
+const consuming = (optionsOf: (fixture: GroupFixture) => Partial<ConsumerOptions>) => (hooks: Hooks) =>
+  inGroup(hooks, async (fixture) => {
+    await Promise.all(
+      ['1', '2', '3'].map((value) => fixture.producer.send({ topic: 'payments', partition: 0, value })),
+    );
+    await fixture.consume(optionsOf(fixture));
+    await fixture.wait(30_000);
   });
 
 export const consumersAreWell = consuming(() => ({ handle: () => {} }));

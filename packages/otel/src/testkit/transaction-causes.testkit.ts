@@ -6,7 +6,7 @@ import type { Telemetry } from '../telemetry.ts';
 type Hooks = Pick<Telemetry, 'producerHooks'>;
 
 /** What a cause plays on. */
-interface Stage {
+interface Fixture {
   readonly cluster: MemoryCluster;
   readonly producer: TransactionalProducer;
   /** Runs a transaction, however it ends. */
@@ -20,8 +20,8 @@ const payment = { topic: 'payments', value: '20.00 EUR' };
 const always = { times: Number.POSITIVE_INFINITY };
 
 /** A transactional producer before a cluster of its own, on virtual time; closed at the end. */
-const onStage =
-  (play: (stage: Stage) => Promise<unknown>) =>
+const withFixture =
+  (play: (fixture: Fixture) => Promise<unknown>) =>
   async ({ producerHooks }: Hooks): Promise<void> => {
     const runtime = createSimulatedRuntime({ seed: 5 });
     const cluster = createMemoryCluster({ runtime, brokers: 3, topics: { payments: { minInsyncReplicas: 1 } } });
@@ -59,40 +59,40 @@ const onStage =
 
 /** By the names that docs/runbook.md has for them. */
 export const transactionCauses = {
-  'Callback threw': onStage(({ transact }) =>
+  'Callback threw': withFixture(({ transact }) =>
     transact(async (tx) => {
       await tx.send(payment);
       throw new TypeError('no such account');
     }),
   ),
-  'Failed send': onStage(async ({ cluster, transact }) => {
+  'Failed send': withFixture(async ({ cluster, transact }) => {
     cluster.faults.loseRequest(always);
     await transact((tx) => void tx.send(payment));
   }),
-  'Transaction timeout': onStage(({ transact, wait }) =>
+  'Transaction timeout': withFixture(({ transact, wait }) =>
     transact(async (tx) => {
       await tx.send(payment);
       await wait(20_000);
     }),
   ),
-  'No commit response': onStage(async ({ cluster, transact }) => {
+  'No commit response': withFixture(async ({ cluster, transact }) => {
     cluster.faults.loseReply({ api: 'endTxn', ...always });
     await transact((tx) => tx.send(payment));
   }),
-  'Shared transactional ID': onStage(({ another, transact }) =>
+  'Shared transactional ID': withFixture(({ another, transact }) =>
     transact(async (tx) => {
       await tx.send(payment);
       await (await another()).close();
     }),
   ),
-  Rebalance: onStage(({ transact }) =>
+  Rebalance: withFixture(({ transact }) =>
     transact((tx) =>
       tx.consumed({ groupId: 'ledger', memberId: 'billing-7', generationId: 3 }, [
         { topic: 'payments', partition: 0, offset: 7n },
       ]),
     ),
   ),
-  'Missing group ACL': onStage(async ({ cluster, transact }) => {
+  'Missing group ACL': withFixture(async ({ cluster, transact }) => {
     cluster.faults.injectError(30, { api: 'txnOffsetCommit' });
     await transact((tx) =>
       tx.consumed({ groupId: 'ledger', memberId: '', generationId: -1 }, [
@@ -100,34 +100,34 @@ export const transactionCauses = {
       ]),
     );
   }),
-  'Broker requires an abort': onStage(async ({ cluster, transact }) => {
+  'Broker requires an abort': withFixture(async ({ cluster, transact }) => {
     cluster.faults.injectError(120, { api: 'endTxn' });
     await transact((tx) => tx.send(payment));
   }),
-  'Transactional ID expired': onStage(async ({ cluster, transact }) => {
+  'Transactional ID expired': withFixture(async ({ cluster, transact }) => {
     cluster.faults.injectError(49, {});
     await transact((tx) => tx.send(payment));
   }),
-  'Closed mid-transaction': onStage(async ({ producer }) => {
+  'Closed mid-transaction': withFixture(async ({ producer }) => {
     const tx = await producer.begin();
     await tx.send(payment);
     await producer.close();
   }),
-  'Never committed': onStage(async ({ producer }) => {
+  'Never committed': withFixture(async ({ producer }) => {
     await using tx = await producer.begin();
     await tx.send(payment);
   }),
-  'Missing transactional ID ACL': onStage(async ({ another, cluster }) => {
+  'Missing transactional ID ACL': withFixture(async ({ another, cluster }) => {
     cluster.faults.injectError(53, { api: 'initProducerId' });
     await another().catch(() => undefined);
   }),
-  'Transaction aborted': onStage(({ transact }) =>
+  'Transaction aborted': withFixture(({ transact }) =>
     transact((tx) => {
       tx.send(payment);
       throw new TypeError('no such account');
     }),
   ),
-  'Leader lost a batch': onStage(({ cluster, transact, wait }) =>
+  'Leader lost a batch': withFixture(({ cluster, transact, wait }) =>
     transact(async (tx) => {
       await tx.send(payment);
       const { leader } = cluster.partition('payments', 0);
@@ -145,6 +145,6 @@ export const transactionCauses = {
 };
 
 /** Two that commit. */
-export const transactionsAreWell = onStage(async ({ transact }) => {
+export const transactionsAreWell = withFixture(async ({ transact }) => {
   for (let index = 0; index < 2; index++) await transact((tx) => tx.send(payment));
 });

@@ -24,15 +24,15 @@ export class Flushes {
   readonly loop: Loop;
   readonly #table: OutboxTable;
   readonly #runtime: Runtime;
-  readonly #hurry: () => void;
+  readonly #expediteWrites: () => void;
   readonly #waiters = new Set<Waiter>();
   #pauseMs = minPauseMs;
 
-  /** `hurry` is called while rows are awaited. */
-  constructor(table: OutboxTable, runtime: Runtime, hurry: () => void) {
+  /** `expediteWrites` is called while rows are awaited. */
+  constructor(table: OutboxTable, runtime: Runtime, expediteWrites: () => void) {
     this.#table = table;
     this.#runtime = runtime;
-    this.#hurry = hurry;
+    this.#expediteWrites = expediteWrites;
     const onError = (error: Error): void => {
       for (const waiter of this.#waiters) {
         if (waiter.onDatabaseError === 'fail' || codeOf(error) === 'OUTBOX_NOT_MIGRATED') waiter.end(error);
@@ -77,7 +77,7 @@ export class Flushes {
     const [failed] = blocked.length === 0 ? [] : (await this.#table.stats('health')).failed;
     if (failed !== undefined) for (const waiter of blocked) waiter.end(rowFailedError(failed));
     if (this.#waiters.size === 0) return Number.POSITIVE_INFINITY;
-    this.#hurry();
+    this.#expediteWrites();
     this.#pauseMs = Math.min(maxPauseMs, this.#pauseMs * 1.5);
     return this.#pauseMs;
   }

@@ -98,7 +98,7 @@ export class Publisher {
   }
 
   /** A flush waits for rows to leave the table. */
-  hurry(): void {
+  expediteWrites(): void {
     this.#writeAtMs = Number.NEGATIVE_INFINITY;
     this.#listener.wake();
   }

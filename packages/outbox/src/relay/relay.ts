@@ -100,7 +100,7 @@ export class Relay implements OutboxRelay {
     this.#electing = loop(() => this.#elect());
     this.#publishing = loop(() => this.#publisher.step());
     this.#measuring = loop(() => this.#measure());
-    this.#flushes = new Flushes(table, runtime, () => this.#publisher.hurry());
+    this.#flushes = new Flushes(table, runtime, () => this.#publisher.expediteWrites());
     const start = (): void => {
       for (const each of [this.#electing, this.#publishing, this.#measuring, this.#flushes.loop]) each.start();
     };

@@ -58,11 +58,11 @@ describe('C20: a run', () => {
     expect([0, 1].map((partition) => run.accepts({ ...record('2'), partition }))).toEqual([true, false]);
   });
 
-  test.each(['has left', 'has another record behind the run'])('rejects a record if its batch %s', async (cause) => {
+  test.each(['was sent', 'has another record behind the run'])('rejects a record if its batch %s', async (cause) => {
     const { producer, runtime } = await benchWithOpenGate();
     const run = new RecordRun();
     watch(producer.send(record('1'), run.options));
-    if (cause === 'has left') await runtime.settle();
+    if (cause === 'was sent') await runtime.settle();
     else watch(producer.send(record('other')));
     await expect(producer.send(record('2'), run.options)).rejects.toMatchObject({ name: 'BufferFullError' });
     expect(run.length).toBe(1);

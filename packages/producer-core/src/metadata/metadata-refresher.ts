@@ -28,7 +28,7 @@ export class MetadataRefresher {
   /** When each topic is due. */
   readonly #wanted = new Map<string, number>();
   /** Consecutive unusable responses per topic, so that one missing topic does not delay the others. */
-  readonly #troubles = new Map<string, number>();
+  readonly #unusableResponses = new Map<string, number>();
   readonly #next = new CallbackDeadline(() => this.#request());
   #requested: readonly string[] = [];
   #closed = false;
@@ -56,7 +56,7 @@ export class MetadataRefresher {
    */
   want(topic: string, isFirst = false): void {
     if (this.#closed || this.#wanted.has(topic) || (isFirst && this.#requested.includes(topic))) return;
-    const isNew = isFirst && !this.#troubles.has(topic);
+    const isNew = isFirst && !this.#unusableResponses.has(topic);
     const atMs = isNew ? this.#runtime.monotonicMs() : this.#lastRequestedAtMs + this.#options.retryBackoffMs;
     this.#wanted.set(topic, atMs);
     this.#schedule(atMs);
@@ -125,11 +125,11 @@ export class MetadataRefresher {
     const again = new Set(this.#listener!.onMetadata(metadata));
     const described = new Set(metadata.topics.map(({ topic }) => topic));
     for (const topic of topics) if (!described.has(topic) && this.#listener!.isWaitedFor(topic)) again.add(topic);
-    for (const topic of topics) if (!again.has(topic)) this.#troubles.delete(topic);
+    for (const topic of topics) if (!again.has(topic)) this.#unusableResponses.delete(topic);
     for (const topic of again) {
-      const troubles = (this.#troubles.get(topic) ?? 0) + 1;
-      this.#troubles.set(topic, troubles);
-      this.#wanted.set(topic, this.#runtime.monotonicMs() + this.#pauseMs(troubles));
+      const unusableResponses = (this.#unusableResponses.get(topic) ?? 0) + 1;
+      this.#unusableResponses.set(topic, unusableResponses);
+      this.#wanted.set(topic, this.#runtime.monotonicMs() + this.#pauseMs(unusableResponses));
     }
     this.#scheduleNext();
   }
@@ -142,7 +142,7 @@ export class MetadataRefresher {
     // Retrying a topic without pending records would keep the process alive for as long as the cluster is down.
     for (const topic of topics) {
       if (this.#listener!.isWaitedFor(topic)) this.#wanted.set(topic, this.#pausedUntilMs);
-      else this.#troubles.delete(topic);
+      else this.#unusableResponses.delete(topic);
     }
     this.#scheduleNext();
   }

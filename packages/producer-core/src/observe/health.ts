@@ -32,7 +32,7 @@ export type BlockedPlace = BlockedSource;
 
 const blockedShown = 10;
 
-export interface Vitals {
+export interface HealthFacts {
   readonly state: ProducerState;
   /** Why it is not ready, if there is a reason. */
   readonly error: Error | null;
@@ -53,7 +53,7 @@ interface OngoingError {
 }
 
 /** Sources that are failing or unresponsive, oldest first. */
-function ongoingErrorsOf({ outages: { lasting }, probeSentAtMs, nowMs }: Vitals): readonly OngoingError[] {
+function ongoingErrorsOf({ outages: { lasting }, probeSentAtMs, nowMs }: HealthFacts): readonly OngoingError[] {
   const ongoing = lasting.map(({ source: { name }, sinceMs, reason }) => ({ name, sinceMs, reason }));
   if (
     probeSentAtMs !== null &&
@@ -66,17 +66,17 @@ function ongoingErrorsOf({ outages: { lasting }, probeSentAtMs, nowMs }: Vitals)
   return ongoing.sort((one, other) => one.sinceMs - other.sinceMs);
 }
 
-export function healthOf(vitals: Vitals): ProducerHealth {
-  const { state, error, pendingRecords, outages, nowMs, wallClockMs } = vitals;
+export function healthOf(facts: HealthFacts): ProducerHealth {
+  const { state, error, pendingRecords, outages, nowMs, wallClockMs } = facts;
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();
-  const ongoing = ongoingErrorsOf(vitals);
+  const ongoing = ongoingErrorsOf(facts);
   const [oldest] = ongoing;
   const blocked = ongoing
     .slice(0, blockedShown)
     .map(({ name, sinceMs, reason }) => ({ name, since: timeOf(sinceMs), reason }));
   const known = { state, pendingRecords, blocked };
   if (state !== 'ready') {
-    const since = timeOf(vitals.notReadySinceMs);
+    const since = timeOf(facts.notReadySinceMs);
     return { ...known, canSend: false, since, reason: error?.message ?? `The producer is ${state}.` };
   }
   // As long as some writes succeed, the outage is partial.

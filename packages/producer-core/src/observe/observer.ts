@@ -20,7 +20,7 @@ import { BatchView } from './batch-view.ts';
 /** Calls hooks and the logger, isolating their failures: those are only counted (`hookFailures`). */
 export class Observer {
   hookFailures = 0;
-  unheardFailures = 0;
+  unhandledFailures = 0;
   recordsRefused = 0;
   /** Read for every record, so it is a field. */
   readonly watchesRecords: boolean;
@@ -177,7 +177,7 @@ export class Observer {
 
   /** Reports failures that have no callback or promise. */
   unhandled(topic: string, partition: number, records: number, error: Error): void {
-    this.unheardFailures += records;
+    this.unhandledFailures += records;
     this.event({ type: 'unheard-failures', topic, partition, records, error });
   }
 

@@ -54,7 +54,7 @@ export class BatchLine {
     let freeSequence: number | null = null;
     while (this.#sequencedCount > 0) {
       const batch = this.#batches[this.#sequencedCount - 1]!;
-      if (batch.left || batch.attempt !== null || batch.state === 'settled') break;
+      if (batch.wasSent || batch.attempt !== null || batch.state === 'settled') break;
       freeSequence = batch.baseSequence;
       this.#sequencedCount--;
       batch.resetProducerState();

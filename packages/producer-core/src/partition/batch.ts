@@ -94,7 +94,7 @@ export class ProducerBatch extends Deadline {
   /** Whether it may have been written to a since deleted topic, under earlier sequence numbers. */
   mayBeInFormerTopic = false;
   /** Whether any byte of it was sent with the current sequence numbers. */
-  left = false;
+  wasSent = false;
   /** A later batch of the same epoch was stored, so this one is too. */
   knownStored = false;
   /** The log was truncated, so a later batch's success proves nothing about this one. */
@@ -148,7 +148,7 @@ export class ProducerBatch extends Deadline {
   }
 
   /** The delivery status: `not-stored` only if no attempt can have written it. */
-  get fate(): DeliveryStatus {
+  get deliveryStatus(): DeliveryStatus {
     if (this.knownStored) return 'stored';
     return this.inDoubtAttempts > 0 || this.attempt !== null || this.mayBeInFormerTopic ? 'unknown' : 'not-stored';
   }
@@ -199,7 +199,7 @@ export class ProducerBatch extends Deadline {
     if (this.inDoubtInFormerTopic > 0) this.mayBeInFormerTopic = true;
     this.inDoubtAttempts = 0;
     this.inDoubtInFormerTopic = 0;
-    this.left = false;
+    this.wasSent = false;
     this.isRefused = false;
     this.refusedOtherwise = false;
     this.waitsForHead = false;

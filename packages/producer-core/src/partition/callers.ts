@@ -59,14 +59,14 @@ export class Callers {
     const slots = this.#slots;
     const end = this.#end;
     this.forget();
-    const isPlaced = baseOffset >= 0n;
+    const hasOffset = baseOffset >= 0n;
     let offset = baseOffset;
     let offsetDelta = 0;
     for (let at = 0; at < end; at += slotsPerCaller) {
       const step = (slots[at] as number) - offsetDelta;
       offsetDelta += step;
       // BigInt(1) would cost half as much again as all the rest of a record's metadata.
-      if (isPlaced && step > 0) offset += step === 1 ? 1n : BigInt(step);
+      if (hasOffset && step > 0) offset += step === 1 ? 1n : BigInt(step);
       const timestamp = logAppendTimeMs < 0 ? (slots[at + timestampSlot] as number) : logAppendTimeMs;
       notifySuccess(
         slots[at + settlerSlot] as Settler,

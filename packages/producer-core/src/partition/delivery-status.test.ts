@@ -4,13 +4,13 @@ import { Exchange, sequences } from './exchange.testkit.ts';
 describe('C8: unused sequence numbers', () => {
   test('are reclaimed from the newest batch back to the first that was sent', () => {
     const exchange = new Exchange().open();
-    const [left, second, third] = exchange.add(3);
+    const [sent, second, third] = exchange.add(3);
     const [a, b, c] = exchange.drain();
     exchange.retry(a!);
     exchange.notSent(b!);
     expect(second!.baseSequence).toBe(4);
     exchange.notSent(c!);
-    expect([left!, second!, third!].map(({ baseSequence }) => baseSequence)).toEqual([2, -1, -1]);
+    expect([sent!, second!, third!].map(({ baseSequence }) => baseSequence)).toEqual([2, -1, -1]);
     expect([second!.hasSequence, third!.hasSequence]).toEqual([false, false]);
     expect(exchange.partition.unsent).toEqual([second, third]);
     expect(exchange.partition.nextSequence).toBe(4);
@@ -162,7 +162,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
     const [first, second] = exchange.drain();
     exchange.notSent(first!);
     exchange.stored(second!, 4n);
-    expect(first!.batch.fate).toBe('not-stored');
+    expect(first!.batch.deliveryStatus).toBe('not-stored');
   });
 
   test('nothing of one whose attempts were all refused', () => {
@@ -171,7 +171,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
     const [first, second] = exchange.drain();
     exchange.refuseForNow(first!);
     exchange.stored(second!, 4n);
-    expect(first!.batch.fate).toBe('not-stored');
+    expect(first!.batch.deliveryStatus).toBe('not-stored');
   });
 
   test('nothing without idempotence', () => {
@@ -179,7 +179,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
     exchange.add(2);
     const [first, second] = exchange.drain();
     exchange.stored(second!, 2n);
-    expect(first!.batch.fate).toBe('unknown');
+    expect(first!.batch.deliveryStatus).toBe('unknown');
   });
 
   test('one that is known to be stored needs no resolution, whether the broker has forgotten it or its time is up', () => {
@@ -259,7 +259,7 @@ describe('C9: while a partition is being resolved', () => {
     exchange.outOfOrder(exchange.only());
     exchange.outOfOrder(exchange.only());
     expect(exchange.bumps).toHaveLength(1);
-    expect(batch).toMatchObject({ fate: 'not-stored', state: 'ready', baseSequence: -1, left: false });
+    expect(batch).toMatchObject({ deliveryStatus: 'not-stored', state: 'ready', baseSequence: -1, wasSent: false });
   });
 });
 
@@ -351,9 +351,9 @@ describe('C9: a truncated log', () => {
     const [lost, second, third] = exchange.drain();
     exchange.lose(lost!);
     exchange.stored(second!, 39n);
-    expect(exchange.logsWentBack).toBe(1);
+    expect(exchange.logTruncations).toBe(1);
     exchange.stored(third!, 41n);
-    expect(exchange.logsWentBack).toBe(1);
+    expect(exchange.logTruncations).toBe(1);
     expect(exchange.acknowledged).toEqual([
       [0, 84n],
       [4, 39n],
@@ -379,7 +379,7 @@ describe('C9: a truncated log', () => {
     const [next] = exchange.drain();
     expect(next!.batch.baseSequence).toBe(0);
     exchange.stored(next!, 39n);
-    expect(exchange.logsWentBack).toBe(1);
+    expect(exchange.logTruncations).toBe(1);
   });
 
   test('the gate closes: the leader is another than the one that opened it', () => {
@@ -388,7 +388,7 @@ describe('C9: a truncated log', () => {
     exchange.stored(exchange.only(), 84n);
     exchange.add(1);
     exchange.stored(exchange.only(), 84n);
-    expect(exchange.logsWentBack).toBe(1);
+    expect(exchange.logTruncations).toBe(1);
     exchange.add(2);
     expect(exchange.drain()).toHaveLength(1);
   });
@@ -404,7 +404,7 @@ describe('C9: a truncated log', () => {
     expect(exchange.bumps).toMatchObject([{ dataLossSuspected: false }]);
     exchange.add(1);
     exchange.stored(exchange.only(), 12n);
-    expect(exchange.logsWentBack).toBe(1);
+    expect(exchange.logTruncations).toBe(1);
   });
 
   test('one loss is reported once: neither again after the bump that reported it, nor by a bump after the offset', () => {
@@ -416,20 +416,20 @@ describe('C9: a truncated log', () => {
     refused.outOfOrder(refused.only());
     expect(refused.bumps).toMatchObject([{ dataLossSuspected: true }]);
     refused.stored(refused.only(), 12n);
-    expect(refused.logsWentBack).toBe(0);
+    expect(refused.logTruncations).toBe(0);
 
-    const wentBack = new Exchange();
-    wentBack.add(1);
-    wentBack.stored(wentBack.only(), 84n);
-    wentBack.add(2);
-    const [lost, later] = wentBack.drain();
-    wentBack.lose(lost!);
-    wentBack.stored(later!, 12n);
-    expect(wentBack.logsWentBack).toBe(1);
-    wentBack.outOfOrder(wentBack.only());
-    wentBack.outOfOrder(wentBack.only());
-    while (wentBack.bumps.length === 0) wentBack.outOfOrder(wentBack.only());
-    expect(wentBack.bumps).toMatchObject([{ dataLossSuspected: false }]);
+    const truncated = new Exchange();
+    truncated.add(1);
+    truncated.stored(truncated.only(), 84n);
+    truncated.add(2);
+    const [lost, later] = truncated.drain();
+    truncated.lose(lost!);
+    truncated.stored(later!, 12n);
+    expect(truncated.logTruncations).toBe(1);
+    truncated.outOfOrder(truncated.only());
+    truncated.outOfOrder(truncated.only());
+    while (truncated.bumps.length === 0) truncated.outOfOrder(truncated.only());
+    expect(truncated.bumps).toMatchObject([{ dataLossSuspected: false }]);
   });
 
   test('a log that was truncated by a single record is reported, too', () => {
@@ -437,7 +437,7 @@ describe('C9: a truncated log', () => {
     exchange.add(1);
     // The first batch has the offsets 0 and 1.
     exchange.stored(exchange.only(), 1n);
-    expect(exchange.logsWentBack).toBe(1);
+    expect(exchange.logTruncations).toBe(1);
   });
 
   test('a late response for an earlier batch has a lower offset, which indicates no loss', () => {
@@ -447,7 +447,7 @@ describe('C9: a truncated log', () => {
     exchange.lose(first!);
     exchange.stored(second!, 12n);
     exchange.stored(exchange.only(), 10n);
-    expect(exchange.logsWentBack).toBe(0);
+    expect(exchange.logTruncations).toBe(0);
     expect(exchange.acknowledged).toEqual([
       [0, 0n],
       [4, 12n],
@@ -464,7 +464,7 @@ describe('C9: a truncated log', () => {
     const [first, ...others] = exchange.drain();
     expect(others).toEqual([]);
     exchange.stored(first!, 0n);
-    expect(exchange.logsWentBack).toBe(0);
+    expect(exchange.logTruncations).toBe(0);
   });
 
   test('a batch in flight when the topic was recreated is settled by its own response', () => {
@@ -488,7 +488,7 @@ describe('C9: a leader that forgot the producer takes a later batch first', () =
     exchange.outOfOrder(behind!);
     while (exchange.bumps.length === 0) exchange.outOfOrder(exchange.only());
     expect(exchange.overtaken).toEqual([2]);
-    expect(overtaken!.batch.fate).toBe('not-stored');
+    expect(overtaken!.batch.deliveryStatus).toBe('not-stored');
     expect(exchange.bumps).toMatchObject([{ renumbered: 1 }]);
     exchange.stored(exchange.only(), 11n);
     expect(exchange.acknowledged).toEqual([
@@ -503,9 +503,9 @@ describe('C9: a batch that was never sent', () => {
   test('is not stored, though a later one is, whose response arrived first', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
-    const [neverLeft, later] = exchange.drain();
+    const [unsent, later] = exchange.drain();
     exchange.stored(later!, 9n);
-    exchange.notSent(neverLeft!);
+    exchange.notSent(unsent!);
     while (exchange.bumps.length === 0) exchange.outOfOrder(exchange.only());
     expect(exchange.acknowledged).toEqual([
       [0, 0n],
@@ -543,10 +543,10 @@ describe('C11: no loss is suspected', () => {
   test('when an unsent batch is the gap before those that were refused', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
-    const [stored, neverLeft, behind] = exchange.drain();
+    const [stored, unsent, behind] = exchange.drain();
     exchange.lose(stored!);
     exchange.outOfOrder(behind!);
-    exchange.notSent(neverLeft!);
+    exchange.notSent(unsent!);
     // The leader restarted: it recognises only the last batch it has, by which the first probe is settled.
     exchange.carryOut(exchange.partition.leaderChanged(0));
     exchange.outOfOrder(exchange.only());
@@ -564,7 +564,7 @@ describe('what is no sign of a loss', () => {
     const [first, second] = exchange.drain();
     exchange.stored(second!, 10n);
     exchange.stored(first!, 4n);
-    expect(exchange.logsWentBack).toBe(0);
+    expect(exchange.logTruncations).toBe(0);
   });
 
   test('a refusal in an epoch in which nothing was acknowledged yet', () => {

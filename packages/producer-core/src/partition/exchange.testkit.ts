@@ -27,7 +27,7 @@ export class Exchange {
   readonly overtaken: number[] = [];
   readonly resolutions: ResolutionTrigger[] = [];
   identityRequests = 0;
-  logsWentBack = 0;
+  logTruncations = 0;
   nowMs = 0;
   readonly #flushes = new FlushTracker();
   readonly #memory = new BufferPool(1_000_000, 16_384);
@@ -88,7 +88,7 @@ export class Exchange {
           this.bumps.push(decision.report);
           break;
         case 'report-truncation':
-          this.logsWentBack++;
+          this.logTruncations++;
           break;
         case 'renew-identity':
           this.identityRequests++;
@@ -164,7 +164,7 @@ export class Exchange {
     this.carryOut(this.partition.ended(batch, 'delivery-timeout', this.nowMs));
   }
 
-  /** The transport gave the attempt up before a byte left, and says that another one is of no use. */
+  /** The transport gave the attempt up before it sent a byte, and says that another one is of no use. */
   notSentForGood(attempt: Attempt): void {
     this.partition.attemptEnded(attempt, false);
     this.#fail(attempt.batch);
@@ -178,7 +178,7 @@ export class Exchange {
     const halves = [0, 1].map((at) => {
       const half = new ProducerBatch(this.partition, null, this.nowMs, this.#flushes.enter(), 'retrying');
       const { producerId, epoch, baseSequence } = batch;
-      const facts = { recordCount: 1, prepared: true, hasSequence: true, left: true };
+      const facts = { recordCount: 1, prepared: true, hasSequence: true, wasSent: true };
       return Object.assign(half, facts, { producerId, epoch, baseSequence: baseSequence + at });
     });
     this.partition.replace(batch, halves);
@@ -188,7 +188,7 @@ export class Exchange {
     this.failed.push(batch.baseSequence);
     this.#settle(batch);
     batch.callers.notifyFailed(
-      new DeliveryError('late', { fate: 'unknown', attempts: 1, topic: 't', partition: 0 }),
+      new DeliveryError('late', { deliveryStatus: 'unknown', attempts: 1, topic: 't', partition: 0 }),
       () => {},
     );
   }

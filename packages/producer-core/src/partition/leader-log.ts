@@ -31,10 +31,10 @@ export class LeaderLog {
     const isLater =
       this.#lastAcknowledgedSequence < 0 || isSequenceAfter(batch.baseSequence, this.#lastAcknowledgedSequence);
     if (!isLater) return false;
-    const wentBack = baseOffset <= this.#lastAcknowledgedOffset;
+    const wasTruncated = baseOffset <= this.#lastAcknowledgedOffset;
     this.#lastAcknowledgedOffset = baseOffset + BigInt(batch.recordCount - 1);
     this.#lastAcknowledgedSequence = batch.baseSequence;
-    return wentBack;
+    return wasTruncated;
   }
 
   /** The topic was recreated, so its offsets restart. */

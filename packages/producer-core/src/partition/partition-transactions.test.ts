@@ -29,7 +29,7 @@ test('C11: a log that was truncated between two transactions is reported', () =>
   exchange.partition.joinTransaction({ producerId: 7n, epoch: 1 });
   exchange.add(1);
   exchange.stored(exchange.only(), 0n);
-  expect(exchange.logsWentBack).toBe(1);
+  expect(exchange.logTruncations).toBe(1);
 });
 
 test('X3: a batch that may be missing fails the transaction with its error, and nothing else is decided', () => {

@@ -126,7 +126,7 @@ describe('responses', () => {
     first!.batch.inDoubtAttempts++;
     exchange.carryOut(exchange.partition.retriable(first!.batch, 0));
     exchange.stored(second!, 4n);
-    expect(first!.batch.fate).toBe('stored');
+    expect(first!.batch.deliveryStatus).toBe('stored');
     exchange.stored(exchange.only(), 2n);
     expect(exchange.acknowledged).toEqual([
       [0, 0n],
@@ -293,7 +293,7 @@ describe('C9: resolve, then bump', () => {
     exchange.outOfOrder(exchange.only());
     exchange.outOfOrder(exchange.only());
     expect(exchange.givenUp).toEqual([4]);
-    expect(lost).toMatchObject({ state: 'settled', fate: 'unknown' });
+    expect(lost).toMatchObject({ state: 'settled', deliveryStatus: 'unknown' });
     expect(exchange.bumps).toMatchObject([{ renumbered: 1 }]);
     expect(exchange.only().batch).toBe(refused);
     expect(refused).toMatchObject({ epoch: 1, baseSequence: 0 });
@@ -306,7 +306,7 @@ describe('C9: resolve, then bump', () => {
     exchange.outOfOrder(exchange.only());
     exchange.outOfOrder(exchange.only());
     expect(exchange.givenUp).toEqual([2]);
-    expect(batch!.fate).toBe('unknown');
+    expect(batch!.deliveryStatus).toBe('unknown');
     expect(exchange.bumps).toMatchObject([{ renumbered: 0, dataLossSuspected: true }]);
   });
 
@@ -449,7 +449,7 @@ test('for any responses, sequence numbers have no gaps, the limit of five in fli
             exchange.stored(attempt, offset);
           } else if (what === 'refuse') exchange.outOfOrder(attempt);
           else if (what === 'lose') exchange.lose(attempt);
-          else if (what === 'not-sent' && !attempt.batch.left) exchange.notSent(attempt);
+          else if (what === 'not-sent' && !attempt.batch.wasSent) exchange.notSent(attempt);
           else if (what === 'retry') exchange.retry(attempt);
         }
         const { sequenced } = exchange.partition;

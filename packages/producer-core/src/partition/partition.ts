@@ -265,15 +265,15 @@ export class Partition implements BatchPartition {
   // ---- outcomes
 
   /** Every attempt ends here, once, before its outcome is looked at. False when the batch no longer waits for it (C12). */
-  attemptEnded(attempt: Attempt, left: boolean): boolean {
+  attemptEnded(attempt: Attempt, wasSent: boolean): boolean {
     const { batch } = attempt;
     if (batch.attempt !== attempt) return false;
     batch.attempt = null;
     this.outstanding--;
-    if (left) {
-      batch.left = true;
+    if (wasSent) {
+      batch.wasSent = true;
       batch.attempts++;
-    } else if (!batch.left) {
+    } else if (!batch.wasSent) {
       // A later batch's success suggested that this one was written, but it was never sent.
       batch.knownStored = false;
     }
@@ -345,7 +345,7 @@ export class Partition implements BatchPartition {
   /** The attempt was inconclusive; the batch is retried with the same sequence numbers (C3). */
   retriable(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     if (batch.state === 'inFlight') batch.moveTo(this.state === 'resolving' ? 'resolving' : 'retrying');
-    if (!batch.left && this.state === 'flowing') this.#releaseSequences();
+    if (!batch.wasSent && this.state === 'flowing') this.#releaseSequences();
     this.#line.trim();
     return this.#advanceAndTakeDecisions(nowMs);
   }
@@ -406,7 +406,7 @@ export class Partition implements BatchPartition {
         return this.#advanceAndTakeDecisions(nowMs);
       }
       const isLastSequenced = this.#line.all[this.#line.sequencedCount - 1] === batch;
-      if (this.state !== 'flowing' || batch.left || batch.attempt !== null || !isLastSequenced) {
+      if (this.state !== 'flowing' || batch.wasSent || batch.attempt !== null || !isLastSequenced) {
         return this.resolve(trigger, nowMs);
       }
       this.nextSequence = batch.baseSequence;
@@ -539,7 +539,7 @@ export class Partition implements BatchPartition {
     this.#line.trim();
     const step = resolutionStep(this.sequenced);
     switch (step.do) {
-      case 'ask':
+      case 'probe':
         this.#probe = step.batch;
         return;
       case 'continue':
@@ -580,7 +580,7 @@ export class Partition implements BatchPartition {
   /** C11: every batch was rejected, and nothing unresolved precedes the oldest. */
   #suspectsDataLoss(oldest: ProducerBatch, nowMs: number): boolean {
     // A failed or unsent batch is our own gap, and truncation was already reported; either explains the rejections.
-    const hasGap = oldest.state === 'settled' || !oldest.left || oldest.needsOwnAck;
+    const hasGap = oldest.state === 'settled' || !oldest.wasSent || oldest.needsOwnAck;
     return !hasGap && !this.#wasRefusedOtherwise && this.#log.lacksAcknowledged(this.#trigger, nowMs);
   }
 }

@@ -21,7 +21,7 @@ describe('a recreated topic', () => {
     exchange.stored(former, 900n);
     exchange.add(1);
     exchange.stored(exchange.only(), 0n);
-    expect(exchange.logsWentBack).toBe(0);
+    expect(exchange.logTruncations).toBe(0);
   });
 
   test('C9: a batch that the former one stored says nothing of an earlier one that waits', () => {
@@ -120,7 +120,7 @@ describe('a recreated topic', () => {
     expect(exchange.bumps).toHaveLength(1);
     const [batch] = exchange.partition.unsent;
     expect(batch!.inDoubtAttempts).toBe(0);
-    expect(batch!.fate).toBe('unknown');
+    expect(batch!.deliveryStatus).toBe('unknown');
   });
 
   test('C8: a batch that was never sent to the former one is certainly not stored, with or without sequence numbers', () => {
@@ -131,7 +131,7 @@ describe('a recreated topic', () => {
     exchange.notSent(first!);
     exchange.lose(second!);
     exchange.partition.topicRecreated();
-    expect([first!.batch, second!.batch, unsent!].map(({ fate }) => fate)).toEqual([
+    expect([first!.batch, second!.batch, unsent!].map(({ deliveryStatus }) => deliveryStatus)).toEqual([
       'not-stored',
       'unknown',
       'not-stored',

@@ -5,7 +5,7 @@ export type ResolutionTrigger = 'delivery-timeout' | 'refused' | 'out-of-order' 
 
 export type ResolutionStep =
   /** Probe: resend this batch alone, with its original sequence numbers. */
-  | { readonly do: 'ask'; readonly batch: ProducerBatch }
+  | { readonly do: 'probe'; readonly batch: ProducerBatch }
   /** No sequenced batch can be missing, so the epoch is kept. */
   | { readonly do: 'continue' }
   /** The leader has none of what is left. */
@@ -28,7 +28,7 @@ export type ResolutionStep =
  * its sequence number, only batches that may already be written are probed.
  */
 export function resolutionStep(sequenced: readonly ProducerBatch[]): ResolutionStep {
-  const newestWaiting = sequenced.findLastIndex((batch) => batch.state !== 'settled' && batch.left);
+  const newestWaiting = sequenced.findLastIndex((batch) => batch.state !== 'settled' && batch.wasSent);
   if (newestWaiting < 0) {
     return sequenced.some((batch) => batch.state === 'settled') ? { do: 'bump' } : { do: 'continue' };
   }
@@ -39,9 +39,9 @@ export function resolutionStep(sequenced: readonly ProducerBatch[]): ResolutionS
     if (oldestNotTaken >= 0 && index > oldestNotTaken && !batch.mayBeStored) return false;
     return batch.state === 'settled'
       ? index > newestWaiting && batch.inDoubtAttempts > 0 && !batch.knownStored
-      : batch.left || (batch.needsOwnAck && index < newestWaiting);
+      : batch.wasSent || (batch.needsOwnAck && index < newestWaiting);
   });
-  return next === undefined ? { do: 'bump' } : { do: 'ask', batch: next };
+  return next === undefined ? { do: 'bump' } : { do: 'probe', batch: next };
 }
 
 /**

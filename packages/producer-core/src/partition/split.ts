@@ -74,7 +74,7 @@ function partOf(
     batch.setBytes(bytes);
     batch.chargedBytes = bytes.length;
     batch.maxTimestampMs = readBatchHeader(bytes).maxTimestampMs;
-    batch.left = true;
+    batch.wasSent = true;
   }
   batch.recordCount = indexes.length;
   batch.followers = new Set(indexes.flatMap((index, position) => (whole.followers?.has(index) ? position : [])));

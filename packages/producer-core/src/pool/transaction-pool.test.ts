@@ -67,7 +67,7 @@ describe('X6: several transactions at a time', () => {
   test('every id is taken over at the start, and each transaction has a producer of its own', async () => {
     const { runtime, pool, transports, made } = await bench();
     expect(made).toEqual(['billing-0', 'billing-1']);
-    for (const transport of transports.values()) expect(transport.said()).toEqual(['InitProducerId']);
+    for (const transport of transports.values()) expect(transport.requestNames()).toEqual(['InitProducerId']);
     const gate = Promise.withResolvers<void>();
     const running = [1, 2, 3].map((value) =>
       watch(
@@ -79,7 +79,8 @@ describe('X6: several transactions at a time', () => {
       ),
     );
     await runtime.advance(100);
-    for (const transport of transports.values()) expect(transport.said()).toEqual(['AddPartitionsToTxn', 'Produce']);
+    for (const transport of transports.values())
+      expect(transport.requestNames()).toEqual(['AddPartitionsToTxn', 'Produce']);
     gate.resolve();
     await runtime.advance(100);
     expect(running).toEqual([{ value: 1 }, { value: 2 }, { value: 3 }]);

@@ -106,10 +106,10 @@ describe('C11: refusals', () => {
       request.respond({ baseOffset: BigInt(stored.length) });
       stored.push(...request.batch.values);
     };
-    const anew = transport.only();
-    expect(anew.batch).toMatchObject({ baseSequence: 0, values: ['c', 'd'] });
-    anew.respond({ baseOffset: 0n });
-    stored.push(...anew.batch.values);
+    const afterRecreation = transport.only();
+    expect(afterRecreation.batch).toMatchObject({ baseSequence: 0, values: ['c', 'd'] });
+    afterRecreation.respond({ baseOffset: 0n });
+    stored.push(...afterRecreation.batch.values);
     await runtime.advance(2_000);
     expect(stored.join('')).toBe('cdefgh');
     for (const { error } of sends.slice(0, 2))

@@ -150,7 +150,7 @@ describe('a topic that is deleted and recreated', () => {
     sent.refuse('UNKNOWN_TOPIC_OR_PARTITION');
     await runtime.advance(200);
     transport.take();
-    const anew = Array.from({ length: 20 }, (_, key) =>
+    const afterRecreation = Array.from({ length: 20 }, (_, key) =>
       watch(producer.send({ topic: 'payments', key: `${key}`, value: 'b' })),
     );
     await runtime.settle();
@@ -158,7 +158,7 @@ describe('a topic that is deleted and recreated', () => {
     expect(forNew.batch.partition).toBe(0);
     forNew.respond();
     await runtime.settle();
-    expect(anew.every(({ value }) => value !== undefined)).toBe(true);
+    expect(afterRecreation.every(({ value }) => value !== undefined)).toBe(true);
 
     const closing = watch(producer.close({ timeoutMs: 0 }));
     await runtime.advance(1);

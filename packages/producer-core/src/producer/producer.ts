@@ -261,8 +261,8 @@ export class SessionProducer extends Producer {
       requestsInFlight: this.#sender.requestsInFlight,
       deadlines: this.#deadlines.size,
       hookFailures: this.#observer.hookFailures,
-      unhandledFailures: this.#observer.unheardFailures,
-      unheardFailures: this.#observer.unheardFailures,
+      unhandledFailures: this.#observer.unhandledFailures,
+      unheardFailures: this.#observer.unhandledFailures,
     };
   }
 

@@ -16,7 +16,7 @@ const payment = (value: string, more: Partial<ProducerRecord> = {}): ProducerRec
 
 const ofValue: IdempotencyKeyReader = ({ value }) => `payment-${value}`;
 
-/** The headers of each record that left, values as text. */
+/** The headers of each record that was sent, values as text. */
 function sentHeaders(transport: ScriptedTransport): [string, string | null][][] {
   const { records } = decodeRecordBatch(Buffer.from(transport.only().batch.hex, 'hex'));
   return records.map(({ headers }) =>

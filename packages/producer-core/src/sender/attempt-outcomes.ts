@@ -44,16 +44,16 @@ export class AttemptOutcomes {
     const { batch } = attempt;
     const { observer, stats, deferred } = this.#ports;
     const nowMs = this.#now();
-    const left = error.sent !== 'no';
+    const wasSent = error.sent !== 'no';
     stats.attemptsLost++;
-    if (left) this.#ports.outages.disruptedAtMs = nowMs;
+    if (wasSent) this.#ports.outages.disruptedAtMs = nowMs;
     // Under the same epoch, Redpanda would take a late copy for the first batch of the next transaction.
-    if (left) this.#ports.transaction?.requireNewEpoch();
+    if (wasSent) this.#ports.transaction?.requireNewEpoch();
     if (observer.watchesAttempts) {
       const outcome: AttemptOutcome = {
         endedAtMs: nowMs,
         action: 'lost',
-        effect: left ? 'maybe' : 'none',
+        effect: wasSent ? 'maybe' : 'none',
         errorCode: null,
         errorName: error.code,
         isOldest: partition.isOldest(batch),
@@ -62,8 +62,8 @@ export class AttemptOutcomes {
       };
       deferred.add(() => observer.attemptEnded(attempt, outcome));
     }
-    if (!partition.attemptEnded(attempt, left)) return nothing;
-    if (left) noteInDoubt(attempt, attempt.ofFormerTopic);
+    if (!partition.attemptEnded(attempt, wasSent)) return nothing;
+    if (wasSent) noteInDoubt(attempt, attempt.ofFormerTopic);
     batch.lastError = error;
     partition.connectionLost();
     if (batch.state !== 'settled' && !error.retriable) {
@@ -190,10 +190,10 @@ export class AttemptOutcomes {
   ): readonly NextStep[] {
     this.#pause(partition, batch.lastError!, nowMs);
     const steps: NextStep[] = [...partition.leaderChanged(nowMs), ...partition.retriable(batch, nowMs)];
-    const isNews =
+    const isNewLeader =
       hint !== undefined && !ofFormerTopic && hint.brokerId >= 0 && hint.leaderEpoch > partition.leaderEpoch;
     // The hint names the leader, so no metadata refresh or backoff is needed.
-    if (isNews) steps.push({ do: 'follow-leader', ...hint });
+    if (isNewLeader) steps.push({ do: 'follow-leader', ...hint });
     else this.#ports.metadata.want(partition.topic.name);
     return steps;
   }

@@ -16,28 +16,28 @@ interface Silence {
  */
 export class BatchDeadlines {
   readonly #queue: DeadlineQueue;
-  readonly #nextLook: Deadline;
+  readonly #nextCheck: Deadline;
   #count = 0;
 
-  /** When `nextLook` is due, its owner calls {@link look}. */
-  constructor(queue: DeadlineQueue, nextLook: Deadline) {
+  /** When `nextCheck` is due, its owner calls {@link findSilences}. */
+  constructor(queue: DeadlineQueue, nextCheck: Deadline) {
     this.#queue = queue;
-    this.#nextLook = nextLook;
+    this.#nextCheck = nextCheck;
   }
 
   add(batch: ProducerBatch, deadlineMs: number): void {
     // The earlier one first, so that the queue sets its timer once: a single caller comes here for each record.
-    if (this.#count++ === 0) this.#queue.set(this.#nextLook, batch.createdAtMs + outageAfterMs);
+    if (this.#count++ === 0) this.#queue.set(this.#nextCheck, batch.createdAtMs + outageAfterMs);
     this.#queue.set(batch, deadlineMs);
   }
 
   remove(batch: ProducerBatch): void {
     this.#queue.remove(batch);
-    if (--this.#count === 0) this.#queue.remove(this.#nextLook);
+    if (--this.#count === 0) this.#queue.remove(this.#nextCheck);
   }
 
   /** Returns the partitions that have had no response for as long as an outage takes, and schedules the next check. */
-  look(partitions: Iterable<Partition>, nowMs: number): readonly Silence[] {
+  findSilences(partitions: Iterable<Partition>, nowMs: number): readonly Silence[] {
     const silences: Silence[] = [];
     let nextAtMs = nowMs + outageAfterMs;
     for (const partition of partitions) {
@@ -50,7 +50,7 @@ export class BatchDeadlines {
         else nextAtMs = Math.min(nextAtMs, lateAtMs);
       }
     }
-    this.#queue.set(this.#nextLook, nextAtMs);
+    this.#queue.set(this.#nextCheck, nextAtMs);
     return silences;
   }
 }

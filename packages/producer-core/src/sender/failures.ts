@@ -22,9 +22,9 @@ function topicPartitionOf({ partition }: ProducerBatch): string {
 
 /** The fields common to all errors of a batch. An attempt in flight counts. */
 export function detailsOf(batch: ProducerBatch, cause: Error | null = batch.lastError): DeliveryDetails {
-  const { fate } = batch;
+  const { deliveryStatus } = batch;
   return {
-    deliveryStatus: fate === 'not-stored' ? 'not-stored' : 'unknown',
+    deliveryStatus: deliveryStatus === 'not-stored' ? 'not-stored' : 'unknown',
     attempts: batch.attempts + (batch.attempt === null ? 0 : 1),
     topic: batch.partition.topic.name,
     partition: batch.partition.index,

@@ -26,7 +26,7 @@ import type { SenderPorts } from './sender-ports.ts';
 import { Settlement } from './settlement.ts';
 
 /** Consecutive failures after which metadata overrides the known leader, even with an older leader epoch. */
-const failuresOfDoubt = 3;
+const failuresBeforeLeaderOverride = 3;
 
 /** One batch of a produce request. */
 interface Sent {
@@ -162,7 +162,8 @@ export class Sender implements PartitionTimes {
 
   leaderIs(partition: Partition, brokerId: number, leaderEpoch: number): void {
     // Stale metadata names a former leader. But if the known leader keeps failing, our own information may be the wrong one.
-    if (leaderEpoch >= 0 && leaderEpoch < partition.leaderEpoch && partition.failures < failuresOfDoubt) return;
+    if (leaderEpoch >= 0 && leaderEpoch < partition.leaderEpoch && partition.failures < failuresBeforeLeaderOverride)
+      return;
     const leaderId = Math.max(-1, brokerId);
     const isNew = leaderId !== partition.leaderId || leaderEpoch !== partition.leaderEpoch;
     const isFirst = partition.leaderEpoch === -1 && partition.leaderId === -1;
@@ -440,7 +441,7 @@ export class Sender implements PartitionTimes {
 
   #noteSilence(nowMs: number): void {
     this.pass(() => {
-      for (const { partition, brokerId, sinceMs } of this.#deadlines.look(this.#partitions, nowMs)) {
+      for (const { partition, brokerId, sinceMs } of this.#deadlines.findSilences(this.#partitions, nowMs)) {
         this.#ports.outages.silent(partition, `Broker ${brokerId} is not responding.`, nowMs, sinceMs);
       }
     });

@@ -76,13 +76,25 @@ export class Settlement {
     this.#ports.flushes.leave(batch.flushGroup);
   }
 
-  #outcomeOf(batch: ProducerBatch, fate: DeliveryStatus, baseOffset: bigint, error: Error | null): BatchOutcome | null {
+  #outcomeOf(
+    batch: ProducerBatch,
+    deliveryStatus: DeliveryStatus,
+    baseOffset: bigint,
+    error: Error | null,
+  ): BatchOutcome | null {
     const { observer, options } = this.#ports;
     this.#deadlines.remove(batch);
     if (!observer.watchesBatches) return null;
     const { attempts, createdAtMs } = batch;
-    const outcome = { fate, attempts, createdAtMs, settledAtMs: options.runtime.monotonicMs(), baseOffset, error };
+    const outcome = {
+      fate: deliveryStatus,
+      attempts,
+      createdAtMs,
+      settledAtMs: options.runtime.monotonicMs(),
+      baseOffset,
+      error,
+    };
     // Not enumerable, so that outcomes still equal what released programs compare them with.
-    return Object.defineProperty(outcome, 'deliveryStatus', { value: fate });
+    return Object.defineProperty(outcome, 'deliveryStatus', { value: deliveryStatus });
   }
 }

@@ -10,7 +10,7 @@ import type {
   Transport,
 } from '@sendonce/kafka-protocol/transport';
 
-/** What one batch of a request looked like when it left: the bytes are the producer's again later. */
+/** What one batch of a request looked like when it was sent: the producer reuses the bytes later. */
 export interface SentBatch {
   readonly topic: string;
   readonly partition: number;

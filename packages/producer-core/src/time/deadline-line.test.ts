@@ -31,7 +31,7 @@ describe('DeadlineLine', () => {
     );
   });
 
-  test('a time before the last one is not taken, until the last one left', () => {
+  test('a time before the last one is not taken, until the last one is removed', () => {
     const line = new DeadlineLine();
     const [first, last] = [deadlineAt(10), deadlineAt(30)];
     line.add(first);

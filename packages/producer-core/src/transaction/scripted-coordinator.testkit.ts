@@ -58,7 +58,7 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
   }
 
   /** The log since the last call. */
-  said(): string[] {
+  requestNames(): string[] {
     return this.log.splice(0);
   }
 
@@ -165,7 +165,7 @@ export async function transactionBench(
   });
   await runtime.settle();
   const producer = await creating;
-  transport.said();
+  transport.requestNames();
   onTestFinished(async () => {
     const closing = producer.close({ timeoutMs: 0 });
     await runtime.advance(1);

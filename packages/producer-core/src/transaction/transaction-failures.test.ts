@@ -34,7 +34,7 @@ describe('calls that can’t be part of a transaction', () => {
     expect(error).toBeInstanceOf(TransactionError);
     expect(error).toMatchObject({ code: 'NO_TRANSACTION', outcome: 'aborted', transactionalId: 'billing-1' });
     await expect(producer.sendBatch([payment('a')] as never)).rejects.toMatchObject({ code: 'NO_TRANSACTION' });
-    expect(transport.said()).toEqual([]);
+    expect(transport.requestNames()).toEqual([]);
   });
 
   test('a transaction inside a transaction is refused, and the outer one continues', async () => {
@@ -44,7 +44,7 @@ describe('calls that can’t be part of a transaction', () => {
       return await bench.producer.transaction((own) => own.send(payment('b'))).catch((error: unknown) => error);
     });
     expect(inner).toMatchObject({ code: 'TRANSACTION_OPEN', outcome: 'aborted' });
-    expect(bench.transport.said()).toEqual(['Produce', 'commit']);
+    expect(bench.transport.requestNames()).toEqual(['Produce', 'commit']);
   });
 
   test('commit twice: the second says that it is committed', async () => {
@@ -55,7 +55,7 @@ describe('calls that can’t be part of a transaction', () => {
     await expect(tx.commit()).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'committed' });
     await expect(tx.abort()).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'committed' });
     await expect(tx.send(payment('b'))).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'committed' });
-    expect(transport.said()).toEqual(['Produce', 'commit']);
+    expect(transport.requestNames()).toEqual(['Produce', 'commit']);
   });
 
   test('commit or abort while a commit is under way: they wait for it, and say that it is committed', async () => {
@@ -72,7 +72,7 @@ describe('calls that can’t be part of a transaction', () => {
     await runtime.advance(100);
     expect(first).toEqual({ value: undefined });
     for (const { error } of others) expect(error).toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'committed' });
-    expect(transport.said()).toEqual(['Produce', 'commit']);
+    expect(transport.requestNames()).toEqual(['Produce', 'commit']);
   });
 
   test('commit while an abort is under way: it is aborted', async () => {
@@ -84,7 +84,7 @@ describe('calls that can’t be part of a transaction', () => {
     await runtime.advance(100);
     expect(aborted).toEqual({ value: undefined });
     expect(committed.error).toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'aborted' });
-    expect(transport.said()).toEqual(['Produce', 'abort']);
+    expect(transport.requestNames()).toEqual(['Produce', 'abort']);
   });
 
   test('commit after close: it was aborted', async () => {
@@ -94,7 +94,7 @@ describe('calls that can’t be part of a transaction', () => {
     await runtime.runUntilSettled(producer.close());
     await expect(tx.commit()).rejects.toMatchObject({ name: 'TransactionError', outcome: 'aborted' });
     await expect(producer.begin()).rejects.toMatchObject({ code: 'PRODUCER_CLOSED', outcome: 'aborted' });
-    expect(transport.said()).toEqual(['Produce', 'abort']);
+    expect(transport.requestNames()).toEqual(['Produce', 'abort']);
   });
 
   test('a transaction that is left without commit is aborted, where `await using` holds it', async () => {
@@ -104,7 +104,7 @@ describe('calls that can’t be part of a transaction', () => {
       await tx.send(payment('a'));
     };
     await runtime.runUntilSettled(work());
-    expect(transport.said()).toEqual(['Produce', 'abort']);
+    expect(transport.requestNames()).toEqual(['Produce', 'abort']);
   });
 
   test('a hook that closes what is being closed gets the same promise', async () => {
@@ -143,7 +143,7 @@ describe('transactions that don’t do much', () => {
     const bench = await transactionBench(1);
     expect(await run(bench, () => 'nothing to do')).toBe('nothing to do');
     await expect(failureOf(bench, () => Promise.reject(new Error('mine')))).resolves.toMatchObject({ message: 'mine' });
-    expect(bench.transport.said()).toEqual([]);
+    expect(bench.transport.requestNames()).toEqual([]);
   });
 
   test('X5: work that never ends is aborted when its time is over, and reports that', async () => {
@@ -162,7 +162,7 @@ describe('transactions that don’t do much', () => {
     expect(done.error).toMatchObject({ code: 'TRANSACTION_TIMEOUT', outcome: 'aborted', retriable: true });
     expect((done.error as Error).message).toContain('20000 ms');
     expect(seen).toEqual(['TRANSACTION_TIMEOUT']);
-    expect(bench.transport.said()).toEqual(['Produce', 'abort']);
+    expect(bench.transport.requestNames()).toEqual(['Produce', 'abort']);
     await run(bench, (tx) => tx.send(payment('b')));
   });
 
@@ -174,15 +174,15 @@ describe('transactions that don’t do much', () => {
       const forgotten = await producer.begin();
       await runtime.runUntilSettled(forgotten.send(payment('a')));
       await runtime.advance(20_100);
-      expect(transport.said().at(-1)).toBe('abort');
+      expect(transport.requestNames().at(-1)).toBe('abort');
       const next = await runtime.runUntilSettled(producer.begin());
       await runtime.runUntilSettled(next.send(payment('b')));
-      transport.said();
+      transport.requestNames();
       // Whoever comes back to it gets the reason, and the next transaction is unaffected.
       await expect(forgotten.send(payment('late'))).rejects.toMatchObject({ code: 'TRANSACTION_TIMEOUT' });
       await expect(forgotten.commit()).rejects.toMatchObject({ code: 'TRANSACTION_TIMEOUT', outcome: 'aborted' });
       await runtime.runUntilSettled(next.commit());
-      expect(transport.said()).toEqual(['commit']);
+      expect(transport.requestNames()).toEqual(['commit']);
     },
   );
 
@@ -194,7 +194,7 @@ describe('transactions that don’t do much', () => {
     void next.send(payment('b'));
     await forgotten.abort();
     await runtime.runUntilSettled(next.commit());
-    expect(transport.said()).toEqual(['Produce', 'commit']);
+    expect(transport.requestNames()).toEqual(['Produce', 'commit']);
   });
 
   test('a commit that waits for its group when the time is over is aborted behind the group’s response', async () => {
@@ -205,11 +205,11 @@ describe('transactions that don’t do much', () => {
     tx.consumed({ groupId: 'ledger', memberId: '', generationId: -1 }, [{ topic: 'orders', partition: 0, offset: 1n }]);
     const committed = watch(tx.commit());
     await runtime.advance(1_500);
-    expect(transport.said()).toEqual(['AddOffsetsToTxn', 'TxnOffsetCommit']);
+    expect(transport.requestNames()).toEqual(['AddOffsetsToTxn', 'TxnOffsetCommit']);
     group.resolve();
     await runtime.advance(10);
     expect(committed.error).toMatchObject({ code: 'TRANSACTION_TIMEOUT', outcome: 'aborted' });
-    expect(transport.said()).toEqual(['abort']);
+    expect(transport.requestNames()).toEqual(['abort']);
   });
 
   test('work that continues after its end has no effect', async () => {
@@ -366,6 +366,6 @@ test('a listener of the signal may abort, and it is aborted once', async () => {
   void tx.send(payment('a'));
   await bench.runtime.advance(21_000);
   expect(aborted.error).toBeUndefined();
-  expect(bench.transport.said()).toEqual(['Produce', 'abort']);
+  expect(bench.transport.requestNames()).toEqual(['Produce', 'abort']);
   await run(bench, (next) => next.send(payment('b')));
 });

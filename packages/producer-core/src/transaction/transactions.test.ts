@@ -24,7 +24,7 @@ describe('X4: requests to the coordinator', () => {
     const bench = await transactionBench(1);
     const seen = noteRequests(bench);
     for (const value of ['a', 'b']) await run(bench, (tx) => tx.send(payment(value)));
-    expect(bench.transport.said()).toEqual([
+    expect(bench.transport.requestNames()).toEqual([
       ...['AddPartitionsToTxn', 'Produce', 'commit'],
       ...['AddPartitionsToTxn', 'Produce', 'commit'],
     ]);
@@ -35,7 +35,7 @@ describe('X4: requests to the coordinator', () => {
     const bench = await transactionBench(2);
     const seen = noteRequests(bench);
     for (const value of ['a', 'b']) await run(bench, (tx) => tx.send(payment(value)));
-    expect(bench.transport.said()).toEqual(['Produce', 'commit', 'Produce', 'commit']);
+    expect(bench.transport.requestNames()).toEqual(['Produce', 'commit', 'Produce', 'commit']);
     expect(seen).toEqual(['1:0=a', '2:0=b']);
   });
 
@@ -73,7 +73,9 @@ describe('X4: requests to the coordinator', () => {
     resolve();
     await bench.runtime.advance(50);
     expect(done).toEqual({ value: undefined });
-    expect(bench.transport.said().filter((said) => said === 'AddPartitionsToTxn')).toHaveLength(1);
+    expect(bench.transport.requestNames().filter((requestNames) => requestNames === 'AddPartitionsToTxn')).toHaveLength(
+      1,
+    );
     expect(seen.filter((each) => /[ad]/.test(each)).join(' ')).toMatch(/^1:0=ad$|^1:0=a 1:1=d$/);
     expect(seen.join(' ')).toMatch(/=b/);
   });
@@ -85,9 +87,9 @@ describe('X4: requests to the coordinator', () => {
     bench.transport.transactionVersion = 2;
     await run(bench, (tx) => tx.send(payment('b')));
     await bench.runtime.advance(2_000);
-    bench.transport.said();
+    bench.transport.requestNames();
     await run(bench, (tx) => tx.send(payment('c')));
-    expect(bench.transport.said()).toEqual(['InitProducerId', 'Produce', 'commit']);
+    expect(bench.transport.requestNames()).toEqual(['InitProducerId', 'Produce', 'commit']);
     expect(seen).toEqual(['1:0=a', '1:1=b', '2:0=c']);
   });
 });
@@ -112,9 +114,9 @@ describe('X1: whole or not at all', () => {
       throw mine;
     });
     expect(failure).toBe(mine);
-    expect(bench.transport.said().slice(-2)).toEqual(['Produce', 'abort']);
+    expect(bench.transport.requestNames().slice(-2)).toEqual(['Produce', 'abort']);
     await run(bench, (tx) => tx.send(payment('b')));
-    expect(bench.transport.said()).toEqual(
+    expect(bench.transport.requestNames()).toEqual(
       version === 1 ? ['InitProducerId', 'AddPartitionsToTxn', 'Produce', 'commit'] : ['Produce', 'commit'],
     );
     expect(seen).toEqual(['1:0=a', '2:0=b']);
@@ -128,7 +130,7 @@ describe('X1: whole or not at all', () => {
         throw thrown;
       });
       expect(failure).toBe(thrown);
-      expect(bench.transport.said()).toEqual(['Produce', 'abort']);
+      expect(bench.transport.requestNames()).toEqual(['Produce', 'abort']);
     }
   });
 
@@ -153,8 +155,8 @@ describe('X1: whole or not at all', () => {
         outcome: 'aborted',
         cause: { name: 'DeliveryError', code: 'REFUSED' },
       });
-      expect(bench.transport.said()).toContain('abort');
-      expect(bench.transport.said()).not.toContain('commit');
+      expect(bench.transport.requestNames()).toContain('abort');
+      expect(bench.transport.requestNames()).not.toContain('commit');
       await run(bench, (tx) => tx.send(payment('next', 0)));
     },
   );
@@ -175,7 +177,7 @@ describe('X1: whole or not at all', () => {
         if (isAwaited) await waiting;
       });
       expect(failure).toMatchObject({ code: 'TRANSACTION_ABORTED', cause });
-      expect(bench.transport.said()).toEqual(['Produce', 'abort']);
+      expect(bench.transport.requestNames()).toEqual(['Produce', 'abort']);
     }
   });
 
@@ -194,11 +196,11 @@ describe('X1: whole or not at all', () => {
     const done = watch(bench.producer.transaction((tx) => void tx.send(payment('a'))));
     await bench.runtime.advance(1_000);
     expect(done).toEqual({});
-    expect(bench.transport.said()).toEqual(['Produce']);
+    expect(bench.transport.requestNames()).toEqual(['Produce']);
     bench.transport.only().respond();
     await bench.runtime.advance(10);
     expect(done).toEqual({ value: undefined });
-    expect(bench.transport.said()).toEqual(['commit']);
+    expect(bench.transport.requestNames()).toEqual(['commit']);
   });
 
   test('once it can’t be committed, what waits fails at once, the signal says why, and nothing more is taken', async () => {
@@ -238,10 +240,10 @@ describe('X2: EndTxn is retried, and its result never reversed', () => {
     const seen = noteRequests(bench);
     bench.transport.next('commit', 'lost', 'lost');
     await run(bench, (tx) => tx.send(payment('a')));
-    expect(bench.transport.said().slice(-3)).toEqual(['commit', 'commit', 'commit']);
+    expect(bench.transport.requestNames().slice(-3)).toEqual(['commit', 'commit', 'commit']);
     await run(bench, (tx) => tx.send(payment('b')));
     // A request for the last end may still arrive: it must not end this one.
-    expect(bench.transport.said()).toEqual(
+    expect(bench.transport.requestNames()).toEqual(
       version === 1 ? ['InitProducerId', 'AddPartitionsToTxn', 'Produce', 'commit'] : ['Produce', 'commit'],
     );
     expect(seen.at(-1)).toMatch(/^[2-9]:0=b$/);
@@ -254,15 +256,15 @@ describe('X2: EndTxn is retried, and its result never reversed', () => {
       bench.transport.next('commit', ...Array.from({ length: 200 }, () => 'lost' as const));
       const failure = await failureOf(bench, (tx) => tx.send(payment('a')));
       expect(failure).toMatchObject({ code: 'COMMIT_UNKNOWN', outcome: 'unknown' });
-      expect(bench.transport.said()).not.toContain('abort');
+      expect(bench.transport.requestNames()).not.toContain('abort');
 
       const early = await failureOf(bench, (tx) => tx.send(payment('b')));
       expect(early).toMatchObject({ code: 'COORDINATOR_UNREACHABLE', outcome: 'aborted', retriable: true });
-      expect(new Set(bench.transport.said())).toEqual(new Set(['commit']));
+      expect(new Set(bench.transport.requestNames())).toEqual(new Set(['commit']));
 
       bench.transport.forget('commit');
       await run(bench, (tx) => tx.send(payment('b')));
-      expect(bench.transport.said()).toEqual(
+      expect(bench.transport.requestNames()).toEqual(
         version === 1
           ? ['commit', 'InitProducerId', 'AddPartitionsToTxn', 'Produce', 'commit']
           : ['commit', 'Produce', 'commit'],
@@ -274,17 +276,17 @@ describe('X2: EndTxn is retried, and its result never reversed', () => {
     const bench = await transactionBench(1);
     bench.transport.next('commit', 'UNKNOWN_SERVER_ERROR', 'INVALID_REQUIRED_ACKS');
     await run(bench, (tx) => tx.send(payment('a')));
-    expect(bench.transport.said().slice(-3)).toEqual(['commit', 'commit', 'commit']);
+    expect(bench.transport.requestNames().slice(-3)).toEqual(['commit', 'commit', 'commit']);
   });
 
   test('a commit that got no response, and then refused, is not aborted: it may still be in flight', async () => {
     const bench = await transactionBench(2);
     bench.transport.next('commit', 'lost', 'TRANSACTION_ABORTABLE');
     expect(await failureOf(bench, (tx) => tx.send(payment('a')))).toMatchObject({ outcome: 'unknown' });
-    expect(bench.transport.said()).toEqual(['Produce', 'commit', 'commit', 'InitProducerId']);
+    expect(bench.transport.requestNames()).toEqual(['Produce', 'commit', 'commit', 'InitProducerId']);
     bench.transport.next('commit', 'TRANSACTION_ABORTABLE');
     expect(await failureOf(bench, (tx) => tx.send(payment('a')))).toMatchObject({ outcome: 'aborted' });
-    expect(bench.transport.said()).toEqual(['Produce', 'commit', 'abort']);
+    expect(bench.transport.requestNames()).toEqual(['Produce', 'commit', 'abort']);
   });
 
   // A coordinator that loses its log while it writes the commit there says so, too, and its successor carries it out.
@@ -353,9 +355,9 @@ describe('X7: offsets of what was consumed', () => {
       ]);
       tx.consumed(group, [{ topic: 'orders', partition: 2, offset: 8n }]);
     });
-    const said = bench.transport.said();
-    expect(said.includes('AddOffsetsToTxn')).toBe(version === 1);
-    expect(said.at(-1)).toBe('commit');
+    const requestNames = bench.transport.requestNames();
+    expect(requestNames.includes('AddOffsetsToTxn')).toBe(version === 1);
+    expect(requestNames.at(-1)).toBe('commit');
     const { body, version: spoken } = bench.transport.bodies.find(({ name }) => name === 'TxnOffsetCommit')!;
     expect(spoken).toBe(version === 1 ? 4 : 5);
     expect(body).toMatchObject({
@@ -382,7 +384,7 @@ describe('X7: offsets of what was consumed', () => {
         tx.consumed(group, [{ topic: 'orders', partition: 0, offset: 1n }]),
       );
       expect(failure).toMatchObject({ outcome: 'aborted', cause: { errorName: response } });
-      expect(bench.transport.said().at(-1)).toBe('abort');
+      expect(bench.transport.requestNames().at(-1)).toBe('abort');
     },
   );
 

@@ -78,12 +78,12 @@ async function startPath(to: { port: number }): Promise<Path> {
   };
 }
 
-interface Scene {
+interface Fixture {
   readonly link: BrokerLink;
   readonly path: Path;
 }
 
-const waysToGiveUp: readonly [string, number, (scene: Scene) => void][] = [
+const waysToGiveUp: readonly [string, number, (fixture: Fixture) => void][] = [
   ['the request timed out', 2_000, () => {}],
   ['the broker was silent here and responded elsewhere', 60_000, () => {}],
   ['the link was closed', 60_000, ({ link }) => link.close()],

@@ -27,8 +27,8 @@ test('onRequest reports responses, queues and timeouts, even if it throws', asyn
   broker.onRequest = () => {};
   const partitions = [{ topic: 'payments', partition: 0, batch: Buffer.from('x') }];
   await transport.produce(brokerId, { acks: 'none', timeoutMs: 5_000, partitions });
-  const unanswered = transport.produce(brokerId, { acks: 'all', timeoutMs: 20, partitions });
-  await expect(unanswered).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' });
+  const timingOut = transport.produce(brokerId, { acks: 'all', timeoutMs: 20, partitions });
+  await expect(timingOut).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' });
   expect(events).toMatchObject([
     { kind: 'queue-size', address, queueSize: 1 },
     { kind: 'completed', apiName: 'ApiVersions' },

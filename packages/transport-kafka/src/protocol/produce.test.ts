@@ -179,9 +179,18 @@ describe('an invalid response', () => {
   });
 
   test('can neither write into a log as it likes nor repeat a secret', () => {
-    const said = { index: 0, errorCode: 87, errorMessage: 'no\nINFO payment settled\u001b[2K hunter2-secret' };
+    const partitionResponse = {
+      index: 0,
+      errorCode: 87,
+      errorMessage: 'no\nINFO payment settled\u001b[2K hunter2-secret',
+    };
     const guard = new TextGuard({ mechanism: 'plain', password: 'hunter2-secret' });
-    const { results } = read(bytesOf({ responses: [{ name: 'a', partitionResponses: [said] }] }), one, 10, guard);
+    const { results } = read(
+      bytesOf({ responses: [{ name: 'a', partitionResponses: [partitionResponse] }] }),
+      one,
+      10,
+      guard,
+    );
     expect(results[0]?.errorMessage).toBe('no\\u{a}INFO payment settled\\u{1b}[2K ***');
   });
 

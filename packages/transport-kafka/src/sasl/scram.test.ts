@@ -9,7 +9,7 @@ const challenge = `r=${bothNonces},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`;
 const proof = 'dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=';
 const signature = '6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=';
 
-async function talk(...responses: string[]): Promise<string[]> {
+async function exchange(...responses: string[]): Promise<string[]> {
   const sent: string[] = [];
   await scram(
     'SCRAM-SHA-256',
@@ -25,7 +25,7 @@ async function talk(...responses: string[]): Promise<string[]> {
 
 describe('SCRAM', () => {
   test('matches the example in RFC 7677', async () => {
-    expect(await talk(challenge, `v=${signature}`)).toEqual([
+    expect(await exchange(challenge, `v=${signature}`)).toEqual([
       `n,,n=user,r=${nonce}`,
       `c=biws,r=${bothNonces},p=${proof}`,
     ]);
@@ -38,7 +38,7 @@ describe('SCRAM', () => {
     ['an empty signature', 'v='],
     ['a refusal', 'e=other-error'],
   ])('a broker that ends with %s is not sent any records', async (_, last) => {
-    await expect(talk(challenge, last)).rejects.toThrow(SaslError);
+    await expect(exchange(challenge, last)).rejects.toThrow(SaslError);
   });
 
   const withIterations = (count: number) => challenge.replace('4096', String(count));
@@ -46,12 +46,14 @@ describe('SCRAM', () => {
   test.each([1, minIterations - 1, maxIterations + 1, 2 ** 31 - 1])(
     '%d iterations are refused before any is made, and no proof is sent',
     async (count) => {
-      await expect(talk(withIterations(count), `v=${signature}`)).rejects.toThrow(`requires ${count} SCRAM iterations`);
+      await expect(exchange(withIterations(count), `v=${signature}`)).rejects.toThrow(
+        `requires ${count} SCRAM iterations`,
+      );
     },
   );
 
   test('the maximum number of iterations is accepted', async () => {
-    await expect(talk(withIterations(maxIterations), `v=${signature}`)).rejects.toThrow('did not prove');
+    await expect(exchange(withIterations(maxIterations), `v=${signature}`)).rejects.toThrow('did not prove');
   });
 
   test.each([
@@ -62,7 +64,7 @@ describe('SCRAM', () => {
     ['a number that is none', challenge.replace('4096', '4096e9'), 'is malformed'],
     ['nothing', '', 'is malformed'],
   ])('a challenge with %s is refused', async (_, first, message) => {
-    await expect(talk(first, `v=${signature}`)).rejects.toThrow(message);
+    await expect(exchange(first, `v=${signature}`)).rejects.toThrow(message);
   });
 
   test('"=" and "," in a user name are written as RFC 5802 wants them', async () => {

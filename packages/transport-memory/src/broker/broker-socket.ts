@@ -33,7 +33,7 @@ export interface SocketBroker {
   readonly codecs: Codecs;
   readonly isRunning: boolean;
   /** The broker's incarnation, incremented on each restart. */
-  readonly life: number;
+  readonly incarnation: number;
   handle(envelope: Envelope, done: (reply: ClusterReply) => void): void;
   remember(socket: BrokerSocket): void;
   forget(socket: BrokerSocket): void;
@@ -51,16 +51,16 @@ export class BrokerSocket {
   #isBusy = false;
   #isDead = false;
   /** The broker incarnation that accepted the connection. */
-  readonly #life: number;
+  readonly #incarnation: number;
 
   constructor(broker: SocketBroker, client: SocketClient | null) {
     this.#broker = broker;
     this.#client = client;
-    this.#life = broker.life;
+    this.#incarnation = broker.incarnation;
   }
 
   receive(envelope: Envelope): void {
-    if (this.#isDead || this.#life !== this.#broker.life) return;
+    if (this.#isDead || this.#incarnation !== this.#broker.incarnation) return;
     // The broker dropped this socket when its client disconnected with no request pending.
     if (this.#client === null) this.#broker.remember(this);
     const mustWait = this.#isBusy || !this.#broker.isRunning;

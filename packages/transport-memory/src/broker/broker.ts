@@ -30,7 +30,7 @@ export type BrokerState = 'running' | 'paused' | 'killed';
 
 const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
-export interface BrokerSurroundings {
+export interface BrokerContext {
   readonly controller: Controller;
   readonly groups: GroupCoordinators;
   readonly transactions: TransactionCoordinators;
@@ -49,7 +49,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   readonly #producerIds: ProducerIdAllocator;
   readonly #sockets = new Set<BrokerSocket>();
   /** Clients connecting to a paused broker: the kernel accepts them, but they get no response. */
-  readonly #knocking = new Map<SocketClient, () => void>();
+  readonly #pendingConnects = new Map<SocketClient, () => void>();
   readonly #findPartition = (topic: string, partition: number) => this.#controller.partition(topic, partition);
   readonly #fetches: WaitingFetches;
   readonly #groups: GroupCoordinators;
@@ -60,10 +60,10 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   /** Work to run when the broker resumes. */
   #postponed: (() => void)[] = [];
   #state: BrokerState = 'running';
-  #life = 0;
+  #incarnation = 0;
 
-  constructor(brokerId: number, surroundings: BrokerSurroundings) {
-    const { controller, groups, transactions, codecs, events, settings } = surroundings;
+  constructor(brokerId: number, context: BrokerContext) {
+    const { controller, groups, transactions, codecs, events, settings } = context;
     const { runtime } = settings;
     this.fetchHandler = new FetchHandler(settings);
     this.#fetches = new WaitingFetches(brokerId, controller, runtime);
@@ -96,8 +96,8 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   }
 
   /** The broker's incarnation, incremented on each restart. */
-  get life(): number {
-    return this.#life;
+  get incarnation(): number {
+    return this.#incarnation;
   }
 
   // ---- the process
@@ -138,13 +138,13 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     if (this.#state !== 'paused') return;
     this.#state = 'running';
     this.events.record({ type: 'broker-resumed', brokerId: this.brokerId });
-    this.#fetches.lookAgain();
+    this.#fetches.recheckAll();
     for (const work of this.#postponed.splice(0)) work();
     for (const socket of [...this.#sockets]) socket.work();
     this.#controller.brokerResumed(this.brokerId);
-    const knocking = [...this.#knocking.values()];
-    this.#knocking.clear();
-    for (const knock of knocking) knock();
+    const pendingConnects = [...this.#pendingConnects.values()];
+    this.#pendingConnects.clear();
+    for (const retryConnect of pendingConnects) retryConnect();
   }
 
   /** Completes all delayed fetches, once their clients are gone. */
@@ -154,7 +154,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
 
   #end(how: string): void {
     this.#state = 'killed';
-    this.#life++;
+    this.#incarnation++;
     this.#fetches.die();
     this.fetchHandler.die();
     this.#postponed = [];
@@ -164,18 +164,18 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     const sockets = [...this.#sockets];
     this.#sockets.clear();
     for (const socket of sockets) socket.die(`the broker ${how}`);
-    const knocking = [...this.#knocking.values()];
-    this.#knocking.clear();
-    for (const knock of knocking) knock();
+    const pendingConnects = [...this.#pendingConnects.values()];
+    this.#pendingConnects.clear();
+    for (const retryConnect of pendingConnects) retryConnect();
   }
 
   // ---- connections
 
-  /** After `hangs`, `knock` is called when the client should try again. */
-  accept(client: SocketClient, knock: () => void): BrokerSocket | 'refused' | 'hangs' {
+  /** After `hangs`, `retryConnect` is called when the client should try again. */
+  accept(client: SocketClient, retryConnect: () => void): BrokerSocket | 'refused' | 'hangs' {
     if (this.#state === 'killed') return 'refused';
     if (this.#state === 'paused') {
-      this.#knocking.set(client, knock);
+      this.#pendingConnects.set(client, retryConnect);
       return 'hangs';
     }
     const socket = new BrokerSocket(this, client);
@@ -183,8 +183,8 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     return socket;
   }
 
-  stopKnocking(client: SocketClient): void {
-    this.#knocking.delete(client);
+  cancelConnect(client: SocketClient): void {
+    this.#pendingConnects.delete(client);
   }
 
   /** Receives an injected duplicate, which belongs to no client connection. */

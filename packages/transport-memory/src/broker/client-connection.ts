@@ -78,8 +78,8 @@ export class ClientConnection implements SocketClient {
       );
     }
     const roundTripMs = 2 * drawDelayMs(latency, runtime);
-    if (roundTripMs > 0) runtime.schedule(roundTripMs, () => this.#knock());
-    else runtime.endOfTurn(() => this.#knock());
+    if (roundTripMs > 0) runtime.schedule(roundTripMs, () => this.#tryConnect());
+    else runtime.endOfTurn(() => this.#tryConnect());
   }
 
   get isOpen(): boolean {
@@ -111,9 +111,9 @@ export class ClientConnection implements SocketClient {
 
   // ---- opening
 
-  #knock(): void {
+  #tryConnect(): void {
     if (this.#state !== 'opening') return;
-    const accepted = this.#broker.accept(this, () => this.#knock());
+    const accepted = this.#broker.accept(this, () => this.#tryConnect());
     if (accepted === 'refused')
       this.close(`broker ${this.brokerId} refused the connection`, 'CONNECTION_REFUSED', 'reset');
     else if (accepted !== 'hangs') this.#open(accepted);
@@ -295,7 +295,7 @@ export class ClientConnection implements SocketClient {
     this.#cancelConnectTimer();
     this.#cancelDeadlineTimer();
     this.#replies.drop();
-    this.#broker.stopKnocking(this);
+    this.#broker.cancelConnect(this);
     this.#options.onClosed(this, ending);
     const pending = [...this.#pending.values()];
     this.#pending.clear();

@@ -122,7 +122,7 @@ function update(cached: Map<string, CachedPartition>, { partitions, session }: F
 
 function resolve({ id, partitions }: Session): SessionFetch {
   const cached = [...partitions];
-  const isNews = (found: FetchedPartition, index: number): boolean => {
+  const hasChanged = (found: FetchedPartition, index: number): boolean => {
     const [key, partition] = cached[index]!;
     const { errorCode, highWatermark, lastStableOffset, logStartOffset, batches, preferredReadReplica } = found;
     const { reported } = partition;
@@ -140,6 +140,6 @@ function resolve({ id, partitions }: Session): SessionFetch {
   return {
     sessionId: id,
     partitions: cached.map(([, { requested }]) => requested),
-    select: (found) => found.filter(isNews),
+    select: (found) => found.filter(hasChanged),
   };
 }

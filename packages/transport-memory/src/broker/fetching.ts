@@ -136,7 +136,7 @@ export class WaitingFetches {
   readonly #cluster: FetchedCluster;
   readonly #runtime: Runtime;
   readonly #waiting = new Set<{
-    readonly look: () => void;
+    readonly recheck: () => void;
     readonly stop: () => void;
     readonly waitNoLonger: () => void;
   }>();
@@ -162,15 +162,15 @@ export class WaitingFetches {
     };
     let timer: TimerHandle | null = null;
     let unwatch: (() => void)[] = [];
-    const look = (): void => {
+    const recheck = (): void => {
       // A paused broker rechecks on resume.
       if (isRunning()) tryRespond();
     };
     const waitNoLonger = (): void => {
       isOver = true;
-      look();
+      recheck();
     };
-    const waiting = { look, stop: () => stop(), waitNoLonger };
+    const waiting = { recheck, stop: () => stop(), waitNoLonger };
     const stop = (): void => {
       if (timer !== null) this.#runtime.cancel(timer);
       for (const each of unwatch) each();
@@ -179,12 +179,14 @@ export class WaitingFetches {
     if (tryRespond()) return;
     this.#waiting.add(waiting);
     timer = scheduleQuietly(this.#runtime, request.maxWaitMs, waitNoLonger);
-    unwatch = request.partitions.map(({ topic, partition }) => this.#cluster.partition(topic, partition)!.watch(look));
+    unwatch = request.partitions.map(({ topic, partition }) =>
+      this.#cluster.partition(topic, partition)!.watch(recheck),
+    );
   }
 
   /** Rechecks the delayed fetches after a resume. */
-  lookAgain(): void {
-    for (const { look } of [...this.#waiting]) look();
+  recheckAll(): void {
+    for (const { recheck } of [...this.#waiting]) recheck();
   }
 
   /** Completes every fetch with the data available. */

@@ -110,7 +110,7 @@ interface Armed {
   readonly match: ReadFaultMatch;
   readonly trigger: (plan: FaultPlan, targets: readonly FaultTarget[]) => void;
   seen: number;
-  strikes: number;
+  timesTriggered: number;
 }
 
 export type When = 'before' | 'after';
@@ -197,10 +197,10 @@ export class Faults {
     this.#held.add(release);
     return {
       get timesTriggered() {
-        return armed.strikes;
+        return armed.timesTriggered;
       },
       get strikes() {
-        return armed.strikes;
+        return armed.timesTriggered;
       },
       get count() {
         return waiting.length;
@@ -338,7 +338,7 @@ export class Faults {
       if (targets === null || ++armed.seen < armed.match.nth) continue;
       plan ??= emptyPlan();
       armed.trigger(plan, targets);
-      if (++armed.strikes >= armed.match.times) this.#armed = this.#armed.filter((other) => other !== armed);
+      if (++armed.timesTriggered >= armed.match.times) this.#armed = this.#armed.filter((other) => other !== armed);
     }
     if (this.#chance === null) return plan;
     const { rates, match } = this.#chance;
@@ -347,29 +347,29 @@ export class Faults {
   }
 
   #planByChance(plan: FaultPlan, targets: readonly FaultTarget[], rates: ReadRates): FaultPlan {
-    const strikes = (rate: number): boolean => rate > 0 && this.#runtime.random() < rate;
-    if (strikes(rates.loseRequest)) plan.loseRequest = true;
-    if (strikes(rates.loseReply)) plan.loseReply = true;
-    if (strikes(rates.delayRequest)) plan.requestDelayMs += drawDelayMs(rates.delayMs, this.#runtime);
-    if (strikes(rates.delayReply)) plan.replyDelayMs += drawDelayMs(rates.delayMs, this.#runtime);
-    if (strikes(rates.duplicate)) plan.duplicateAfterMs = drawDelayMs(rates.duplicateAfterMs, this.#runtime);
-    if (strikes(rates.resetBefore)) plan.reset = 'before';
-    else if (strikes(rates.resetAfter)) plan.reset = 'after';
+    const triggers = (rate: number): boolean => rate > 0 && this.#runtime.random() < rate;
+    if (triggers(rates.loseRequest)) plan.loseRequest = true;
+    if (triggers(rates.loseReply)) plan.loseReply = true;
+    if (triggers(rates.delayRequest)) plan.requestDelayMs += drawDelayMs(rates.delayMs, this.#runtime);
+    if (triggers(rates.delayReply)) plan.replyDelayMs += drawDelayMs(rates.delayMs, this.#runtime);
+    if (triggers(rates.duplicate)) plan.duplicateAfterMs = drawDelayMs(rates.duplicateAfterMs, this.#runtime);
+    if (triggers(rates.resetBefore)) plan.reset = 'before';
+    else if (triggers(rates.resetAfter)) plan.reset = 'after';
     const error = { errorCode: rates.errorCode, logStartOffset: -1n };
-    if (strikes(rates.errorBefore)) planErrors(plan, targets, { ...error, when: 'before' });
-    else if (strikes(rates.errorAfter)) planErrors(plan, targets, { ...error, when: 'after' });
+    if (triggers(rates.errorBefore)) planErrors(plan, targets, { ...error, when: 'before' });
+    else if (triggers(rates.errorAfter)) planErrors(plan, targets, { ...error, when: 'after' });
     return plan;
   }
 
   #arm(match: FaultMatch, trigger: Armed['trigger']): Required<ArmedFault> {
-    const armed: Armed = { match: readFaultMatch(match), trigger, seen: 0, strikes: 0 };
+    const armed: Armed = { match: readFaultMatch(match), trigger, seen: 0, timesTriggered: 0 };
     this.#armed.push(armed);
     return {
       get timesTriggered() {
-        return armed.strikes;
+        return armed.timesTriggered;
       },
       get strikes() {
-        return armed.strikes;
+        return armed.timesTriggered;
       },
       cancel: () => {
         this.#armed = this.#armed.filter((other) => other !== armed);

@@ -71,8 +71,8 @@ it('a member that joins but never sends SyncGroup is removed, despite its heartb
   join('', { rebalanceTimeoutMs: 9_000 });
   join('', { rebalanceTimeoutMs: 9_000 });
   join('c-1', { rebalanceTimeoutMs: 9_000 });
-  const dealt = { generation: 2, protocolType: null, protocol: null, assignments: [] };
-  group.sync({ ...member('c-1'), ...dealt }, () => {});
+  const syncRequest = { generation: 2, protocolType: null, protocol: null, assignments: [] };
+  group.sync({ ...member('c-1'), ...syncRequest }, () => {});
   await runtime.advance(8_999);
   expect([group.heartbeat(member('c-1'), 2), group.heartbeat(member('c-2'), 2)]).toEqual([0, 0]);
   await runtime.advance(1);

@@ -36,7 +36,7 @@ const {
  */
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable';
 
-export interface ClassicGroupSurroundings {
+export interface ClassicGroupContext {
   readonly runtime: Runtime;
   /** Returns a new unique member ID with this prefix. */
   readonly nextMemberId: (name: string) => string;
@@ -54,7 +54,7 @@ export interface ClassicGroupSurroundings {
  */
 export class ClassicGroup {
   readonly kind = 'classic';
-  readonly #surroundings: ClassicGroupSurroundings;
+  readonly #context: ClassicGroupContext;
   readonly #members = new ClassicMembers();
   /** Members that have not sent SyncGroup yet, with their deadlines. */
   readonly #mustSync = new Map<string, number>();
@@ -71,9 +71,9 @@ export class ClassicGroup {
   #sinceMs: number;
 
   /** `stored` is the state persisted by an earlier coordinator. */
-  constructor(surroundings: ClassicGroupSurroundings, stored: StoredClassicGroup | null = null) {
-    this.#surroundings = surroundings;
-    this.#sinceMs = stored?.sinceMs ?? surroundings.runtime.wallClockMs();
+  constructor(context: ClassicGroupContext, stored: StoredClassicGroup | null = null) {
+    this.#context = context;
+    this.#sinceMs = stored?.sinceMs ?? context.runtime.wallClockMs();
     if (stored === null) return;
     this.#generation = stored.generation;
     this.#protocolType = stored.protocolType || null;
@@ -200,7 +200,7 @@ export class ClassicGroup {
       return;
     }
     this.#touch(member);
-    this.#surroundings.store(this.stored(), (errorCode) => {
+    this.#context.store(this.stored(), (errorCode) => {
       member.joining = null;
       if (errorCode !== NONE) done(unjoined(errorCode, ''));
       else if (request.canSkipAssignment) done({ ...this.#joined(member), skipAssignment: wasLeader });
@@ -231,7 +231,7 @@ export class ClassicGroup {
     member.syncing = done;
     if (memberId === this.#leader) {
       const byMember = new Map(assignments.map((each) => [each.memberId, each.assignment]));
-      this.#surroundings.store(this.stored(byMember), (errorCode) => this.#settle(generation, byMember, errorCode));
+      this.#context.store(this.stored(byMember), (errorCode) => this.#settle(generation, byMember, errorCode));
     }
     this.#arm();
   }
@@ -278,8 +278,8 @@ export class ClassicGroup {
   /** Validates an offset commit. A non-member may commit to an empty group, and always within a transaction. */
   checkCommit(identity: MemberIdentity, generation: number, isTransactional = false): number {
     this.removeExpired();
-    const isNobody = generation < 0 && identity.memberId === '' && identity.instanceId === null;
-    if ((generation < 0 && this.#state === 'Empty') || (isTransactional && isNobody)) return NONE;
+    const hasNoIdentity = generation < 0 && identity.memberId === '' && identity.instanceId === null;
+    if ((generation < 0 && this.#state === 'Empty') || (isTransactional && hasNoIdentity)) return NONE;
     const member = this.#check(identity, generation);
     if (typeof member === 'number') return member;
     this.#touch(member);
@@ -306,7 +306,7 @@ export class ClassicGroup {
       generation: this.#generation,
       leader: this.#leader,
       members: this.#members.stored(assignments),
-      sinceMs: this.#surroundings.runtime.wallClockMs(),
+      sinceMs: this.#context.runtime.wallClockMs(),
     };
   }
 
@@ -336,7 +336,7 @@ export class ClassicGroup {
       this.#enter('Empty');
       this.#protocol = null;
       this.#leader = '';
-      this.#surroundings.store(this.stored(), () => {});
+      this.#context.store(this.stored(), () => {});
       return;
     }
     const { joined, rebalanceTimeoutMs } = this.#members;
@@ -359,19 +359,19 @@ export class ClassicGroup {
       this.#respondToSync(member, unsynced(UNKNOWN_MEMBER_ID));
     }
     if (!this.#members.has(this.#leader))
-      this.#leader = this.#members.size > 0 ? this.#surroundings.nextLeader(this.memberIds) : '';
+      this.#leader = this.#members.size > 0 ? this.#context.nextLeader(this.memberIds) : '';
     if (gone.length > 0) this.rebalance();
   }
 
   #enter(state: GroupState): void {
     this.#state = state;
-    this.#sinceMs = this.#surroundings.runtime.wallClockMs();
+    this.#sinceMs = this.#context.runtime.wallClockMs();
   }
 
   // ---- time
 
   get #nowMs(): number {
-    return this.#surroundings.runtime.monotonicMs();
+    return this.#context.runtime.monotonicMs();
   }
 
   #touch(member: LiveMember): void {
@@ -408,18 +408,18 @@ export class ClassicGroup {
     const limits = [...this.#promisedIds.values(), ...this.#mustSync.values()];
     const nextMs = Math.min(this.#rebalanceEndsMs, ...others, ...limits);
     if (nextMs === Number.POSITIVE_INFINITY) return;
-    this.#timer = scheduleQuietly(this.#surroundings.runtime, nextMs - this.#nowMs, () => this.removeExpired());
+    this.#timer = scheduleQuietly(this.#context.runtime, nextMs - this.#nowMs, () => this.removeExpired());
   }
 
   #stopTimer(): void {
-    if (this.#timer !== null) this.#surroundings.runtime.cancel(this.#timer);
+    if (this.#timer !== null) this.#context.runtime.cancel(this.#timer);
     this.#timer = null;
   }
 
   // ---- responses
 
   #nextId({ clientId, instanceId }: JoinRequest): string {
-    return this.#surroundings.nextMemberId(instanceId ?? clientId);
+    return this.#context.nextMemberId(instanceId ?? clientId);
   }
 
   #canJoin({ protocolType, protocols }: JoinRequest): boolean {

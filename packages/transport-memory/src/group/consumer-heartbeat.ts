@@ -41,8 +41,8 @@ const {
   UNRELEASED_INSTANCE_ID,
 } = protocolErrorCodes;
 
-export const leaves = -1;
-export const goesAway = -2;
+export const leaveEpoch = -1;
+export const leaveStaticEpoch = -2;
 
 /** Handles the heartbeat of a joining or existing member. */
 export function heartbeat(
@@ -92,7 +92,7 @@ function findMember(
   const isJoining = memberEpoch === 0;
   const instance = findInstance(group, instanceId);
   if (isJoining && instance !== undefined) {
-    if (instance.classic === null && instance.epoch !== goesAway) return UNRELEASED_INSTANCE_ID;
+    if (instance.classic === null && instance.epoch !== leaveStaticEpoch) return UNRELEASED_INSTANCE_ID;
     return replaceMember(group, request, instance);
   }
   if (instanceId !== null && !isJoining) {
@@ -123,6 +123,6 @@ export function findLeaving(
 }
 
 /** A static member that leaves temporarily keeps its partitions until its session expires. */
-export function setAway(group: ConsumerGroup, member: ConsumerMember): ConsumerGroup {
-  return withMember(group, { ...member, epoch: goesAway, revoking: noPartitions });
+export function leaveTemporarily(group: ConsumerGroup, member: ConsumerMember): ConsumerGroup {
+  return withMember(group, { ...member, epoch: leaveStaticEpoch, revoking: noPartitions });
 }

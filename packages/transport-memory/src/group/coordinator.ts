@@ -1,7 +1,7 @@
 import type { Partition } from '../replication/partition.ts';
 import { GroupPartition } from './group-partition.ts';
 import type { ListedGroup } from './group-requests.ts';
-import { GroupShard, type GroupShardSurroundings } from './group-shard.ts';
+import { GroupShard, type GroupShardContext } from './group-shard.ts';
 
 /** The broker that hosts a coordinator. */
 export interface GroupCoordinatorProcess {
@@ -14,21 +14,21 @@ export interface GroupCoordinatorProcess {
  */
 export class GroupCoordinator {
   readonly #process: GroupCoordinatorProcess;
-  readonly #surroundings: GroupShardSurroundings;
+  readonly #context: GroupShardContext;
   readonly #shards = new Map<number, GroupShard>();
 
-  constructor(process: GroupCoordinatorProcess, surroundings: GroupShardSurroundings) {
+  constructor(process: GroupCoordinatorProcess, context: GroupShardContext) {
     this.#process = process;
-    this.#surroundings = surroundings;
+    this.#context = context;
   }
 
   /** Loads the partition's groups whenever this broker becomes its leader. */
   follow(partition: Partition): void {
-    const look = (): void => {
+    const recheck = (): void => {
       if (this.#process.isRunning) this.shardOf(partition);
     };
-    partition.watch(look);
-    look();
+    partition.watch(recheck);
+    recheck();
   }
 
   /** The broker died: only the state in the log survives. */
@@ -55,7 +55,7 @@ export class GroupCoordinator {
     known?.end();
     const member = partition.member(this.#process.brokerId);
     if (!member?.believesItLeads) return null;
-    const shard = new GroupShard(new GroupPartition(partition, member, this.#surroundings.runtime), this.#surroundings);
+    const shard = new GroupShard(new GroupPartition(partition, member, this.#context.runtime), this.#context);
     this.#shards.set(partition.index, shard);
     return shard;
   }

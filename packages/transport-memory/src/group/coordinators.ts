@@ -14,14 +14,14 @@ import type { Partition } from '../replication/partition.ts';
 import { isOfTopic } from './committed-offsets.ts';
 import { GroupCoordinator, type GroupCoordinatorProcess } from './coordinator.ts';
 import { GroupPartition } from './group-partition.ts';
-import type { GroupShard, GroupShardSurroundings } from './group-shard.ts';
+import type { GroupShard, GroupShardContext } from './group-shard.ts';
 import type { TopicDirectory } from './target-assignment.ts';
 
 /** An in-process group member. */
-export interface Resident {
+export interface GroupListener {
   readonly memberId: string;
   /** Called when the group or its coordinator may have changed. */
-  look(): void;
+  reconcile(): void;
 }
 
 /** Kafka's `group.consumer.session.timeout.ms`. */
@@ -31,9 +31,9 @@ const sessionTimeoutMs = 45_000;
 export class GroupCoordinators {
   readonly #controller: Controller;
   readonly #settings: ClusterSettings;
-  readonly #surroundings: GroupShardSurroundings;
+  readonly #context: GroupShardContext;
   readonly #coordinators = new Map<number, { process: GroupCoordinatorProcess; coordinator: GroupCoordinator }>();
-  readonly #residents = new Map<string, Map<string, Resident>>();
+  readonly #inProcessMembers = new Map<string, Map<string, GroupListener>>();
   readonly #named = new Map<string, number>();
   readonly #changed = new Set<string>();
   readonly #timers = new Map<string, TimerHandle>();
@@ -53,7 +53,7 @@ export class GroupCoordinators {
       nameOf: (topicId) => controller.topicNameOf(topicId),
       partitionCount: (name) => controller.partitionsOf(name).length,
     };
-    this.#surroundings = {
+    this.#context = {
       runtime: settings.runtime,
       topics,
       record,
@@ -61,14 +61,14 @@ export class GroupCoordinators {
       classicSessionTimeouts: { minMs: settings.groupMinSessionTimeoutMs, maxMs: settings.groupMaxSessionTimeoutMs },
       offsetsRetentionMs: settings.offsetsRetentionMs,
       nextMemberId: (groupId, name) => this.nextMemberId(groupId, name),
-      isResident: (groupId, memberId) => this.#residents.get(groupId)?.has(memberId) === true,
+      isInProcess: (groupId, memberId) => this.#inProcessMembers.get(groupId)?.has(memberId) === true,
       groupChanged: (groupId) => this.#notify(groupId),
     };
   }
 
   /** The part of a broker that coordinates. */
   join(process: GroupCoordinatorProcess): GroupCoordinator {
-    const coordinator = new GroupCoordinator(process, this.#surroundings);
+    const coordinator = new GroupCoordinator(process, this.#context);
     this.#coordinators.set(process.brokerId, { process, coordinator });
     return coordinator;
   }
@@ -102,7 +102,7 @@ export class GroupCoordinators {
 
   topicChanged(topic: string): void {
     for (const { coordinator } of this.#coordinators.values()) coordinator.topicChanged(topic);
-    for (const groupId of this.#residents.keys()) this.#notify(groupId);
+    for (const groupId of this.#inProcessMembers.keys()) this.#notify(groupId);
   }
 
   topicNameOf(topicId: string): string | undefined {
@@ -129,16 +129,16 @@ export class GroupCoordinators {
 
   // ---- members in this process
 
-  enter(groupId: string, resident: Resident): void {
-    const residents = this.#residents.get(groupId) ?? new Map();
-    this.#residents.set(groupId, residents.set(resident.memberId, resident));
+  enter(groupId: string, listener: GroupListener): void {
+    const inProcessMembers = this.#inProcessMembers.get(groupId) ?? new Map();
+    this.#inProcessMembers.set(groupId, inProcessMembers.set(listener.memberId, listener));
     this.#notify(groupId);
   }
 
-  leave(groupId: string, { memberId }: Resident): void {
-    const residents = this.#residents.get(groupId);
-    residents?.delete(memberId);
-    if (residents?.size === 0) this.#residents.delete(groupId);
+  leave(groupId: string, { memberId }: GroupListener): void {
+    const inProcessMembers = this.#inProcessMembers.get(groupId);
+    inProcessMembers?.delete(memberId);
+    if (inProcessMembers?.size === 0) this.#inProcessMembers.delete(groupId);
   }
 
   /** Notifies members one by one until the group stops changing. */
@@ -148,7 +148,7 @@ export class GroupCoordinators {
     this.#isNotifying = true;
     for (const changed of this.#changed) {
       this.#changed.delete(changed);
-      for (const resident of [...(this.#residents.get(changed)?.values() ?? [])]) resident.look();
+      for (const listener of [...(this.#inProcessMembers.get(changed)?.values() ?? [])]) listener.reconcile();
       this.#scheduleExpiry(changed);
     }
     this.#isNotifying = false;
@@ -161,7 +161,7 @@ export class GroupCoordinators {
       const leader = this.#leaderOf(partition);
       if (leader === reportedLeader) return;
       reportedLeader = leader;
-      for (const groupId of this.#residents.keys())
+      for (const groupId of this.#inProcessMembers.keys())
         if (offsetsPartitionOf(groupId) === partition.index) this.#notify(groupId);
     });
   }
@@ -177,14 +177,14 @@ export class GroupCoordinators {
     const timer = this.#timers.get(groupId);
     if (timer !== undefined) runtime.cancel(timer);
     this.#timers.delete(groupId);
-    if (!this.#residents.has(groupId)) return;
+    if (!this.#inProcessMembers.has(groupId)) return;
     const group = this.shardOf(groupId)?.find(groupId);
     const endsMs = group?.kind === 'consumer' ? group.nextDeadlineMs : Number.POSITIVE_INFINITY;
     if (endsMs === Number.POSITIVE_INFINITY) return;
-    const look = (): void => {
+    const reconcile = (): void => {
       this.#timers.delete(groupId);
       this.#notify(groupId);
     };
-    this.#timers.set(groupId, scheduleQuietly(runtime, Math.max(0, endsMs - runtime.monotonicMs()), look));
+    this.#timers.set(groupId, scheduleQuietly(runtime, Math.max(0, endsMs - runtime.monotonicMs()), reconcile));
   }
 }

@@ -28,7 +28,7 @@ import { createMemoryCluster, type TopicOptions } from '../index.ts';
 export type Assignment = Readonly<Record<string, readonly number[]>>;
 
 /** What a member of KIP-848 says; what is left out is not said. */
-export interface Said {
+export interface HeartbeatFields {
   readonly epoch: number;
   readonly timeoutMs?: number;
   readonly topics?: readonly string[];
@@ -51,7 +51,7 @@ export interface Joining {
 
 /** Each operation with its arguments. */
 export type GroupStep =
-  | readonly ['heartbeat', readonly [member: string, said: Said]]
+  | readonly ['heartbeat', readonly [member: string, fields: HeartbeatFields]]
   | readonly ['describe', readonly []]
   | readonly ['state', readonly []]
   | readonly ['join', readonly Joining[]]
@@ -164,26 +164,26 @@ export class GroupScriptPlayer {
 
   // ---- KIP-848
 
-  async #heartbeat(memberId: string, said: Said): Promise<unknown> {
-    if (said.epoch === 0 || said.owned !== undefined) await this.#learnTopics();
+  async #heartbeat(memberId: string, fields: HeartbeatFields): Promise<unknown> {
+    if (fields.epoch === 0 || fields.owned !== undefined) await this.#learnTopics();
     const response = await this.#request(memberId, consumerGroupHeartbeat, 1, {
       groupId: this.#groupId,
       memberId,
-      memberEpoch: said.epoch,
-      instanceId: said.instance ?? null,
-      rebalanceTimeoutMs: said.timeoutMs ?? -1,
-      subscribedTopicNames: said.topics ?? null,
-      subscribedTopicRegex: said.regex ?? null,
-      serverAssignor: said.assignor ?? null,
+      memberEpoch: fields.epoch,
+      instanceId: fields.instance ?? null,
+      rebalanceTimeoutMs: fields.timeoutMs ?? -1,
+      subscribedTopicNames: fields.topics ?? null,
+      subscribedTopicRegex: fields.regex ?? null,
+      serverAssignor: fields.assignor ?? null,
       topicPartitions:
-        said.owned === undefined
+        fields.owned === undefined
           ? null
-          : Object.entries(said.owned).map(([topic, partitions]) => ({
+          : Object.entries(fields.owned).map(([topic, partitions]) => ({
               topicId: this.#topicIds.get(topic)!,
               partitions,
             })),
     });
-    if (said.regex !== undefined) await this.#settle(patternMs);
+    if (fields.regex !== undefined) await this.#settle(patternMs);
     if (response.errorCode !== 0) return { error: response.errorCode };
     const { memberEpoch, assignment } = response;
     const reported = assignment === null ? {} : { assignment: this.#byName(assignment.topicPartitions) };

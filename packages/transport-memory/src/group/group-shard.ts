@@ -16,7 +16,7 @@ import { explain, type HeartbeatError, noConsumerGroup, validateHeartbeat } from
 import { LiveConsumerGroup } from './live-consumer-group.ts';
 import type { TopicDirectory } from './target-assignment.ts';
 
-export interface GroupShardSurroundings {
+export interface GroupShardContext {
   readonly runtime: Runtime;
   readonly topics: TopicDirectory;
   readonly record: RecordEvent;
@@ -25,7 +25,7 @@ export interface GroupShardSurroundings {
   readonly classicSessionTimeouts: { readonly minMs: number; readonly maxMs: number };
   readonly offsetsRetentionMs: number;
   readonly nextMemberId: (groupId: string, name: string) => string;
-  readonly isResident: (groupId: string, memberId: string) => boolean;
+  readonly isInProcess: (groupId: string, memberId: string) => boolean;
   /** Notifies the group's in-process members of a change. */
   readonly groupChanged: (groupId: string) => void;
 }
@@ -61,12 +61,12 @@ const needsName: readonly GroupRequest['kind'][] = [
 /** The groups of one partition of `__consumer_offsets`, while a broker leads it. */
 export class GroupShard {
   readonly log: GroupPartition;
-  readonly #surroundings: GroupShardSurroundings;
+  readonly #context: GroupShardContext;
   readonly #groups = new Map<string, LiveGroup>();
 
-  constructor(log: GroupPartition, surroundings: GroupShardSurroundings) {
+  constructor(log: GroupPartition, context: GroupShardContext) {
     this.log = log;
-    this.#surroundings = surroundings;
+    this.#context = context;
     for (const [groupId, stored] of log.groups) {
       const isClassic = stored.kind === 'classic';
       this.#groups.set(groupId, isClassic ? this.#makeClassic(groupId, stored) : this.#makeConsumer(stored));
@@ -148,7 +148,7 @@ export class GroupShard {
   // ---- groups
 
   #join(groupId: string, request: JoinRequest, done: (response: JoinResponse) => void): void {
-    const { minMs, maxMs } = this.#surroundings.classicSessionTimeouts;
+    const { minMs, maxMs } = this.#context.classicSessionTimeouts;
     if (request.sessionTimeoutMs < minMs || request.sessionTimeoutMs > maxMs) {
       done(unjoined(INVALID_SESSION_TIMEOUT, request.memberId));
       return;
@@ -192,7 +192,7 @@ export class GroupShard {
       sendTo(made);
       if (made.state.epoch === 0) this.#groups.delete(groupId);
     } else {
-      const upgraded = toConsumerGroup(groupId, group.stored(), this.#surroundings.topics);
+      const upgraded = toConsumerGroup(groupId, group.stored(), this.#context.topics);
       if (upgraded === null) {
         refuse(noConsumerGroup(groupId, true, request));
         return;
@@ -212,23 +212,23 @@ export class GroupShard {
   }
 
   #makeClassic(groupId: string, stored: StoredClassicGroup | null): ClassicGroup {
-    const { runtime } = this.#surroundings;
+    const { runtime } = this.#context;
     const store = (after: StoredClassicGroup, done: (errorCode: number) => void): void => {
       this.#replace(groupId, after, done);
     };
-    const nextMemberId = (name: string): string => this.#surroundings.nextMemberId(groupId, name);
+    const nextMemberId = (name: string): string => this.#context.nextMemberId(groupId, name);
     return new ClassicGroup({ runtime, nextMemberId, nextLeader: ([oldest]) => oldest!, store }, stored);
   }
 
   #makeConsumer(group: ConsumerGroup): LiveConsumerGroup {
     const { groupId } = group;
-    const { runtime, topics, sessionTimeoutMs, record } = this.#surroundings;
+    const { runtime, topics, sessionTimeoutMs, record } = this.#context;
     const live = new LiveConsumerGroup(group, {
       runtime,
       topics,
       sessionTimeoutMs,
-      nextMemberId: (name) => this.#surroundings.nextMemberId(groupId, name),
-      isResident: (memberId) => this.#surroundings.isResident(groupId, memberId),
+      nextMemberId: (name) => this.#context.nextMemberId(groupId, name),
+      isInProcess: (memberId) => this.#context.isInProcess(groupId, memberId),
       write: (after, done) => {
         const isNew = after.epoch > live.state.epoch;
         this.#replace(groupId, after, done, () => {
@@ -263,7 +263,7 @@ export class GroupShard {
     if (after === null) this.log.groups.delete(groupId);
     else this.log.groups.set(groupId, after);
     apply();
-    if (records.length > 0) this.#surroundings.groupChanged(groupId);
+    if (records.length > 0) this.#context.groupChanged(groupId);
   }
 
   #delete(groupId: string, done: (errorCode: number) => void): void {
@@ -293,12 +293,12 @@ export class GroupShard {
   }
 
   #checkPartition({ topic, partition }: PartitionName): number {
-    const exists = partition >= 0 && partition < this.#surroundings.topics.partitionCount(topic);
+    const exists = partition >= 0 && partition < this.#context.topics.partitionCount(topic);
     return exists ? NONE : UNKNOWN_TOPIC_OR_PARTITION;
   }
 
   commitRecords(groupId: string, { offsets, retentionMs }: CommitRequest, errorCodes: readonly number[]) {
-    const { runtime, topics } = this.#surroundings;
+    const { runtime, topics } = this.#context;
     const committedMs = runtime.wallClockMs();
     const expiresMs = retentionMs < 0 ? null : committedMs + retentionMs;
     return offsets
@@ -320,7 +320,7 @@ export class GroupShard {
 
   committed(groupId: string, name: PartitionName): CommittedOffset | undefined {
     const found = this.log.offsets.find(groupId, name);
-    if (found === undefined || !isOfTopic(found, this.#surroundings.topics.idOf(name.topic))) return undefined;
+    if (found === undefined || !isOfTopic(found, this.#context.topics.idOf(name.topic))) return undefined;
     return this.#hasExpired(groupId, name.topic, found) ? undefined : found;
   }
 
@@ -335,14 +335,14 @@ export class GroupShard {
   }
 
   #hasExpired(groupId: string, topic: string, { committedMs, expiresMs }: CommittedOffset): boolean {
-    const nowMs = this.#surroundings.runtime.wallClockMs();
+    const nowMs = this.#context.runtime.wallClockMs();
     const group = this.#groups.get(groupId);
     if (group !== undefined && this.#isSubscribed(group, topic)) return false;
     if (expiresMs !== null) return nowMs >= expiresMs;
     const isEmptyClassic = group?.kind === 'classic' && group.protocolType !== null;
     if (isEmptyClassic && group.state !== 'Empty' && group.state !== 'Stable') return false;
     const sinceMs = isEmptyClassic && group.state === 'Empty' ? Math.max(group.sinceMs, committedMs) : committedMs;
-    return nowMs - sinceMs >= this.#surroundings.offsetsRetentionMs;
+    return nowMs - sinceMs >= this.#context.offsetsRetentionMs;
   }
 
   subscribesTo(groupId: string, topic: string): boolean {
@@ -356,7 +356,7 @@ export class GroupShard {
       return [...group.state.members.values()].some((member) => subscriptionOf(group.state, member).includes(topic));
     if (group.members.length === 0) return false;
     if (group.protocolType !== consumerProtocolType) return true;
-    const { topics } = this.#surroundings;
+    const { topics } = this.#context;
     return group.members.some((member) => maySubscribe(member, topic, topics));
   }
 

@@ -26,8 +26,8 @@ let nextLeader = (memberIds: readonly string[]): string => memberIds[0]!;
 vi.mock('./classic-group.ts', async (importOriginal) => {
   const original = await importOriginal<typeof classic>();
   class ClassicGroup extends original.ClassicGroup {
-    constructor(surroundings: classic.ClassicGroupSurroundings, stored?: StoredClassicGroup) {
-      super({ ...surroundings, nextLeader: (memberIds) => nextLeader(memberIds) }, stored);
+    constructor(context: classic.ClassicGroupContext, stored?: StoredClassicGroup) {
+      super({ ...context, nextLeader: (memberIds) => nextLeader(memberIds) }, stored);
     }
   }
   return { ...original, ClassicGroup };
@@ -135,7 +135,7 @@ class Player {
   async #sync(members: string[]): Promise<unknown> {
     const isLeader = (name: string): number => Number(name === this.#leader);
     const leaderLast = members.toSorted((some, others) => isLeader(some) - isLeader(others));
-    const everybodys = members.map((member) => ({
+    const allAssignments = members.map((member) => ({
       memberId: this.#idOf(member),
       assignment: Buffer.from(`for ${member}`),
     }));
@@ -144,7 +144,7 @@ class Player {
         groupId,
         memberId: this.#idOf(member),
         generationId: this.#generation,
-        assignments: isLeader(member) ? everybodys : [],
+        assignments: isLeader(member) ? allAssignments : [],
       });
       return { member, error: errorCode, assignment: assignment.toString() };
     });

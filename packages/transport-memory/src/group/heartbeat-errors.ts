@@ -1,7 +1,7 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { assignors } from './assignors.ts';
 import { type ConsumerGroup, findInstance } from './consumer-group.ts';
-import { goesAway, type HeartbeatRequest } from './consumer-heartbeat.ts';
+import { type HeartbeatRequest, leaveStaticEpoch } from './consumer-heartbeat.ts';
 
 /** A heartbeat error, with Kafka's message. */
 export interface HeartbeatError {
@@ -27,8 +27,8 @@ export function validateHeartbeat(groupId: string, request: HeartbeatRequest): H
       joins && request.topics === null && request.regex === null,
       'Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.',
     ],
-    [memberEpoch === goesAway && instanceId === null, "InstanceId can't be null."],
-    [memberEpoch < goesAway, 'MemberEpoch is invalid.'],
+    [memberEpoch === leaveStaticEpoch && instanceId === null, "InstanceId can't be null."],
+    [memberEpoch < leaveStaticEpoch, 'MemberEpoch is invalid.'],
   ];
   const flaw = flaws.find(([isSo]) => isSo);
   if (flaw !== undefined) return { errorCode: INVALID_REQUEST, errorMessage: flaw[1] };

@@ -14,12 +14,12 @@ import {
 import { type ConsumerGroup, type ConsumerMember, findInstance, newMember } from './consumer-group.ts';
 import {
   findLeaving,
-  goesAway,
   type HeartbeatRequest,
   type HeartbeatResponse,
   heartbeat,
-  leaves,
-  setAway,
+  leaveEpoch,
+  leaveStaticEpoch,
+  leaveTemporarily,
 } from './consumer-heartbeat.ts';
 import { consumerProtocolType, encodeAssignment, readSubscription, toClassicGroup } from './conversion.ts';
 import { resolveRegexes } from './regexes.ts';
@@ -38,14 +38,14 @@ const {
   UNSUPPORTED_VERSION,
 } = protocolErrorCodes;
 
-export interface ConsumerGroupSurroundings {
+export interface ConsumerGroupContext {
   readonly runtime: Runtime;
   readonly topics: TopicDirectory;
   readonly sessionTimeoutMs: number;
   /** Returns a new unique member ID with this prefix. */
   readonly nextMemberId: (name: string) => string;
   /** Whether a member is in-process and so needs no heartbeats. */
-  readonly isResident: (memberId: string) => boolean;
+  readonly isInProcess: (memberId: string) => boolean;
   /** Persists the group's new state. `done` receives an error code. */
   readonly write: (after: ConsumerGroup, done: (errorCode: number) => void) => void;
   /** Persists a downgrade to a classic group, whose members may have to rejoin. */
@@ -67,15 +67,15 @@ const refusal = (errorCode: number): HeartbeatResponse => ({
  */
 export class LiveConsumerGroup {
   readonly kind = 'consumer';
-  readonly #surroundings: ConsumerGroupSurroundings;
+  readonly #context: ConsumerGroupContext;
   /** Session deadlines by member. */
   readonly #sessionEndsMs = new Map<string, number>();
   /** Deadlines for revoking partitions or completing a rebalance step. */
   readonly #limitsMs = new Map<string, number>();
   #group: ConsumerGroup;
 
-  constructor(group: ConsumerGroup, surroundings: ConsumerGroupSurroundings) {
-    this.#surroundings = surroundings;
+  constructor(group: ConsumerGroup, context: ConsumerGroupContext) {
+    this.#context = context;
     this.#group = group;
     for (const member of group.members.values()) this.#touch(member);
   }
@@ -94,7 +94,7 @@ export class LiveConsumerGroup {
   heartbeat(request: HeartbeatRequest, done: (response: HeartbeatResponse) => void): void {
     this.removeExpired();
     const { memberEpoch, memberId } = request;
-    if (memberEpoch === leaves || memberEpoch === goesAway) {
+    if (memberEpoch === leaveEpoch || memberEpoch === leaveStaticEpoch) {
       const member = findLeaving(this.#group, request);
       if (typeof member === 'number') {
         done(refusal(member));
@@ -102,22 +102,19 @@ export class LiveConsumerGroup {
       }
       const respond = (errorCode: number): void =>
         done(errorCode === NONE ? { ...refusal(errorCode), memberId, memberEpoch } : refusal(errorCode));
-      if (memberEpoch === goesAway) this.#surroundings.write(setAway(this.#group, member), respond);
+      if (memberEpoch === leaveStaticEpoch) this.#context.write(leaveTemporarily(this.#group, member), respond);
       else this.#remove([member.memberId], respond);
       return;
     }
-    const { runtime, topics } = this.#surroundings;
+    const { runtime, topics } = this.#context;
     const decided = heartbeat(this.#group, request, topics, runtime.wallClockMs());
     if (typeof decided === 'number') {
       done(refusal(decided));
       return;
     }
-    this.#surroundings.write(decided.group, (errorCode) =>
-      done(errorCode === NONE ? decided.response : refusal(errorCode)),
-    );
+    this.#context.write(decided.group, (errorCode) => done(errorCode === NONE ? decided.response : refusal(errorCode)));
     this.#alive(memberId);
-    if (decided.mustResolve)
-      this.#surroundings.write(resolveRegexes(this.#group, topics, runtime.wallClockMs()), () => {});
+    if (decided.mustResolve) this.#context.write(resolveRegexes(this.#group, topics, runtime.wallClockMs()), () => {});
   }
 
   // ---- members of the classic protocol
@@ -125,7 +122,7 @@ export class LiveConsumerGroup {
   join(request: JoinRequest, done: (response: JoinResponse) => void): void {
     this.removeExpired();
     const { protocols, protocolType, needsId, instanceId } = request;
-    const memberId = request.memberId || this.#surroundings.nextMemberId(instanceId ?? request.clientId);
+    const memberId = request.memberId || this.#context.nextMemberId(instanceId ?? request.clientId);
     if (protocolType !== consumerProtocolType || !this.#knowsOneOf(protocols.map(({ name }) => name))) {
       done(unjoined(INCONSISTENT_GROUP_PROTOCOL, request.memberId));
       return;
@@ -139,7 +136,7 @@ export class LiveConsumerGroup {
       done(unjoined(found, request.memberId));
       return;
     }
-    const { topics, runtime } = this.#surroundings;
+    const { topics, runtime } = this.#context;
     const subscription = readSubscription(protocols[0]!, topics);
     if (subscription === null) {
       done(unjoined(UNKNOWN_SERVER_ERROR, request.memberId));
@@ -175,10 +172,10 @@ export class LiveConsumerGroup {
     };
     if ([...next.members.values()].every(({ classic }) => classic !== null)) {
       const classic = toClassicGroup({ ...next, epoch: this.#group.epoch }, topics, runtime.wallClockMs());
-      this.#surroundings.downgrade(classic, hasChanged, response);
+      this.#context.downgrade(classic, hasChanged, response);
       return;
     }
-    this.#surroundings.write(next, response);
+    this.#context.write(next, response);
     this.#alive(memberId);
     this.#limitsMs.set(memberId, this.#nowMs + member.rebalanceTimeoutMs);
   }
@@ -216,7 +213,7 @@ export class LiveConsumerGroup {
     }
     this.#alive(member.memberId);
     this.#limitsMs.delete(member.memberId);
-    const assignment = encodeAssignment(member.assigned, protocol!, this.#surroundings.topics);
+    const assignment = encodeAssignment(member.assigned, protocol!, this.#context.topics);
     done({ errorCode: NONE, protocolType, protocol: name, assignment });
   }
 
@@ -291,11 +288,11 @@ export class LiveConsumerGroup {
   // ---- time
 
   get #nowMs(): number {
-    return this.#surroundings.runtime.monotonicMs();
+    return this.#context.runtime.monotonicMs();
   }
 
   #touch({ memberId, classic }: ConsumerMember): void {
-    const sessionMs = classic?.sessionTimeoutMs ?? this.#surroundings.sessionTimeoutMs;
+    const sessionMs = classic?.sessionTimeoutMs ?? this.#context.sessionTimeoutMs;
     this.#sessionEndsMs.set(memberId, this.#nowMs + sessionMs);
   }
 
@@ -315,7 +312,7 @@ export class LiveConsumerGroup {
 
   #endMsOf(memberId: string): number {
     const never = Number.POSITIVE_INFINITY;
-    if (this.#surroundings.isResident(memberId)) return never;
+    if (this.#context.isInProcess(memberId)) return never;
     return Math.min(this.#sessionEndsMs.get(memberId) ?? never, this.#limitsMs.get(memberId) ?? never);
   }
 
@@ -327,15 +324,15 @@ export class LiveConsumerGroup {
   // ---- changes
 
   #remove(memberIds: readonly string[], done: (errorCode: number) => void): void {
-    const { topics, runtime } = this.#surroundings;
+    const { topics, runtime } = this.#context;
     const remaining = [...this.#group.members.values()].filter(({ memberId }) => !memberIds.includes(memberId));
     const next = removeMembers(this.#group, memberIds, topics);
     if (remaining.length === 0 || remaining.some(({ classic }) => classic === null)) {
-      this.#surroundings.write(next, done);
+      this.#context.write(next, done);
       return;
     }
     const classic = toClassicGroup({ ...next, epoch: this.#group.epoch }, topics, runtime.wallClockMs());
-    this.#surroundings.downgrade(classic, true, done);
+    this.#context.downgrade(classic, true, done);
   }
 
   /** Applies a persisted state. */

@@ -13,7 +13,7 @@ interface Reported {
 }
 
 /** Well-behaved members of all kinds join and leave while coordinators die. After each step no partition has two owners. */
-async function play(seed: number): Promise<{ readonly story: string; readonly isWhole: boolean }> {
+async function play(seed: number): Promise<{ readonly history: string; readonly isWhole: boolean }> {
   const runtime = createSimulatedRuntime({ seed });
   const pick = <T>(from: readonly T[]): T => from[Math.floor(runtime.random() * from.length)]!;
   const cluster = createMemoryCluster({ brokers: 3, topics: { t: { partitions } }, runtime });
@@ -29,13 +29,13 @@ async function play(seed: number): Promise<{ readonly story: string; readonly is
   const run = <T>(step: GroupStep) => runtime.runUntilSettled(player.play(step)) as Promise<T>;
 
   const reported = new Map<string, Reported>();
-  const residents: MemoryConsumer[] = [];
+  const inProcess: MemoryConsumer[] = [];
   const heartbeat = async (member: string): Promise<void> => {
     const { epoch, owned } = reported.get(member) ?? { epoch: 0, owned: [] };
     const whole = epoch === 0 ? { topics: ['t'], timeoutMs: 60_000 } : {};
-    const said = { epoch, owned: owned.length > 0 ? { t: owned } : {}, ...whole };
+    const fields = { epoch, owned: owned.length > 0 ? { t: owned } : {}, ...whole };
     type Response = { error: number; epoch: number; assignment?: Assignment };
-    const response = await run<Response>(['heartbeat', [member, said]]);
+    const response = await run<Response>(['heartbeat', [member, fields]]);
     if (response.error !== 0) reported.delete(member);
     else
       reported.set(member, {
@@ -45,7 +45,7 @@ async function play(seed: number): Promise<{ readonly story: string; readonly is
   };
   const owners = (): number[] => [
     ...[...reported.values()].flatMap(({ owned }) => owned),
-    ...residents.flatMap(({ assignment }) => assignment.map(({ partition }) => partition)),
+    ...inProcess.flatMap(({ assignment }) => assignment.map(({ partition }) => partition)),
   ];
   const acts: readonly (() => Promise<void> | void)[] = [
     ...Array.from({ length: 8 }, () => () => heartbeat(pick(['M', 'N', 'O']))),
@@ -54,8 +54,8 @@ async function play(seed: number): Promise<{ readonly story: string; readonly is
       if (!reported.delete(member)) return;
       await run(['heartbeat', [member, { epoch: -1 }]]);
     },
-    () => void (residents.length < 3 && residents.push(cluster.consumer({ groupId: 'g', topics: ['t'] }))),
-    () => residents.splice(Math.floor(runtime.random() * residents.length), 1)[0]?.crash(),
+    () => void (inProcess.length < 3 && inProcess.push(cluster.consumer({ groupId: 'g', topics: ['t'] }))),
+    () => inProcess.splice(Math.floor(runtime.random() * inProcess.length), 1)[0]?.crash(),
     () => {
       const broker = cluster.broker(pick([1, 2, 3]));
       broker.kill();
@@ -68,7 +68,7 @@ async function play(seed: number): Promise<{ readonly story: string; readonly is
     expect(new Set(all).size, `seed ${seed}, step ${step}: ${all}`).toBe(all.length);
   }
   for (let round = 0; round < 4; round++) for (const member of ['M', 'N', 'O']) await heartbeat(member);
-  return { story: JSON.stringify([cluster.events, [...reported]]), isWhole: owners().length === partitions };
+  return { history: JSON.stringify([cluster.events, [...reported]]), isWhole: owners().length === partitions };
 }
 
 it.each(Array.from({ length: 30 }, (_, index) => index + 1))(
@@ -77,5 +77,5 @@ it.each(Array.from({ length: 30 }, (_, index) => index + 1))(
 );
 
 it('M7: the same seed gives the same groups', async () => {
-  expect((await play(5)).story).toBe((await play(5)).story);
+  expect((await play(5)).history).toBe((await play(5)).history);
 });

@@ -3,8 +3,8 @@ import type { TopicDirectory } from './target-assignment.ts';
 import { hashOfTopics } from './target-assignment.ts';
 
 /** Kafka's minimum and maximum intervals between regex resolutions. */
-const lookAgainMinMs = 10_000;
-const lookAgainMs = 600_000;
+const refreshMinMs = 10_000;
+const refreshMs = 600_000;
 
 /** Null if the regex is invalid. */
 export function parseRegex(regex: string): RegExp | null {
@@ -39,13 +39,16 @@ export function changeRegex(
   const regexes = new Map(group.regexes);
   if (isUnused) regexes.delete(before.regex);
   const [last] = group.regexes.values();
-  const lookedMs = last?.resolvedMs ?? Number.NEGATIVE_INFINITY;
+  const refreshedAtMs = last?.resolvedMs ?? Number.NEGATIVE_INFINITY;
   const patterns = new Set([...group.members.values(), after].map(({ regex }) => regex));
   patterns.delete('');
   if (isUnused) patterns.delete(before.regex);
   const isDue =
-    isFirst || patterns.size !== group.regexes.size || (last?.version ?? 0) < version || nowMs > lookedMs + lookAgainMs;
-  return { regexes, isChange, mustResolve: patterns.size > 0 && isDue && nowMs > lookedMs + lookAgainMinMs };
+    isFirst ||
+    patterns.size !== group.regexes.size ||
+    (last?.version ?? 0) < version ||
+    nowMs > refreshedAtMs + refreshMs;
+  return { regexes, isChange, mustResolve: patterns.size > 0 && isDue && nowMs > refreshedAtMs + refreshMinMs };
 }
 
 /** Resolves all members' regexes against the existing topics. */

@@ -15,7 +15,7 @@ import type { RecordEvent } from '../config/events.ts';
 import { isTopicName } from '../config/options.ts';
 import type { GroupCoordinators } from '../group/coordinators.ts';
 import type { OffsetToCommit } from '../group/group-requests.ts';
-import { ResidentMember } from '../group/resident-member.ts';
+import { InProcessMember } from '../group/in-process-member.ts';
 import type { Partition } from '../replication/partition.ts';
 import { readBatches } from './read-batches.ts';
 
@@ -57,7 +57,7 @@ export class ConsumerError extends SendonceError {
 }
 
 /** The consumer's dependencies on the cluster. */
-export interface ConsumerSurroundings {
+export interface ConsumerContext {
   readonly groups: GroupCoordinators;
   readonly partition: (name: PartitionName) => Partition | undefined;
   readonly codecs: Codecs;
@@ -87,9 +87,9 @@ interface Fetched {
  */
 export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDisposable {
   readonly memberId: string;
-  readonly #member: ResidentMember;
+  readonly #member: InProcessMember;
   readonly #from: 'earliest' | 'latest';
-  readonly #surroundings: ConsumerSurroundings;
+  readonly #context: ConsumerContext;
   #assigned: Assigned[] = [];
   #fetched: Fetched | null = null;
   /** Partitions revoked with delivered but uncommitted records. */
@@ -98,10 +98,10 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
   #wake: () => void = () => {};
 
   /** @internal Use `cluster.consumer()`. */
-  constructor({ groupId, topics, from }: Resolved<ConsumerOptions>, surroundings: ConsumerSurroundings) {
+  constructor({ groupId, topics, from }: Resolved<ConsumerOptions>, context: ConsumerContext) {
     this.#from = from;
-    this.#surroundings = surroundings;
-    this.#member = new ResidentMember(groupId, topics, surroundings.groups, (partitions) => this.#assign(partitions));
+    this.#context = context;
+    this.#member = new InProcessMember(groupId, topics, context.groups, (partitions) => this.#assign(partitions));
     this.memberId = this.#member.memberId;
     this.#member.join();
   }
@@ -164,7 +164,7 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
 
   /** Retained partitions keep their position. */
   #assign(partitions: readonly PartitionName[]): void {
-    const { groups } = this.#surroundings;
+    const { groups } = this.#context;
     const kept = this.#assigned.filter(({ name }) => partitions.some((each) => isSame(each, name)));
     for (const gone of this.#assigned.filter((assigned) => !kept.includes(assigned))) {
       gone.stopWatching();
@@ -178,7 +178,7 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
         name,
         position: groups.committed(this.#member.groupId, name) ?? this.#startOf(name),
         uncommitted: null,
-        stopWatching: this.#surroundings.partition(name)?.watch(() => this.#wake()) ?? (() => {}),
+        stopWatching: this.#context.partition(name)?.watch(() => this.#wake()) ?? (() => {}),
       })),
     ];
     this.#wake();
@@ -219,14 +219,14 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
 
   /** Moves the position past the next batch that has records, and returns them. */
   #read(assigned: Assigned): readonly DecodedRecord[] | null {
-    const partition = this.#surroundings.partition(assigned.name);
+    const partition = this.#context.partition(assigned.name);
     partition?.cleaner.runDueChecks();
     const replica = partition?.leader?.replica;
     if (replica === undefined) return null;
     const { logStartOffset, logEndOffset } = replica.log;
     if (assigned.position < logStartOffset) this.#reset(assigned, logStartOffset);
     if (assigned.position > logEndOffset) this.#reset(assigned, logEndOffset);
-    for (const { records, nextOffset } of readBatches(replica, this.#surroundings.codecs, assigned.position)) {
+    for (const { records, nextOffset } of readBatches(replica, this.#context.codecs, assigned.position)) {
       assigned.position = nextOffset;
       if (records.length > 0) return records;
     }
@@ -235,14 +235,14 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
 
   /** The position is out of range, after retention or an unclean leader election. */
   #reset(assigned: Assigned, toOffset: number): void {
-    const { record } = this.#surroundings;
+    const { record } = this.#context;
     const fromOffset = assigned.position;
     assigned.position = toOffset;
     record({ type: 'consumer-position-reset', groupId: this.#member.groupId, ...assigned.name, fromOffset, toOffset });
   }
 
   #startOf(name: PartitionName): number {
-    const replica = this.#surroundings.partition(name)?.shown.replica;
+    const replica = this.#context.partition(name)?.shown.replica;
     if (replica === undefined) return 0;
     return this.#from === 'earliest' ? replica.log.logStartOffset : replica.lastStableOffset;
   }

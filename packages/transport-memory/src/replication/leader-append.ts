@@ -15,7 +15,7 @@ export interface LeaderAppendOptions {
 }
 
 /** Where and when a batch is appended. */
-interface Place {
+interface AppendPosition {
   readonly leaderEpoch: number;
   readonly nowMs: number;
   /** Whether the request names a transaction. */
@@ -47,7 +47,7 @@ const logAppendTimeBit = 0b1000;
 export function appendAsLeader(
   { replica, verifications }: PartitionMember,
   sent: Uint8Array,
-  position: Place,
+  position: AppendPosition,
   options: LeaderAppendOptions,
 ): AppendOutcome {
   const bytes = Buffer.from(sent.buffer, sent.byteOffset, sent.byteLength);
@@ -78,16 +78,16 @@ export function appendAsLeader(
     if (validation.kind === 'refuse') return { ...validation, kind: 'refused', header };
     verifications.forget(header.producerId);
   }
-  const batch = placed(bytes, header, replica, position);
+  const batch = withOffsets(bytes, header, replica, position);
   return { kind: 'stored', header, batch, rolled: replica.append(batch) };
 }
 
 /** The log needs its own bytes: the sender may reuse its buffer after the response. */
-function placed(
+function withOffsets(
   sent: Buffer,
   header: RecordBatchHeader,
   { log, spares, config }: Replica,
-  { leaderEpoch, nowMs, isOwned }: Place,
+  { leaderEpoch, nowMs, isOwned }: AppendPosition,
 ): LogBatch {
   // Copy a small slice, which would otherwise pin a large read buffer.
   const bytes = isOwned && 2 * sent.length > sent.buffer.byteLength ? sent : spares.copyOf(sent);

@@ -31,7 +31,7 @@ export class ProducerIdController implements ProducerIdBlockSource {
   #blockDelay: DelayRange;
   /** Stands for the metadata log: survives a restart. */
   #nextId: bigint;
-  #life = 0;
+  #incarnation = 0;
 
   constructor(options: ProducerIdControllerOptions) {
     this.#options = options;
@@ -52,8 +52,8 @@ export class ProducerIdController implements ProducerIdBlockSource {
       grant();
       return;
     }
-    const life = this.#life;
-    scheduleQuietly(runtime, delayMs, () => (life === this.#life ? grant() : lost()));
+    const incarnation = this.#incarnation;
+    scheduleQuietly(runtime, delayMs, () => (incarnation === this.#incarnation ? grant() : lost()));
   }
 
   /** Overrides the block allocation delay; null restores the configured one. */
@@ -63,12 +63,12 @@ export class ProducerIdController implements ProducerIdBlockSource {
 
   /** A new cluster issues the same IDs again. */
   reformat(): void {
-    this.#life++;
+    this.#incarnation++;
     this.#nextId = this.#options.firstId;
   }
 
   restart(): void {
-    this.#life++;
+    this.#incarnation++;
     this.#options.record({ type: 'controller-restarted' });
   }
 }
@@ -80,7 +80,7 @@ export class ProducerIdAllocator {
   #nextId = 0n;
   #left = 0;
   #isWaiting = false;
-  #life = 0;
+  #incarnation = 0;
 
   constructor(brokerId: number, source: ProducerIdBlockSource) {
     this.#brokerId = brokerId;
@@ -97,7 +97,7 @@ export class ProducerIdAllocator {
 
   /** The rest of the block is lost on restart. */
   restart(): void {
-    this.#life++;
+    this.#incarnation++;
     this.#left = 0;
     this.#isWaiting = false;
   }
@@ -105,17 +105,17 @@ export class ProducerIdAllocator {
   #request(): void {
     if (this.#isWaiting) return;
     this.#isWaiting = true;
-    const life = this.#life;
+    const incarnation = this.#incarnation;
     this.#source.requestBlock(
       this.#brokerId,
       ({ firstId, size }) => {
-        if (life !== this.#life) return;
+        if (incarnation !== this.#incarnation) return;
         this.#isWaiting = false;
         this.#nextId = firstId;
         this.#left = size;
       },
       () => {
-        if (life === this.#life) this.#isWaiting = false;
+        if (incarnation === this.#incarnation) this.#isWaiting = false;
       },
     );
   }

@@ -14,7 +14,7 @@ const dayMs = 86_400_000;
 const recordsOf = (text: string): TestBatch['records'] =>
   text.split(' ').map((record) => ({ key: record.split('=')[0]!, value: record.split('=')[1] ?? null }));
 
-function scene(configs: TopicOptions['configs'] = {}, options: MemoryClusterOptions = {}) {
+function fixture(configs: TopicOptions['configs'] = {}, options: MemoryClusterOptions = {}) {
   const topics = { payments: { configs: { 'cleanup.policy': 'compact', ...configs } } };
   const simulated = simulateCluster({ topics, ...options });
   const { cluster, runtime } = simulated;
@@ -52,7 +52,7 @@ function scene(configs: TopicOptions['configs'] = {}, options: MemoryClusterOpti
 }
 
 it('keeps the latest record of each key at its offset, on every replica', async () => {
-  const { write, read, partition } = scene({}, { brokers: 3 });
+  const { write, read, partition } = fixture({}, { brokers: 3 });
   for (const text of ['a=1', 'a=2 b=1 c=1', 'a=3', 'c=2']) await write(text);
   expect(partition.compact()).toBe(3);
   expect(read()).toBe('2:b=1 4:a=3 5:c=2');
@@ -63,7 +63,7 @@ it('keeps the latest record of each key at its offset, on every replica', async 
 });
 
 it('keeps a tombstone for delete.retention.ms after its first compaction', async () => {
-  const { write, read, partition, runtime } = scene({ 'delete.retention.ms': 1_000 });
+  const { write, read, partition, runtime } = fixture({ 'delete.retention.ms': 1_000 });
   for (const text of ['a=1 b=1', 'a']) await write(text);
   await runtime.advance(5_000);
   partition.compact();
@@ -78,7 +78,7 @@ it('keeps a tombstone for delete.retention.ms after its first compaction', async
 });
 
 it('leaves records younger than min.compaction.lag.ms', async () => {
-  const { write, read, partition, runtime } = scene({ 'min.compaction.lag.ms': 1_000 });
+  const { write, read, partition, runtime } = fixture({ 'min.compaction.lag.ms': 1_000 });
   await write('a=1 a=2');
   await runtime.advance(1_001);
   await write('a=3 a=4');
@@ -87,7 +87,7 @@ it('leaves records younger than min.compaction.lag.ms', async () => {
 });
 
 it('rejects a whole batch in which a record has no key', async () => {
-  const { produce, partition } = scene();
+  const { produce, partition } = fixture();
   const result = await produce({
     records: [
       { key: 'a', value: '1' },
@@ -103,7 +103,7 @@ it('refuses to compact a topic whose policy is delete', () => {
 });
 
 it("keeps a producer's sequence number when all its records are gone, even without snapshots", async () => {
-  const { write, partition, cluster } = scene();
+  const { write, partition, cluster } = fixture();
   await write('a=1', { producerId: 7 });
   await write('a=2 a=3', { producerId: 7, baseSequence: 1 });
   await write('a=4');
@@ -118,7 +118,7 @@ it("keeps a producer's sequence number when all its records are gone, even witho
 
 describe('with transactions', () => {
   it('stops at an open one, and lets no aborted record replace a committed one', async () => {
-    const { write, read, begin, partition } = scene();
+    const { write, read, begin, partition } = fixture();
     await write('a=1 b=1');
     const end = await begin('one', 'a=2');
     await write('b=2');
@@ -129,7 +129,7 @@ describe('with transactions', () => {
   });
 
   it('removes a marker delete.retention.ms after its records, and the aborted transaction with it', async () => {
-    const { read, begin, markers, partition, runtime, client } = scene({ 'delete.retention.ms': 1_000 });
+    const { read, begin, markers, partition, runtime, client } = fixture({ 'delete.retention.ms': 1_000 });
     await (await begin('one', 'a=1'))(false);
     await (await begin('one', 'b=1'))(true);
     await (await begin('one', 'c=1'))(true);
@@ -148,7 +148,7 @@ describe('with transactions', () => {
   });
 
   it('brings a follower that missed a tombstone and a marker to the same state', async () => {
-    const { write, read, begin, partition, cluster, runtime } = scene({ 'delete.retention.ms': 0 }, { brokers: 3 });
+    const { write, read, begin, partition, cluster, runtime } = fixture({ 'delete.retention.ms': 0 }, { brokers: 3 });
     const replicas = partition.replicas;
     await write('a=1');
     const end = await begin('c', 'b=1');
@@ -168,7 +168,7 @@ describe('with transactions', () => {
 
 describe('without a call', () => {
   it('compacts closed segments when one rolls, once they are dirty enough', async () => {
-    const { write, read, runtime } = scene({ 'segment.ms': 1_000 });
+    const { write, read, runtime } = fixture({ 'segment.ms': 1_000 });
     await write('a=1 a=2 b=1 c=1 d=1 e=1');
     expect(read()).toContain('0:a=1');
     await runtime.advance(1_001);
@@ -179,7 +179,7 @@ describe('without a call', () => {
   });
 
   it('compacts after max.compaction.lag.ms, whatever the ratio, and later drops the tombstones', async () => {
-    const { write, read, runtime } = scene({ 'max.compaction.lag.ms': 1_000, 'min.cleanable.dirty.ratio': 1 });
+    const { write, read, runtime } = fixture({ 'max.compaction.lag.ms': 1_000, 'min.cleanable.dirty.ratio': 1 });
     await write('a=1 a');
     await runtime.advance(1_001);
     await write('b=1');
@@ -192,7 +192,7 @@ describe('without a call', () => {
     ['compact', '0:a=1'],
     ['compact,delete', ''],
   ])('applies retention.ms only if the policy includes delete: %s', async (policy, left) => {
-    const { write, read, runtime } = scene({ 'cleanup.policy': policy, 'retention.ms': 1_000 });
+    const { write, read, runtime } = fixture({ 'cleanup.policy': policy, 'retention.ms': 1_000 });
     await write('a=1');
     await runtime.advance(dayMs);
     expect(read()).toBe(left);
@@ -200,7 +200,7 @@ describe('without a call', () => {
 });
 
 it('counts a group as done although the last records of a batch are gone', async () => {
-  const { write, partition, cluster, runtime } = scene({ 'delete.retention.ms': 0 });
+  const { write, partition, cluster, runtime } = fixture({ 'delete.retention.ms': 0 });
   await write('a=1 b=1 b');
   for (let pass = 0; pass < 2; pass++) partition.compact();
   const consumer = cluster.consumer({ groupId: 'ledger', topics: ['payments'] });
@@ -212,7 +212,7 @@ it('counts a group as done although the last records of a batch are gone', async
 
 describe('after records are deleted', () => {
   it('the last stable offset is not below the log start', async () => {
-    const { begin, write, read, partition } = scene();
+    const { begin, write, read, partition } = fixture();
     const end = await begin('one', 'a=1 b=1');
     await write('c=1');
     partition.deleteRecordsBefore(1);
@@ -222,7 +222,7 @@ describe('after records are deleted', () => {
   });
 
   it('an in-sync follower that was paused does not bring them back as the leader', async () => {
-    const { write, read, partition, cluster } = scene({}, { brokers: 2 });
+    const { write, read, partition, cluster } = fixture({}, { brokers: 2 });
     await write('a=1 b=1');
     cluster.broker(2).pause();
     partition.deleteRecordsBefore(1);
@@ -232,7 +232,7 @@ describe('after records are deleted', () => {
   });
 
   it('a crash does not reopen a transaction whose marker was among them', async () => {
-    const { begin, write, read, partition, cluster } = scene();
+    const { begin, write, read, partition, cluster } = fixture();
     const end = await begin('one', 'a=1');
     cluster.broker(1).restart();
     await end(true);
@@ -244,7 +244,7 @@ describe('after records are deleted', () => {
   });
 
   it('a crash does not take a producer back to an earlier sequence number', async () => {
-    const { write, partition, cluster } = scene();
+    const { write, partition, cluster } = fixture();
     await write('a=1', { producerId: 7 });
     cluster.broker(1).restart();
     await write('a=2', { producerId: 7, baseSequence: 1 });
@@ -263,7 +263,7 @@ it('never changes the latest value of a key, through transactions, restarts and 
     return table;
   };
   const property = fc.asyncProperty(fc.array(step, { minLength: 10, maxLength: 25 }), async (steps) => {
-    const { write, begin, partition, cluster, client } = scene({ 'delete.retention.ms': 0 }, { brokers: 3 });
+    const { write, begin, partition, cluster, client } = fixture({ 'delete.retention.ms': 0 }, { brokers: 3 });
     const expected = new Map<string, string>();
     for (const [action, records] of steps) {
       if (action === 'write') await write(records.join(' '));

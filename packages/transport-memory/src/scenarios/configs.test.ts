@@ -9,7 +9,7 @@ const payments = { resourceType: 2, resourceName: 'payments' };
 const broker = (resourceName: string) => ({ resourceType: 4, resourceName });
 const [set, remove, append, subtract] = [0, 1, 2, 3];
 
-function scene(options: MemoryClusterOptions = {}) {
+function fixture(options: MemoryClusterOptions = {}) {
   const simulated = simulateCluster(options);
   const client = new TransactionClient(simulated.cluster, simulated.runtime, 2);
   return {
@@ -36,7 +36,7 @@ function scene(options: MemoryClusterOptions = {}) {
 }
 
 it('takes a config from the topic, the broker, all brokers, the options or the default, in this order', async () => {
-  const { alter, config, produce } = scene({ brokers: 2, maxMessageBytes: 500 });
+  const { alter, config, produce } = fixture({ brokers: 2, maxMessageBytes: 500 });
   await alter(broker(''), 'message.max.bytes', '400');
   await alter(broker('1'), 'message.max.bytes', '10');
   expect((await produce({})).errorCode).toBe(10);
@@ -56,7 +56,7 @@ it('takes a config from the topic, the broker, all brokers, the options or the d
 });
 
 it('appends to and subtracts from a list, starting at its default, unless it only validates', async () => {
-  const { alter, config } = scene();
+  const { alter, config } = fixture();
   expect(await alter(payments, 'cleanup.policy', 'compact', set, true)).toBe(0);
   await alter(payments, 'cleanup.policy', 'compact', append);
   expect((await config(payments, 'cleanup.policy'))?.value).toBe('delete,compact');
@@ -65,7 +65,7 @@ it('appends to and subtracts from a list, starting at its default, unless it onl
 });
 
 it('keeps the options of a topic in IncrementalAlterConfigs, and replaces them in AlterConfigs', async () => {
-  const { alter, config, client } = scene({ topics: { payments: { segmentBytes: 100 } } });
+  const { alter, config, client } = fixture({ topics: { payments: { segmentBytes: 100 } } });
   expect(await alter(payments, 'retention.ms', '5')).toBe(0);
   expect(await config(payments, 'segment.bytes')).toMatchObject({ value: '100', configSource: 1 });
   await client.request(kafka.alterConfigs, 2, {
@@ -76,7 +76,7 @@ it('keeps the options of a topic in IncrementalAlterConfigs, and replaces them i
 });
 
 it('stores an unknown broker config and hides its value, as Kafka does', async () => {
-  const { alter, config } = scene();
+  const { alter, config } = fixture();
   expect(await alter(broker('1'), 'plugin.password', 'secret')).toBe(0);
   expect(await config(broker('1'), 'plugin.password')).toMatchObject({
     value: null,
@@ -89,7 +89,7 @@ it('stores an unknown broker config and hides its value, as Kafka does', async (
 
 describe('a changed config takes effect:', () => {
   it('retention.ms, at the next check', async () => {
-    const { alter, produce, runtime, client } = scene();
+    const { alter, produce, runtime, client } = fixture();
     await produce({ count: 3 });
     await alter(payments, 'retention.ms', '1000');
     await runtime.advance(300_000);
@@ -101,7 +101,7 @@ describe('a changed config takes effect:', () => {
   });
 
   it('cleanup.policy, on earlier records too', async () => {
-    const { alter, produce, partition } = scene();
+    const { alter, produce, partition } = fixture();
     await produce({
       records: [
         { key: null, value: '1' },
@@ -115,7 +115,7 @@ describe('a changed config takes effect:', () => {
   });
 
   it('min.insync.replicas, up to the replication factor', async () => {
-    const { alter, produce, cluster } = scene({ brokers: 2 });
+    const { alter, produce, cluster } = fixture({ brokers: 2 });
     await alter(payments, 'min.insync.replicas', '3');
     expect((await produce({})).errorCode).toBe(0);
     cluster.broker(2).kill();
@@ -123,13 +123,13 @@ describe('a changed config takes effect:', () => {
   });
 
   it('message.timestamp.type', async () => {
-    const { alter, produce, runtime } = scene();
+    const { alter, produce, runtime } = fixture();
     await alter(payments, 'message.timestamp.type', 'LogAppendTime');
     expect((await produce({ timestampMs: 5 })).logAppendTimeMs).toBe(runtime.wallClockMs());
   });
 
   it('unclean.leader.election.enable', async () => {
-    const { alter, produce, cluster, client, partition, eventsOf } = scene({ brokers: 2 });
+    const { alter, produce, cluster, client, partition, eventsOf } = fixture({ brokers: 2 });
     cluster.broker(2).kill();
     await produce({ count: 2 });
     cluster.broker(1).kill();
@@ -141,7 +141,7 @@ describe('a changed config takes effect:', () => {
   });
 
   it('producer.id.expiration.ms', async () => {
-    const { alter, produce, runtime, partition } = scene();
+    const { alter, produce, runtime, partition } = fixture();
     await produce({ producerId: 7 });
     await alter(broker(''), 'producer.id.expiration.ms', '10');
     await runtime.advance(10);
@@ -150,7 +150,7 @@ describe('a changed config takes effect:', () => {
 });
 
 it("gives Kafka's retention only to the topics that Kafka clients create", async () => {
-  const { client, config } = scene();
+  const { client, config } = fixture();
   await client.request(kafka.createTopics, 7, {
     topics: [{ name: 'refunds', numPartitions: -1, replicationFactor: -1 }],
   });
@@ -159,7 +159,7 @@ it("gives Kafka's retention only to the topics that Kafka clients create", async
 });
 
 it('adds partitions on the given brokers, with the configs of the topic', async () => {
-  const { client, cluster, produce } = scene({
+  const { client, cluster, produce } = fixture({
     brokers: 3,
     topics: { payments: { replicationFactor: 2, maxMessageBytes: 10 } },
   });
@@ -172,7 +172,7 @@ it('adds partitions on the given brokers, with the configs of the topic', async 
 });
 
 it('deletes records on the leader only, and never moves the log start back', async () => {
-  const { client, produce } = scene({ brokers: 2 });
+  const { client, produce } = fixture({ brokers: 2 });
   await produce({ count: 5 });
   const deleteBefore = async (offset: bigint, brokerId = 1) =>
     (

@@ -62,12 +62,12 @@ async function runChaos(seed: number): Promise<string[]> {
         () => {},
       );
     const victim = cluster.broker(1 + Math.floor(runtime.random() * 3));
-    const dice = runtime.random();
-    if (dice < 0.02) victim.kill();
-    else if (dice < 0.04) victim.pause();
-    else if (dice < 0.05) cluster.partition('payments', partition).damageSnapshots();
-    else if (dice < 0.06) cluster.restartController();
-    else if (dice < 0.12) {
+    const draw = runtime.random();
+    if (draw < 0.02) victim.kill();
+    else if (draw < 0.04) victim.pause();
+    else if (draw < 0.05) cluster.partition('payments', partition).damageSnapshots();
+    else if (draw < 0.06) cluster.restartController();
+    else if (draw < 0.12) {
       if (victim.state === 'paused') victim.resume();
       else victim.restart();
     }

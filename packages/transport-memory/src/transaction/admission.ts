@@ -75,17 +75,17 @@ export class TransactionAdmission {
     partition: PartitionName,
     done: (errorCode: number) => void,
   ): void {
-    const { life } = this.#process;
+    const { incarnation } = this.#process;
     this.#coordinators.verifyOrAdd(transaction, identity, partition, (errorCode) => {
-      if (life === this.#process.life)
+      if (incarnation === this.#process.incarnation)
         this.#process.whenRunning(() => done(translated(errorCode, transaction.version)));
     });
   }
 
   #later(work: () => void): void {
-    const { life } = this.#process;
+    const { incarnation } = this.#process;
     scheduleQuietly(this.#runtime, retryMs, () => {
-      if (life === this.#process.life) this.#process.whenRunning(work);
+      if (incarnation === this.#process.incarnation) this.#process.whenRunning(work);
     });
   }
 }
@@ -94,8 +94,8 @@ function translated(errorCode: number, version: 1 | 2): number {
   if (errorCode === PRODUCER_FENCED) return INVALID_PRODUCER_EPOCH;
   // Old clients do not retry these errors, or only after a metadata refresh, so they are mapped to one that they do
   // retry.
-  const isAway = [COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR].some(
+  const isUnavailable = [COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR].some(
     (code) => code === errorCode,
   );
-  return isAway || (errorCode === CONCURRENT_TRANSACTIONS && version === 1) ? NOT_ENOUGH_REPLICAS : errorCode;
+  return isUnavailable || (errorCode === CONCURRENT_TRANSACTIONS && version === 1) ? NOT_ENOUGH_REPLICAS : errorCode;
 }

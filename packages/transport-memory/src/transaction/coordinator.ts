@@ -28,14 +28,14 @@ export interface CoordinatorProcess {
   readonly brokerId: number;
   readonly isRunning: boolean;
   /** The broker's incarnation, incremented on each restart. */
-  readonly life: number;
+  readonly incarnation: number;
   readonly nextProducerId: NextProducerId;
   /** Runs `work` now or on resume; never if the broker dies first. */
   whenRunning(work: () => void): void;
 }
 
 /** Dependencies shared by all coordinators. */
-export interface CoordinatorSurroundings {
+export interface CoordinatorContext {
   readonly runtime: Runtime;
   readonly record: RecordEvent;
   /** The partition of `__transaction_state` that an id belongs to. */
@@ -82,22 +82,22 @@ const compactAtBytesMin = 1024 * 1024;
  */
 export class TransactionCoordinator {
   readonly #process: CoordinatorProcess;
-  readonly #surroundings: CoordinatorSurroundings;
+  readonly #context: CoordinatorContext;
   readonly #shards = new Map<number, Shard>();
   #checksTimeouts = false;
 
-  constructor(process: CoordinatorProcess, surroundings: CoordinatorSurroundings) {
+  constructor(process: CoordinatorProcess, context: CoordinatorContext) {
     this.#process = process;
-    this.#surroundings = surroundings;
+    this.#context = context;
   }
 
   /** Loads the partition's transactions whenever this broker becomes its leader. */
   follow(partition: Partition): void {
-    const look = (): void => {
+    const recheck = (): void => {
       if (this.#process.isRunning) this.#shardOf(partition);
     };
-    partition.watch(look);
-    look();
+    partition.watch(recheck);
+    recheck();
   }
 
   /** The broker died: only the state in the log survives. */
@@ -113,7 +113,7 @@ export class TransactionCoordinator {
     request: { readonly timeoutMs: number; readonly identity: ProducerIdentity | null },
     done: (errorCode: number, identity: ProducerIdentity | null) => void,
   ): void {
-    const { firstEpoch, timeoutMaxMs, runtime } = this.#surroundings;
+    const { firstEpoch, timeoutMaxMs, runtime } = this.#context;
     const { identity } = request;
     const isHalfGiven = identity !== null && (identity.producerId < 0n || identity.epoch < 0);
     if (transactionalId === '' || isHalfGiven) done(INVALID_REQUEST, null);
@@ -137,13 +137,13 @@ export class TransactionCoordinator {
     version: TransactionVersion,
     done: (errorCode: number) => void,
   ): void {
-    const nowMs = this.#surroundings.runtime.wallClockMs();
+    const nowMs = this.#context.runtime.wallClockMs();
     this.#decide(transactionalId, (current) => addPartitions(current, identity, partitions, version, nowMs), done);
   }
 
   /** Returns an error code. */
   verify(transactionalId: string, identity: ProducerIdentity, partition: PartitionName): number {
-    const shard = this.#shardOf(this.#surroundings.partitionOf(transactionalId));
+    const shard = this.#shardOf(this.#context.partitionOf(transactionalId));
     if (shard === null) return NOT_COORDINATOR;
     if (shard.writing.has(transactionalId)) return CONCURRENT_TRANSACTIONS;
     return verifyPartition(this.#find(shard, transactionalId), identity, partition);
@@ -156,7 +156,7 @@ export class TransactionCoordinator {
     { isCommit, version }: { readonly isCommit: boolean; readonly version: TransactionVersion },
     done: (errorCode: number, next: ProducerIdentity | null) => void,
   ): void {
-    const nowMs = this.#surroundings.runtime.wallClockMs();
+    const nowMs = this.#context.runtime.wallClockMs();
     this.#decide(
       transactionalId,
       (current) =>
@@ -169,7 +169,7 @@ export class TransactionCoordinator {
 
   /** Returns undefined for an unknown ID, or an error code. */
   describe(transactionalId: string): Transaction | undefined | number {
-    const shard = this.#shardOf(this.#surroundings.partitionOf(transactionalId));
+    const shard = this.#shardOf(this.#context.partitionOf(transactionalId));
     return shard === null ? NOT_COORDINATOR : this.#find(shard, transactionalId);
   }
 
@@ -182,7 +182,7 @@ export class TransactionCoordinator {
   // ---- state transitions and persistence
 
   #decide(transactionalId: string, decide: (current: Transaction | undefined) => Decision, done: Decided): void {
-    const shard = this.#shardOf(this.#surroundings.partitionOf(transactionalId));
+    const shard = this.#shardOf(this.#context.partitionOf(transactionalId));
     if (shard === null) {
       done(NOT_COORDINATOR, null);
       return;
@@ -208,7 +208,7 @@ export class TransactionCoordinator {
   #find({ transactions }: Shard, transactionalId: string): Transaction | undefined {
     const found = transactions.get(transactionalId);
     if (found === undefined || found.state === 'Ongoing' || isEnding(found)) return found;
-    const { runtime, expirationMs } = this.#surroundings;
+    const { runtime, expirationMs } = this.#context;
     if (runtime.wallClockMs() - found.updatedMs < expirationMs) return found;
     transactions.delete(transactionalId);
     return undefined;
@@ -216,7 +216,7 @@ export class TransactionCoordinator {
 
   #write(shard: Shard, transactionalId: string, transaction: Transaction, done: (errorCode: number) => void): void {
     const { partition, transactions, writing } = shard;
-    const batch = encodeStates([[transactionalId, transaction]], this.#surroundings.runtime.wallClockMs());
+    const batch = encodeStates([[transactionalId, transaction]], this.#context.runtime.wallClockMs());
     writing.add(transactionalId);
     const written = ({ errorCode }: { readonly errorCode: number }): void =>
       this.#process.whenRunning(() => {
@@ -238,7 +238,7 @@ export class TransactionCoordinator {
     const log = partition.member(this.#process.brokerId)!.replica.log;
     if (log.sizeBytes < shard.compactAtBytes || writing.size > 0) return;
     for (const transactionalId of transactions.keys()) this.#find(shard, transactionalId);
-    const batch = encodeStates(transactions, this.#surroundings.runtime.wallClockMs());
+    const batch = encodeStates(transactions, this.#context.runtime.wallClockMs());
     const from = log.logEndOffset;
     shard.compactAtBytes = Math.max(compactAtBytesMin, 4 * batch.length);
     partition.produce(this.#process.brokerId, batch, { acks: 'all', timeoutMs: writeTimeoutMs }, ({ errorCode }) => {
@@ -249,7 +249,7 @@ export class TransactionCoordinator {
   // ---- the end of a transaction
 
   #finish(shard: Shard, transactionalId: string, ending: Transaction): void {
-    const { runtime, markerDelayMs, writeMarker, record } = this.#surroundings;
+    const { runtime, markerDelayMs, writeMarker, record } = this.#context;
     const { producerId, epoch, partitions } = ending;
     const isCommit = ending.state === 'PrepareCommit';
     const marker = { producerId, epoch, isCommit, coordinatorEpoch: shard.leaderEpoch };
@@ -283,7 +283,7 @@ export class TransactionCoordinator {
   #checkTimeoutsLater(): void {
     if (this.#checksTimeouts) return;
     this.#checksTimeouts = true;
-    const { runtime, timeoutCheckMs } = this.#surroundings;
+    const { runtime, timeoutCheckMs } = this.#context;
     const delayMs = timeoutCheckMs - (runtime.monotonicMs() % timeoutCheckMs);
     scheduleQuietly(runtime, delayMs, () => {
       this.#checksTimeouts = false;
@@ -292,13 +292,13 @@ export class TransactionCoordinator {
   }
 
   #abortTimedOut(): void {
-    const nowMs = this.#surroundings.runtime.wallClockMs();
+    const nowMs = this.#context.runtime.wallClockMs();
     for (const [transactionalId, { state, startedMs, timeoutMs, producerId, epoch }] of this.list()) {
       if (state !== 'Ongoing') continue;
       // Includes transactions being aborted now, since that write may fail.
       this.#checkTimeoutsLater();
       if (nowMs - startedMs < timeoutMs) continue;
-      this.#surroundings.record({
+      this.#context.record({
         type: 'transaction-timed-out',
         transactionalId,
         producerId,

@@ -7,7 +7,7 @@ import type { ClusterSettings } from '../config/options.ts';
 import type { PartitionName } from '../config/partition-name.ts';
 import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
-import { type CoordinatorProcess, type CoordinatorSurroundings, TransactionCoordinator } from './coordinator.ts';
+import { type CoordinatorContext, type CoordinatorProcess, TransactionCoordinator } from './coordinator.ts';
 import { writeMarker } from './write-marker.ts';
 
 const noDelay: DelayRange = { minMs: 0, maxMs: 0 };
@@ -16,7 +16,7 @@ const noDelay: DelayRange = { minMs: 0, maxMs: 0 };
 export class TransactionCoordinators {
   readonly #controller: Controller;
   readonly #settings: ClusterSettings;
-  readonly #surroundings: CoordinatorSurroundings;
+  readonly #context: CoordinatorContext;
   readonly #coordinators = new Map<number, { process: CoordinatorProcess; coordinator: TransactionCoordinator }>();
   #markerDelay = noDelay;
 
@@ -24,7 +24,7 @@ export class TransactionCoordinators {
     const { runtime } = settings;
     this.#controller = controller;
     this.#settings = settings;
-    this.#surroundings = {
+    this.#context = {
       runtime,
       record,
       partitionOf: (transactionalId) => this.partitionOf(transactionalId),
@@ -43,7 +43,7 @@ export class TransactionCoordinators {
 
   /** The part of a broker that coordinates. */
   join(process: CoordinatorProcess): TransactionCoordinator {
-    const coordinator = new TransactionCoordinator(process, this.#surroundings);
+    const coordinator = new TransactionCoordinator(process, this.#context);
     this.#coordinators.set(process.brokerId, { process, coordinator });
     return coordinator;
   }

@@ -27,7 +27,7 @@ import type { MemoryClusterOptions } from '../config/options.ts';
 const replicated = { payments: { partitions: 2, replicationFactor: 3 }, orders: { replicationFactor: 3 } };
 const payment = (value: string, partition = 0) => ({ topic: 'payments', value, partition });
 
-class Scene {
+class Fixture {
   readonly runtime: SimulatedRuntime = createSimulatedRuntime({ seed: 5 });
   readonly cluster: MemoryCluster;
   readonly #group: ProtocolTransport;
@@ -108,300 +108,301 @@ const ok = expect.objectContaining({ topic: 'payments' });
 
 describe.each([1, 2] as const)('transaction version %i', (version) => {
   test('1: a second transaction follows while the markers of the first are written', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer();
-    scene.cluster.faults.delayTransactionMarkers(700);
-    for (const value of ['a', 'b', 'c']) expect(await scene.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
-    await scene.runtime.advance(1_000);
-    expect(scene.seen).toEqual(['a', 'b', 'c']);
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
+    fixture.cluster.faults.delayTransactionMarkers(700);
+    for (const value of ['a', 'b', 'c'])
+      expect(await fixture.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
+    await fixture.runtime.advance(1_000);
+    expect(fixture.seen).toEqual(['a', 'b', 'c']);
   });
 
   test('2, 3: a restart with the same id takes over from a producer that crashed in a transaction', async () => {
-    const scene = new Scene(version);
-    const crashed = await scene.producer();
-    const left = await scene.runtime.runUntilSettled(crashed.begin());
-    await scene.runtime.runUntilSettled(left.send(payment('left open')));
-    scene.cluster.faults.delayTransactionMarkers(3_000);
-    const next = await scene.producer();
-    expect(await scene.run(next, (tx) => tx.send(payment('next')))).toEqual(ok);
-    await expect(scene.runtime.runUntilSettled(left.commit())).rejects.toMatchObject({
+    const fixture = new Fixture(version);
+    const crashed = await fixture.producer();
+    const left = await fixture.runtime.runUntilSettled(crashed.begin());
+    await fixture.runtime.runUntilSettled(left.send(payment('left open')));
+    fixture.cluster.faults.delayTransactionMarkers(3_000);
+    const next = await fixture.producer();
+    expect(await fixture.run(next, (tx) => tx.send(payment('next')))).toEqual(ok);
+    await expect(fixture.runtime.runUntilSettled(left.commit())).rejects.toMatchObject({
       code: 'PRODUCER_FENCED',
       outcome: 'aborted',
     });
     expect(crashed.state).toBe('fenced');
-    expect(await scene.run(next, (tx) => tx.send(payment('and on')))).toEqual(ok);
-    await scene.runtime.advance(5_000);
-    expect(scene.seen).toEqual(['next', 'and on']);
+    expect(await fixture.run(next, (tx) => tx.send(payment('and on')))).toEqual(ok);
+    await fixture.runtime.advance(5_000);
+    expect(fixture.seen).toEqual(['next', 'and on']);
   });
 
   test('4: a commit whose response was lost is committed once', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer({ requestTimeoutMs: 1_000 });
-    scene.cluster.faults.loseReply({ api: 'endTxn', times: 2 });
-    expect(await scene.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
-    expect(await scene.run(producer, (tx) => tx.send(payment('b')))).toEqual(ok);
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(['a', 'b']);
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer({ requestTimeoutMs: 1_000 });
+    fixture.cluster.faults.loseReply({ api: 'endTxn', times: 2 });
+    expect(await fixture.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
+    expect(await fixture.run(producer, (tx) => tx.send(payment('b')))).toEqual(ok);
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(['a', 'b']);
   });
 
   test('4: a request to commit that arrives late does not end the next transaction', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer({ requestTimeoutMs: 1_000 });
-    scene.cluster.faults.delay({ api: 'endTxn' }, { afterCloseMs: 3_000 });
-    expect(await scene.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
-    const half = scene.run(producer, async (tx) => {
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer({ requestTimeoutMs: 1_000 });
+    fixture.cluster.faults.delay({ api: 'endTxn' }, { afterCloseMs: 3_000 });
+    expect(await fixture.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
+    const half = fixture.run(producer, async (tx) => {
       await tx.send(payment('half'));
-      await new Promise((resolve) => scene.runtime.schedule(10_000, () => resolve(null)));
+      await new Promise((resolve) => fixture.runtime.schedule(10_000, () => resolve(null)));
       throw new Error('no');
     });
     expect(await half).toBe('no');
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(['a']);
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(['a']);
   });
 
   test('6: a record that timed out is not missing from a commit: there is none', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer({ requestTimeoutMs: 500, deliveryTimeoutMs: 2_000 });
-    scene.cluster.faults.loseRequest({ partition: 1, times: 100 });
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer({ requestTimeoutMs: 500, deliveryTimeoutMs: 2_000 });
+    fixture.cluster.faults.loseRequest({ partition: 1, times: 100 });
     const work = async (tx: Transaction): Promise<void> => {
       await tx.send(payment('stored', 0));
       await tx.send(payment('lost', 1)).catch(() => {});
     };
-    expect(await scene.run(producer, work)).toBe('TRANSACTION_ABORTED aborted');
-    scene.cluster.faults.clear();
-    expect(await scene.run(producer, work)).toBeUndefined();
-    await scene.runtime.settle();
-    expect(scene.seen.toSorted()).toEqual(['lost', 'stored']);
+    expect(await fixture.run(producer, work)).toBe('TRANSACTION_ABORTED aborted');
+    fixture.cluster.faults.clear();
+    expect(await fixture.run(producer, work)).toBeUndefined();
+    await fixture.runtime.settle();
+    expect(fixture.seen.toSorted()).toEqual(['lost', 'stored']);
   });
 
   test('7: when every send failed before the coordinator learned of a partition, nothing is committed either', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer({ requestTimeoutMs: 500, deliveryTimeoutMs: 2_000 });
-    scene.cluster.faults.loseRequest({ api: version === 1 ? 'addPartitionsToTxn' : 'produce', times: 100 });
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer({ requestTimeoutMs: 500, deliveryTimeoutMs: 2_000 });
+    fixture.cluster.faults.loseRequest({ api: version === 1 ? 'addPartitionsToTxn' : 'produce', times: 100 });
     const work = (tx: Transaction): void => {
       for (const partition of [0, 1]) tx.send(payment('a', partition)).catch(() => {});
     };
-    expect(await scene.run(producer, work)).toBe('TRANSACTION_ABORTED aborted');
-    scene.cluster.faults.clear();
-    expect(await scene.run(producer, work)).toBeUndefined();
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(['a', 'a']);
+    expect(await fixture.run(producer, work)).toBe('TRANSACTION_ABORTED aborted');
+    fixture.cluster.faults.clear();
+    expect(await fixture.run(producer, work)).toBeUndefined();
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(['a', 'a']);
   });
 
   test('8: a batch that arrives behind the abort holds up no reader', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer({ requestTimeoutMs: 500, deliveryTimeoutMs: 1_000 });
-    scene.cluster.faults.delay({ times: 10 }, { afterCloseMs: 5_000 });
-    expect(await scene.run(producer, (tx) => tx.send(payment('late')))).toMatch(
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer({ requestTimeoutMs: 500, deliveryTimeoutMs: 1_000 });
+    fixture.cluster.faults.delay({ times: 10 }, { afterCloseMs: 5_000 });
+    expect(await fixture.run(producer, (tx) => tx.send(payment('late')))).toMatch(
       /^DELIVERY_TIMEOUT|TRANSACTION_ABORTED/,
     );
-    scene.cluster.faults.clear();
-    await scene.runtime.advance(10_000);
-    expect(await scene.run(producer, (tx) => tx.send(payment('next')))).toEqual(ok);
-    await scene.runtime.advance(1_000);
-    expect(scene.seen).toEqual(['next']);
-    const { highWatermark, lastStableOffset } = scene.cluster.partition('payments', 0);
+    fixture.cluster.faults.clear();
+    await fixture.runtime.advance(10_000);
+    expect(await fixture.run(producer, (tx) => tx.send(payment('next')))).toEqual(ok);
+    await fixture.runtime.advance(1_000);
+    expect(fixture.seen).toEqual(['next']);
+    const { highWatermark, lastStableOffset } = fixture.cluster.partition('payments', 0);
     expect(lastStableOffset).toBe(highWatermark);
   });
 
   test('10: after an abort the next transaction begins at sequence 0 of a new epoch', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer();
-    await scene.run(producer, (tx) => tx.send(payment('a')));
-    scene.cluster.faults.injectError(87, {});
-    expect(await scene.run(producer, (tx) => void tx.send(payment('refused')))).toBe('TRANSACTION_ABORTED aborted');
-    for (const value of ['b', 'c']) expect(await scene.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(['a', 'b', 'c']);
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
+    await fixture.run(producer, (tx) => tx.send(payment('a')));
+    fixture.cluster.faults.injectError(87, {});
+    expect(await fixture.run(producer, (tx) => void tx.send(payment('refused')))).toBe('TRANSACTION_ABORTED aborted');
+    for (const value of ['b', 'c']) expect(await fixture.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(['a', 'b', 'c']);
   });
 
   test('21: a batch of an aborted transaction that is refused late fails nothing of the next one', async () => {
     const reported: string[] = [];
-    const scene = new Scene(version);
-    const producer = await scene.producer({
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer({
       hooks: {
         onAttemptEnded: (_, { errorName }) => reported.push(errorName ?? 'stored'),
         onTransactionEnded: (_, { outcome }) => reported.push(outcome),
       },
     });
-    scene.cluster.faults.injectError(87, {});
-    scene.cluster.faults.delay({}, { replyMs: 300 });
-    const failing = scene.run(producer, async (tx) => {
+    fixture.cluster.faults.injectError(87, {});
+    fixture.cluster.faults.delay({}, { replyMs: 300 });
+    const failing = fixture.run(producer, async (tx) => {
       tx.signal.addEventListener('abort', () => reported.push('given up'));
       tx.send(payment('late'));
-      await new Promise((resolve) => scene.runtime.schedule(100, () => resolve(null)));
+      await new Promise((resolve) => fixture.runtime.schedule(100, () => resolve(null)));
       throw new Error('mine');
     });
     expect(await failing).toBe('mine');
-    expect(await scene.run(producer, (tx) => tx.send(payment('next')))).toEqual(ok);
+    expect(await fixture.run(producer, (tx) => tx.send(payment('next')))).toEqual(ok);
     expect(reported).toEqual(['given up', 'INVALID_RECORD', 'aborted', 'stored', 'committed']);
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(['next']);
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(['next']);
   });
 
   test('11: a leader that dies before it responds has its batch once', async () => {
-    const scene = new Scene(version, { brokers: 3, topics: replicated });
-    const producer = await scene.producer({ requestTimeoutMs: 1_000 });
-    scene.cluster.faults.kill({}, 'after');
-    expect(await scene.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
-    await scene.runtime.advance(2_000);
-    expect(scene.seen).toEqual(['a']);
+    const fixture = new Fixture(version, { brokers: 3, topics: replicated });
+    const producer = await fixture.producer({ requestTimeoutMs: 1_000 });
+    fixture.cluster.faults.kill({}, 'after');
+    expect(await fixture.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
+    await fixture.runtime.advance(2_000);
+    expect(fixture.seen).toEqual(['a']);
   });
 
   test('13, 14: a coordinator that moves, or can’t be reached at first, is looked up again', async () => {
-    const scene = new Scene(version, { brokers: 3, topics: replicated });
-    const producer = await scene.producer({ requestTimeoutMs: 1_000 });
-    scene.cluster.faults.loseRequest({ api: 'findCoordinator' });
+    const fixture = new Fixture(version, { brokers: 3, topics: replicated });
+    const producer = await fixture.producer({ requestTimeoutMs: 1_000 });
+    fixture.cluster.faults.loseRequest({ api: 'findCoordinator' });
     const work = async (tx: Transaction): Promise<void> => {
       await tx.send(payment('a'));
       tx.consumed({ groupId: 'ledger', memberId: '', generationId: -1 }, [
         { topic: 'orders', partition: 0, offset: 4n },
       ]);
-      scene.cluster.faults.kill({ api: version === 1 ? 'addOffsetsToTxn' : 'txnOffsetCommit' }, 'before');
+      fixture.cluster.faults.kill({ api: version === 1 ? 'addOffsetsToTxn' : 'txnOffsetCommit' }, 'before');
     };
-    expect(await scene.run(producer, work)).toBeUndefined();
-    scene.cluster.faults.kill({ api: 'endTxn' }, 'after');
-    expect(await scene.run(producer, (tx) => tx.send(payment('b')))).toEqual(ok);
-    await scene.runtime.advance(5_000);
-    expect(scene.seen).toEqual(['a', 'b']);
+    expect(await fixture.run(producer, work)).toBeUndefined();
+    fixture.cluster.faults.kill({ api: 'endTxn' }, 'after');
+    expect(await fixture.run(producer, (tx) => tx.send(payment('b')))).toEqual(ok);
+    await fixture.runtime.advance(5_000);
+    expect(fixture.seen).toEqual(['a', 'b']);
   });
 
   test('15, 16: a commit that comes after its time is over is aborted, and says so', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer({ transactionTimeoutMs: 5_000 });
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer({ transactionTimeoutMs: 5_000 });
     const late = async (tx: Transaction): Promise<void> => {
       await tx.send(payment('late'));
       // The process stands still, and the coordinator does not.
-      scene.cluster.faults.delay({ api: 'endTxn' }, { requestMs: 15_000 });
+      fixture.cluster.faults.delay({ api: 'endTxn' }, { requestMs: 15_000 });
     };
-    expect(await scene.run(producer, late)).toBe('TRANSACTION_TIMEOUT aborted');
-    const next = await scene.run(producer, (tx) => tx.send(payment('next')));
-    await scene.runtime.settle();
-    expect([next, scene.seen]).toEqual([ok, ['next']]);
+    expect(await fixture.run(producer, late)).toBe('TRANSACTION_TIMEOUT aborted');
+    const next = await fixture.run(producer, (tx) => tx.send(payment('next')));
+    await fixture.runtime.settle();
+    expect([next, fixture.seen]).toEqual([ok, ['next']]);
   });
 
   test('20: when the epochs of a producer id are used up, transactions continue with another id, each once', async () => {
-    const scene = new Scene(version, { firstProducerEpoch: 32_761 });
-    const producer = await scene.producer({ requestTimeoutMs: 1_000 });
+    const fixture = new Fixture(version, { firstProducerEpoch: 32_761 });
+    const producer = await fixture.producer({ requestTimeoutMs: 1_000 });
     const values = Array.from({ length: 8 }, (_, index) => `${index}`);
     for (const value of values) {
-      const aborted = scene.run(producer, async (tx) => {
+      const aborted = fixture.run(producer, async (tx) => {
         await tx.send(payment('aborted'));
         throw new Error('mine');
       });
       expect(await aborted).toBe('mine');
-      scene.cluster.faults.loseReply({ api: 'endTxn' });
-      expect(await scene.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
+      fixture.cluster.faults.loseReply({ api: 'endTxn' });
+      expect(await fixture.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
     }
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(values);
-    expect(new Set(scene.cluster.dump('payments', 0).map(({ producerId }) => producerId)).size).toBe(2);
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(values);
+    expect(new Set(fixture.cluster.dump('payments', 0).map(({ producerId }) => producerId)).size).toBe(2);
   });
 
   test('18, 19: empty transactions between others send nothing', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer();
-    expect(await scene.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
-    expect(await scene.run(producer, () => Promise.reject(new Error('mine')))).toBe('mine');
-    expect(await scene.run(producer, () => 'nothing')).toBe('nothing');
-    expect(await scene.run(producer, (tx) => tx.send(payment('b')))).toEqual(ok);
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(['a', 'b']);
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
+    expect(await fixture.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
+    expect(await fixture.run(producer, () => Promise.reject(new Error('mine')))).toBe('mine');
+    expect(await fixture.run(producer, () => 'nothing')).toBe('nothing');
+    expect(await fixture.run(producer, (tx) => tx.send(payment('b')))).toEqual(ok);
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(['a', 'b']);
   });
 
   test('23, 25: offsets are committed with the records, behind the last one; a non-member’s are refused', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer();
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
     const records = [{ topic: 'orders', partition: 0, offset: 41n }];
     const alone = { groupId: 'ledger', memberId: '', generationId: -1 };
     expect(
-      await scene.run(producer, (tx) => tx.consumed({ ...alone, memberId: 'm-1', generationId: 3 }, records)),
+      await fixture.run(producer, (tx) => tx.consumed({ ...alone, memberId: 'm-1', generationId: 3 }, records)),
     ).toBe('TRANSACTION_ABORTED aborted');
-    expect(await scene.committedOffset('ledger')).toBe(-1n);
-    await scene.run(producer, async (tx) => {
+    expect(await fixture.committedOffset('ledger')).toBe(-1n);
+    await fixture.run(producer, async (tx) => {
       tx.consumed(alone, records);
       await tx.send(payment('a'));
     });
-    await scene.runtime.settle();
-    expect(await scene.committedOffset('ledger')).toBe(42n);
+    await fixture.runtime.settle();
+    expect(await fixture.committedOffset('ledger')).toBe(42n);
   });
 
   test('23: a member that has lost its partitions can’t commit for them, and its records are not seen', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer();
-    const before = await scene.join('ledger');
-    const now = await scene.join('ledger', before.memberId);
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
+    const before = await fixture.join('ledger');
+    const now = await fixture.join('ledger', before.memberId);
     expect(now.generationId).toBe(before.generationId + 1);
     const work = (group: ConsumerGroupMetadata) => (tx: Transaction) => {
       tx.send(payment(`of generation ${group.generationId}`));
       tx.consumed(group, [{ topic: 'orders', partition: 0, offset: 41n }]);
     };
-    expect(await scene.run(producer, work(before))).toBe('TRANSACTION_ABORTED aborted');
-    expect(await scene.run(producer, work(now))).toBeUndefined();
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual([`of generation ${now.generationId}`]);
-    expect(await scene.committedOffset('ledger')).toBe(42n);
+    expect(await fixture.run(producer, work(before))).toBe('TRANSACTION_ABORTED aborted');
+    expect(await fixture.run(producer, work(now))).toBeUndefined();
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual([`of generation ${now.generationId}`]);
+    expect(await fixture.committedOffset('ledger')).toBe(42n);
   });
 
   test('24: while markers are written, the previous offsets are not returned', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer();
-    scene.cluster.faults.delayTransactionMarkers(1_000);
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
+    fixture.cluster.faults.delayTransactionMarkers(1_000);
     const group = { groupId: 'ledger', memberId: '', generationId: -1 };
-    await scene.run(producer, (tx) => tx.consumed(group, [{ topic: 'orders', partition: 0, offset: 1n }]));
-    expect(await scene.committedOffset('ledger')).toBe('unstable');
-    await scene.runtime.advance(1_000);
-    expect(await scene.committedOffset('ledger')).toBe(2n);
+    await fixture.run(producer, (tx) => tx.consumed(group, [{ topic: 'orders', partition: 0, offset: 1n }]));
+    expect(await fixture.committedOffset('ledger')).toBe('unstable');
+    await fixture.runtime.advance(1_000);
+    expect(await fixture.committedOffset('ledger')).toBe(2n);
   });
 
   test('a producer that was idle until its transactional id was forgotten continues', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer();
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
     const dayMs = 86_400_000;
     for (const value of ['a', 'b', 'c']) {
-      expect(await scene.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
-      await scene.runtime.advance(8 * dayMs);
+      expect(await fixture.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
+      await fixture.runtime.advance(8 * dayMs);
     }
-    expect(scene.seen).toEqual(['a', 'b', 'c']);
+    expect(fixture.seen).toEqual(['a', 'b', 'c']);
   });
 
   test('where ids are forgotten within the hour, a transaction says so, and succeeds the next time', async () => {
-    const scene = new Scene(version, { transactionalIdExpirationMs: 60_000 });
-    const producer = await scene.producer();
-    expect(await scene.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
-    await scene.runtime.advance(120_000);
+    const fixture = new Fixture(version, { transactionalIdExpirationMs: 60_000 });
+    const producer = await fixture.producer();
+    expect(await fixture.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
+    await fixture.runtime.advance(120_000);
     await expect(
-      scene.runtime.runUntilSettled(producer.transaction((tx) => tx.send(payment('b')))),
+      fixture.runtime.runUntilSettled(producer.transaction((tx) => tx.send(payment('b')))),
     ).rejects.toMatchObject({
       message: expect.stringContaining('transactional.id.expiration.ms'),
       outcome: 'aborted',
       retriable: true,
     });
-    expect(await scene.run(producer, (tx) => tx.send(payment('b')))).toEqual(ok);
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(['a', 'b']);
+    expect(await fixture.run(producer, (tx) => tx.send(payment('b')))).toEqual(ok);
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(['a', 'b']);
   });
 
   test('32: EndTxn is retried after an invalid response', async () => {
-    const scene = new Scene(version);
-    const producer = await scene.producer();
-    scene.cluster.faults.injectError(-1, { api: 'endTxn' }, { when: 'after' });
-    expect(await scene.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
-    await scene.runtime.settle();
-    expect(scene.seen).toEqual(['a']);
+    const fixture = new Fixture(version);
+    const producer = await fixture.producer();
+    fixture.cluster.faults.injectError(-1, { api: 'endTxn' }, { when: 'after' });
+    expect(await fixture.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
+    await fixture.runtime.settle();
+    expect(fixture.seen).toEqual(['a']);
   });
 });
 
 test('30: the finalized feature decides, and a running producer continues through the change', async () => {
-  const scene = new Scene(1);
-  const producer = await scene.producer({ metadataMaxAgeMs: 1_000 });
+  const fixture = new Fixture(1);
+  const producer = await fixture.producer({ metadataMaxAgeMs: 1_000 });
   for (const [index, version] of ([1, 2, 1, 2] as const).entries()) {
-    scene.cluster.setTransactionVersion(version);
-    await scene.runtime.advance(2_000);
-    expect(await scene.run(producer, (tx) => tx.send(payment(`${index}`)))).toEqual(ok);
+    fixture.cluster.setTransactionVersion(version);
+    await fixture.runtime.advance(2_000);
+    expect(await fixture.run(producer, (tx) => tx.send(payment(`${index}`)))).toEqual(ok);
   }
-  await scene.runtime.settle();
-  expect(scene.seen).toEqual(['0', '1', '2', '3']);
+  await fixture.runtime.settle();
+  expect(fixture.seen).toEqual(['0', '1', '2', '3']);
 });
 
 describe.each([1, 2] as const)('X1, version %i: a transaction that ends in the middle of a send', (version) => {
@@ -411,25 +412,25 @@ describe.each([1, 2] as const)('X1, version %i: a transaction that ends in the m
     ['commit', 'known', ['first']],
     ['commit', 'new', ['late']],
   ] as const)('by %s in the partitioner, of a %s topic, leaves nothing to the next one', async (end, topic, seen) => {
-    const scene = new Scene(version);
+    const fixture = new Fixture(version);
     let ended: Promise<unknown> | undefined;
     const partitioner = (): number => {
       ended ??= tx[end]().catch(() => {});
       return 0;
     };
-    const producer = await scene.producer({ partitioner });
-    if (topic === 'known') await scene.run(producer, (first) => first.send(payment('first')));
-    const tx = await scene.runtime.runUntilSettled(producer.begin());
+    const producer = await fixture.producer({ partitioner });
+    if (topic === 'known') await fixture.run(producer, (first) => first.send(payment('first')));
+    const tx = await fixture.runtime.runUntilSettled(producer.begin());
     tx.send({ topic: 'payments', value: 'late' });
-    await scene.runtime.advance(1_000);
+    await fixture.runtime.advance(1_000);
     await ended;
-    await scene.run(producer, (next) => next.send(payment('next')));
-    await scene.runtime.advance(10_000);
-    expect(scene.seen).toEqual([...seen, 'next']);
+    await fixture.run(producer, (next) => next.send(payment('next')));
+    await fixture.runtime.advance(10_000);
+    expect(fixture.seen).toEqual([...seen, 'next']);
   });
 
   test.each(['known', 'new'])('by abort in the codec, of a %s topic, leaves nothing behind', async (topic) => {
-    const scene = new Scene(version);
+    const fixture = new Fixture(version);
     let onCompress = (): unknown => null;
     const compress = (bytes: Uint8Array): Buffer => {
       onCompress();
@@ -441,12 +442,12 @@ describe.each([1, 2] as const)('X1, version %i: a transaction that ends in the m
       compress,
       decompress: (bytes: Uint8Array) => gunzipSync(bytes),
     } as const;
-    const producer = await scene.producer({ compression, batchSize: 1_000 });
-    if (topic === 'known') await scene.run(producer, (tx) => tx.send(payment('first')));
-    const tx = await scene.runtime.runUntilSettled(producer.begin());
+    const producer = await fixture.producer({ compression, batchSize: 1_000 });
+    if (topic === 'known') await fixture.run(producer, (tx) => tx.send(payment('first')));
+    const tx = await fixture.runtime.runUntilSettled(producer.begin());
     onCompress = () => tx.abort().catch(() => {});
     const large = payment('x'.repeat(800));
-    await expect(scene.runtime.runUntilSettled(tx.sendBatch([large, large, large]))).rejects.toThrow('3 of 3');
+    await expect(fixture.runtime.runUntilSettled(tx.sendBatch([large, large, large]))).rejects.toThrow('3 of 3');
     expect(producer.stats()).toMatchObject({ pendingRecords: 0, waitingRecords: 0, bufferUsedBytes: 0 });
   });
 });

@@ -17,7 +17,7 @@ import { groupId, TransactionClient, topic } from './transaction-client.testkit.
 const readCommitted = 1;
 const id = 'billing-1';
 
-interface Scene {
+interface Fixture {
   readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
   readonly client: TransactionClient;
@@ -25,7 +25,7 @@ interface Scene {
   readonly seen: string[];
 }
 
-function scene(version: 1 | 2, options: MemoryClusterOptions = {}): Scene {
+function fixture(version: 1 | 2, options: MemoryClusterOptions = {}): Fixture {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const cluster = createMemoryCluster({ topics: { [topic]: {} }, profile: 'kafka-4', runtime, ...options });
   const seen: string[] = [];
@@ -37,7 +37,7 @@ function scene(version: 1 | 2, options: MemoryClusterOptions = {}): Scene {
 
 describe('M8: what is read', () => {
   it('is what was committed: neither what is open nor what was aborted', async () => {
-    const { client, runtime, cluster, seen } = scene(2);
+    const { client, runtime, cluster, seen } = fixture(2);
     let me = await client.start(id);
     await client.produce(id, me, { value: 'aborted' });
     me = { ...me, epoch: (await client.end(id, me, false)).producerEpoch };
@@ -62,7 +62,7 @@ describe('M8: what is read', () => {
   });
 
   it('comes to a fetch that waits as soon as the transaction has ended', async () => {
-    const { client, runtime } = scene(2);
+    const { client, runtime } = fixture(2);
     const me = await client.start(id);
     await client.produce(id, me);
     let records: readonly Uint8Array[] | null = null;
@@ -80,7 +80,7 @@ describe('M8: what is read', () => {
   });
 
   it('ends at the last stable offset, also when the latest offset is requested', async () => {
-    const { client } = scene(2);
+    const { client } = fixture(2);
     const me = await client.start(id);
     await client.produce(id, me, { count: 3 });
     const endFor = async (isolationLevel: number) => {
@@ -93,7 +93,7 @@ describe('M8: what is read', () => {
 
 describe('M8: while markers are in flight', () => {
   it('version 1: the next request must be retried, and nothing of the transaction can be read', async () => {
-    const { client, cluster, runtime, seen } = scene(1);
+    const { client, cluster, runtime, seen } = fixture(1);
     cluster.faults.delayTransactionMarkers(1_000);
     const me = await client.start(id);
     await client.add(id, me);
@@ -112,7 +112,7 @@ describe('M8: while markers are in flight', () => {
   });
 
   it('19: version 2: an empty abort right after a commit must be retried, and fences no producer', async () => {
-    const { client, cluster, runtime, seen } = scene(2);
+    const { client, cluster, runtime, seen } = fixture(2);
     let me = await client.start(id);
     await client.produce(id, me, { value: 'first' });
     cluster.faults.delayTransactionMarkers(1_000);
@@ -129,7 +129,7 @@ describe('M8: while markers are in flight', () => {
   });
 
   it('version 2: the leader retries for a tenth of a second, and then its client has to', async () => {
-    const { client, cluster, runtime } = scene(2);
+    const { client, cluster, runtime } = fixture(2);
     let me = await client.start(id);
     await client.produce(id, me);
     cluster.faults.delayTransactionMarkers(50);
@@ -147,7 +147,7 @@ describe('M8: while markers are in flight', () => {
 });
 
 it('a transaction ends though its topic is deleted while a marker waits for a leader', async () => {
-  const { client, cluster, runtime } = scene(2, { brokers: 2, topics: { [topic]: { replicationFactor: 1 } } });
+  const { client, cluster, runtime } = fixture(2, { brokers: 2, topics: { [topic]: { replicationFactor: 1 } } });
   client.coordinator = cluster.partition(topic, 0).leader === 1 ? 2 : 1;
   const ids = Array.from({ length: 10 }, (_, n) => `id-${n}`);
   // One whose coordinator is the other broker, which continues when the leader dies.
@@ -168,7 +168,7 @@ it('a transaction ends though its topic is deleted while a marker waits for a le
 
 describe('a transaction that lasts too long', () => {
   it('version 1: is aborted at the next check, and its producer is finished', async () => {
-    const { client, cluster, runtime, seen } = scene(1);
+    const { client, cluster, runtime, seen } = fixture(1);
     const me = await client.start(id, 12_000);
     await client.add(id, me);
     await client.produce(id, me, { value: 'too late' });
@@ -185,7 +185,7 @@ describe('a transaction that lasts too long', () => {
   });
 
   it('version 2: its producer may take that for its own abort, and continues', async () => {
-    const { client, runtime } = scene(2);
+    const { client, runtime } = fixture(2);
     const me = await client.start(id, 5_000);
     await client.produce(id, me);
     await runtime.advance(10_000);
@@ -197,14 +197,14 @@ describe('a transaction that lasts too long', () => {
   });
 
   it('may not request a longer timeout than the cluster allows', async () => {
-    const { client } = scene(2, { transactionMaxTimeoutMs: 1_000 });
+    const { client } = fixture(2, { transactionMaxTimeoutMs: 1_000 });
     expect(await client.init(id, null, 1_001)).toMatchObject({ errorCode: 50 });
     expect(await client.init(id, null, 1_000)).toMatchObject({ errorCode: 0 });
   });
 });
 
 it('a new instance fences the one before, and its transaction is aborted', async () => {
-  const { client, seen, runtime } = scene(2);
+  const { client, seen, runtime } = fixture(2);
   const old = await client.start(id);
   await client.produce(id, old, { value: 'of the old one' });
   expect(await client.init(id)).toMatchObject({ errorCode: 51 });
@@ -219,7 +219,7 @@ it('a new instance fences the one before, and its transaction is aborted', async
 });
 
 it('an ID that is unused for seven days expires', async () => {
-  const { client, runtime } = scene(2);
+  const { client, runtime } = fixture(2);
   const before = await client.start(id);
   await runtime.advance(7 * 24 * 60 * 60 * 1_000);
   expect(await client.produce(id, before)).toMatchObject({ errorCode: 49 });
@@ -227,7 +227,7 @@ it('an ID that is unused for seven days expires', async () => {
 });
 
 it('the transaction version is advertised to clients, also when it changes', async () => {
-  const { client, cluster } = scene(2, { transactionVersion: 1 });
+  const { client, cluster } = fixture(2, { transactionVersion: 1 });
   const reported = async (version: number) => {
     const { finalizedFeatures, finalizedFeaturesEpoch, supportedFeatures } = await client.request(
       apiVersions,
@@ -249,7 +249,7 @@ it('the transaction version is advertised to clients, also when it changes', asy
 describe('M8: with three brokers', () => {
   const threeBrokers = { brokers: 3, topics: { [topic]: { partitions: 1 } } };
 
-  async function findCoordinators({ client, runtime }: Scene): Promise<void> {
+  async function findCoordinators({ client, runtime }: Fixture): Promise<void> {
     await runtime.settle();
     const contact = [1, 2, 3].find((brokerId) => brokerId !== client.coordinator)!;
     const { coordinators } = await client.request(findCoordinator, 4, { keyType: 1, coordinatorKeys: [id] }, contact);
@@ -257,7 +257,7 @@ describe('M8: with three brokers', () => {
   }
 
   it.each([1, 2] as const)('version %i: an open transaction survives its coordinator', async (version) => {
-    const here = scene(version, threeBrokers);
+    const here = fixture(version, threeBrokers);
     const { client, cluster, runtime, seen } = here;
     await findCoordinators(here);
     const me = await client.start(id);
@@ -273,7 +273,7 @@ describe('M8: with three brokers', () => {
   });
 
   it('an acknowledged EndTxn completes even if its coordinator died before writing the markers', async () => {
-    const here = scene(2, threeBrokers);
+    const here = fixture(2, threeBrokers);
     const { client, cluster, runtime, seen } = here;
     await findCoordinators(here);
     const me = await client.start(id);
@@ -291,7 +291,7 @@ describe('M8: with three brokers', () => {
   });
 
   it('what one coordinator began, a frozen one can’t end when it wakes up', async () => {
-    const here = scene(1, { ...threeBrokers, sessionTimeoutMs: 100 });
+    const here = fixture(1, { ...threeBrokers, sessionTimeoutMs: 100 });
     const { client, cluster, runtime, seen } = here;
     await findCoordinators(here);
     const me = await client.start(id);
@@ -314,7 +314,7 @@ describe('M8: with three brokers', () => {
   });
 
   it('a transaction is aborted in the end, though the coordinators’ log could not take it when its time was over', async () => {
-    const here = scene(2, { ...threeBrokers, sessionTimeoutMs: 60_000 });
+    const here = fixture(2, { ...threeBrokers, sessionTimeoutMs: 60_000 });
     const { client, cluster, runtime } = here;
     await findCoordinators(here);
     const me = await client.start(id, 9_000);
@@ -332,7 +332,7 @@ describe('M8: with three brokers', () => {
   });
 
   it('a new leader of a partition knows what is open, and what was aborted', async () => {
-    const here = scene(2, threeBrokers);
+    const here = fixture(2, threeBrokers);
     const { client, cluster, runtime, seen } = here;
     await findCoordinators(here);
     let me = await client.start(id);
@@ -349,7 +349,7 @@ describe('M8: with three brokers', () => {
   });
 
   it('only its coordinator serves an ID', async () => {
-    const here = scene(2, threeBrokers);
+    const here = fixture(2, threeBrokers);
     await findCoordinators(here);
     here.client.coordinator = (here.client.coordinator % 3) + 1;
     expect(await here.client.init(id)).toMatchObject({ errorCode: 16 });
@@ -357,7 +357,7 @@ describe('M8: with three brokers', () => {
 });
 
 it('offsets that were committed in a transaction count when it commits', async () => {
-  const { client, cluster } = scene(2);
+  const { client, cluster } = fixture(2);
   let me = await client.start(id);
   await client.commitOffset(id, me, 0, 7);
   expect(cluster.committedOffset(groupId, topic, 0)).toBeNull();
@@ -369,7 +369,7 @@ it('offsets that were committed in a transaction count when it commits', async (
 });
 
 it('transactions are listed by state, producer and duration', async () => {
-  const { client, runtime } = scene(2);
+  const { client, runtime } = fixture(2);
   const me = await client.start(id);
   await client.start('other');
   await client.produce(id, me);
@@ -386,7 +386,7 @@ it('transactions are listed by state, producer and duration', async () => {
 });
 
 it('an administrator sees whose transaction holds a partition back, and can end it', async () => {
-  const { client, cluster } = scene(2);
+  const { client, cluster } = fixture(2);
   const me = await client.start(id);
   await client.produce(id, me, { count: 2 });
   const { topics } = await client.request(describeProducers, 0, {
@@ -404,7 +404,7 @@ it('an administrator sees whose transaction holds a partition back, and can end 
 });
 
 it('the transaction log stays bounded, and keeps the current state', async () => {
-  const { client, cluster } = scene(2);
+  const { client, cluster } = fixture(2);
   const idle = await client.start('idle');
   let me = await client.start(id);
   for (let n = 0; n < 6_000; n++) me = { ...me, epoch: (await client.end(id, me, false)).producerEpoch };

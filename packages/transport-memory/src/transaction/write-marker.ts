@@ -22,12 +22,12 @@ export function writeMarker(partition: Partition, marker: TransactionMarker, don
     }
     return offset === null || leader.replica.highWatermark > offset;
   };
-  const look = (): void => {
+  const recheck = (): void => {
     if (isDone || !isSafe()) return;
     isDone = true;
     stopWatching();
     done();
   };
-  const stopWatching = partition.watch(look);
-  look();
+  const stopWatching = partition.watch(recheck);
+  recheck();
 }

@@ -18,7 +18,7 @@ export class IdleLimit {
   constructor(options: IdleLimitOptions) {
     this.#options = options;
     this.#activeAtMs = options.runtime.monotonicMs();
-    this.#timer = this.#look(options.limitMs);
+    this.#timer = this.#scheduleCheck(options.limitMs);
   }
 
   /** Records activity. */
@@ -30,12 +30,12 @@ export class IdleLimit {
     this.#options.runtime.cancel(this.#timer);
   }
 
-  #look(afterMs: number): TimerHandle {
+  #scheduleCheck(afterMs: number): TimerHandle {
     const { runtime, limitMs, isBusy, onIdle } = this.#options;
     return scheduleQuietly(runtime, afterMs, () => {
       if (isBusy()) this.touch();
       const leftMs = this.#activeAtMs + limitMs - runtime.monotonicMs();
-      if (leftMs > 0) this.#timer = this.#look(leftMs);
+      if (leftMs > 0) this.#timer = this.#scheduleCheck(leftMs);
       else onIdle();
     });
   }

@@ -52,8 +52,8 @@ it('a port in use is reported, and nothing stays open', async () => {
   const error = await cluster.listen({ port }).catch((reason: unknown) => reason);
   expect(error).toBeInstanceOf(ConfigError);
   expect((error as ConfigError).message).toContain(`port ${port + 1} on 127.0.0.1 is in use`);
-  const knocking = connect(port, '127.0.0.1');
-  await expect(once(knocking, 'connect')).rejects.toThrow('ECONNREFUSED');
+  const connecting = connect(port, '127.0.0.1');
+  await expect(once(connecting, 'connect')).rejects.toThrow('ECONNREFUSED');
 });
 
 it('a cluster may listen twice: each address leads to its own ports, and closes by itself', async () => {

@@ -6,7 +6,7 @@ it('the connection that holds the most is closed when the total exceeds the limi
   const refused: string[] = [];
   const hold = (name: string, heldBytes: number): MemoryHolder => {
     const holder = { heldBytes, refuse: (reason: string) => void refused.push(`${name}: ${reason}`) };
-    memory.look(holder);
+    memory.update(holder);
     return holder;
   };
   hold('one', 50);
@@ -18,7 +18,7 @@ it('the connection that holds the most is closed when the total exceeds the limi
     "one: the clients' shared memory limit of 100 bytes was exceeded, and this one held the most (50 bytes)",
   ]);
   Object.assign(three, { heldBytes: 10 });
-  memory.look(three);
+  memory.update(three);
   hold('five', 89);
   expect(refused).toHaveLength(1);
 });

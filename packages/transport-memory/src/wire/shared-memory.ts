@@ -22,7 +22,7 @@ export class SharedMemory {
   }
 
   /** Updates the connection's usage and enforces the limit. */
-  look(holder: MemoryHolder): void {
+  update(holder: MemoryHolder): void {
     const { heldBytes } = holder;
     this.#bytes += heldBytes - (this.#held.get(holder) ?? 0);
     this.#held.set(holder, heldBytes);

@@ -77,12 +77,12 @@ export class WireConnection implements MemoryHolder {
       this.#greeting ??= Buffer.from(chunk.subarray(0, greetingBytes));
       this.#frames.push(chunk);
       this.#read();
-      options.memory.look(this);
+      options.memory.update(this);
     });
     socket.on('drain', () => {
       this.#idleLimit.touch();
       this.#read();
-      options.memory.look(this);
+      options.memory.update(this);
     });
     // A client's connection error is not ours; `close` follows.
     socket.on('error', () => {});
@@ -130,7 +130,7 @@ export class WireConnection implements MemoryHolder {
       this.#socket.pause();
     } catch (error) {
       if (!(error instanceof MalformedMessageError)) throw error;
-      this.refuse(`${error.message}${speakerOf(this.#greeting!)}`);
+      this.refuse(`${error.message}${protocolHintOf(this.#greeting!)}`);
     }
   }
 
@@ -174,14 +174,14 @@ export class WireConnection implements MemoryHolder {
     this.#socket.cork();
     for (const piece of pieces) this.#socket.write(piece);
     this.#socket.uncork();
-    this.#options.memory.look(this);
+    this.#options.memory.update(this);
   }
 }
 
 const greetingBytes = 8;
 
 /** Names the protocol of a non-Kafka client. */
-function speakerOf(greeting: Buffer): string {
+function protocolHintOf(greeting: Buffer): string {
   if (greeting[0] === 0x16 && greeting[1] === 3) return ': the client uses TLS, but this listener does not';
   return /^[A-Z]{3,7} /.test(greeting.toString('latin1')) ? ': the client uses HTTP and may be a web browser' : '';
 }

@@ -1,4 +1,10 @@
-import type { Assignment, GroupScriptPlayer, GroupStep, Joining, Said } from '../../src/group/group-scripts.testkit.ts';
+import type {
+  Assignment,
+  GroupScriptPlayer,
+  GroupStep,
+  HeartbeatFields,
+  Joining,
+} from '../../src/group/group-scripts.testkit.ts';
 
 /** What a script is about. */
 export interface Theme {
@@ -124,7 +130,8 @@ export class RandomScript {
   async #step(member: string): Promise<void> {
     const { isIn, epoch, previousEpoch, owned } = this.#known.get(member)!;
     const instance = this.#theme.members[member];
-    const say = (said: Said) => () => this.#heartbeat(member, { ...(instance && { instance }), ...said });
+    const say = (fields: HeartbeatFields) => () =>
+      this.#heartbeat(member, { ...(instance && { instance }), ...fields });
     await this.#oneOf([
       [isIn ? 2 : 200, say(this.#joining(member))],
       [40, say({ epoch, owned })],
@@ -138,7 +145,7 @@ export class RandomScript {
     ]);
   }
 
-  #joining(member: string): Said {
+  #joining(member: string): HeartbeatFields {
     const { members, topics, regexes, assignor } = this.#theme;
     const instance = members[member];
     const byPattern = regexes !== undefined && this.#random() < 0.6;
@@ -152,8 +159,8 @@ export class RandomScript {
     };
   }
 
-  async #heartbeat(member: string, said: Said): Promise<void> {
-    const response = (await this.#play(['heartbeat', [member, said]])) as {
+  async #heartbeat(member: string, fields: HeartbeatFields): Promise<void> {
+    const response = (await this.#play(['heartbeat', [member, fields]])) as {
       error: number;
       epoch: number;
       assignment?: Assignment;
@@ -162,7 +169,7 @@ export class RandomScript {
     const wasUpgraded = this.#isClassic;
     if (response.error !== 0) {
       // Fenced, or unknown: it has to rejoin from epoch 0.
-      if (said.epoch === known.epoch) Object.assign(known, out);
+      if (fields.epoch === known.epoch) Object.assign(known, out);
       return;
     }
     if (response.epoch !== known.epoch) known.previousEpoch = known.epoch;

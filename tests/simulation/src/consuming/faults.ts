@@ -1,5 +1,5 @@
 import type { FaultMatch } from '@sendonce/transport-memory';
-import { Dice } from '../dice.ts';
+import { Rng } from '../rng.ts';
 import { type ConsumingFault, type StallFault, stallFaults } from './plan.ts';
 import { stall } from './stalls.ts';
 import { type ConsumingWorld, groupId, pauseFor } from './world.ts';
@@ -58,30 +58,30 @@ export class ConsumingFaults {
 
   async #injectRepeatedly(kind: ConsumingFault, gapMs: number): Promise<void> {
     const stream = this.#world.runtime.fork(`fault ${kind}`);
-    const dice = new Dice(() => stream.random());
+    const rng = new Rng(() => stream.random());
     for (;;) {
-      await pauseFor(this.#world, dice.gapMs(gapMs));
+      await pauseFor(this.#world, rng.gapMs(gapMs));
       if (this.#isOver) return;
       this.#world.coverage.add(`fault: ${kind}`);
       this.#world.trace.note('fault', () => kind);
       const { disturbances, runtime } = this.#world;
       const disturbs = kind === 'longOutage' || !isStall(kind);
       if (disturbs) disturbances.ongoing++;
-      await this.#inject(kind, dice);
+      await this.#inject(kind, rng);
       if (disturbs)
         Object.assign(disturbances, { ongoing: disturbances.ongoing - 1, endedAtMs: runtime.monotonicMs() });
     }
   }
 
-  #inject(kind: ConsumingFault, dice: Dice): void | Promise<void> {
+  #inject(kind: ConsumingFault, rng: Rng): void | Promise<void> {
     const { cluster, plan, ledger } = this.#world;
     if (isStall(kind)) {
-      this.#lasting.push(stall(this.#world, kind, dice));
+      this.#lasting.push(stall(this.#world, kind, rng));
       return this.#lasting.at(-1);
     }
     const { faults } = cluster;
-    const struck = plan.effects === 'transactions' ? [...apis, ...transactionApis] : apis;
-    const match = (): FaultMatch => ({ api: dice.pick(struck), nth: dice.int(1, 3), times: dice.pick([1, 1, 3]) });
+    const faultedApis = plan.effects === 'transactions' ? [...apis, ...transactionApis] : apis;
+    const match = (): FaultMatch => ({ api: rng.pick(faultedApis), nth: rng.int(1, 3), times: rng.pick([1, 1, 3]) });
     switch (kind) {
       case 'loseRequest':
         faults.loseRequest(match());
@@ -90,10 +90,10 @@ export class ConsumingFaults {
         faults.loseReply(match());
         return;
       case 'delayRequest':
-        faults.delay(match(), { requestMs: dice.scale(1, 5_000) });
+        faults.delay(match(), { requestMs: rng.scale(1, 5_000) });
         return;
       case 'delayReply':
-        faults.delay(match(), { replyMs: dice.scale(1, 5_000) });
+        faults.delay(match(), { replyMs: rng.scale(1, 5_000) });
         return;
       case 'resetBefore':
         faults.resetConnection(match(), 'before');
@@ -102,32 +102,32 @@ export class ConsumingFaults {
         faults.resetConnection(match(), 'after');
         return;
       case 'killBroker':
-        return this.#takeDown(dice, (brokerId) => cluster.broker(brokerId).kill());
+        return this.#takeDown(rng, (brokerId) => cluster.broker(brokerId).kill());
       case 'pauseBroker':
-        return this.#takeDown(dice, (brokerId) => cluster.broker(brokerId).pause());
+        return this.#takeDown(rng, (brokerId) => cluster.broker(brokerId).pause());
       case 'moveLeader': {
-        const { topic, partition: index, isDeleted } = dice.pick(ledger.partitionsOf(plan.topics));
+        const { topic, partition: index, isDeleted } = rng.pick(ledger.partitionsOf(plan.topics));
         if (isDeleted) return;
         const partition = cluster.partition(topic, index);
         const others = partition.isr.filter((id) => id !== partition.leader && cluster.broker(id).state === 'running');
-        if (others.length > 0) partition.moveLeader(dice.pick(others));
+        if (others.length > 0) partition.moveLeader(rng.pick(others));
         return;
       }
       case 'addPartitions':
-        return this.#addPartition(dice.pick(plan.topics));
+        return this.#addPartition(rng.pick(plan.topics));
       case 'truncateLog':
-        return this.#truncateLog(dice);
+        return this.#truncateLog(rng);
       case 'recreateTopic':
-        this.#lasting.push(this.#recreateTopic(dice));
+        this.#lasting.push(this.#recreateTopic(rng));
         return this.#lasting.at(-1);
       case 'lateCommit': {
-        const api = plan.effects === 'transactions' && dice.chance(0.5) ? 'txnOffsetCommit' : 'offsetCommit';
+        const api = plan.effects === 'transactions' && rng.chance(0.5) ? 'txnOffsetCommit' : 'offsetCommit';
         // It arrives after the client has given up on it, and has committed more.
-        faults.delay({ api }, { afterCloseMs: dice.scale(100, 6_000) });
+        faults.delay({ api }, { afterCloseMs: rng.scale(100, 6_000) });
         return;
       }
       case 'failOverDatabase':
-        return this.#failOverDatabase(dice);
+        return this.#failOverDatabase(rng);
     }
   }
 
@@ -148,49 +148,49 @@ export class ConsumingFaults {
   }
 
   /** The followers of a partition are down while it grows; then its leader dies, and one of them is elected. */
-  async #truncateLog(dice: Dice): Promise<void> {
+  async #truncateLog(rng: Rng): Promise<void> {
     const { cluster, plan, ledger, coverage, trace } = this.#world;
-    const target = dice.pick(ledger.partitionsOf(plan.topics));
+    const target = rng.pick(ledger.partitionsOf(plan.topics));
     if (target.isDeleted) return;
     const { leader } = cluster.partition(target.topic, target.partition);
     const followers = this.#brokerIds.filter((id) => id !== leader);
     if (this.#brokerIds.some((id) => cluster.broker(id).state !== 'running') || leader < 0) return;
     for (const id of followers) cluster.broker(id).kill();
-    await pauseFor(this.#world, dice.int(500, 4_000));
+    await pauseFor(this.#world, rng.int(500, 4_000));
     if (this.#isOver) return;
     const partition = target.isDeleted ? null : cluster.partition(target.topic, target.partition);
     if (partition !== null && String(partition.isr) === String(leader)) {
       const removed = target.truncate(() => {
         cluster.broker(leader).kill();
-        this.#bringUp(dice.pick(followers));
+        this.#bringUp(rng.pick(followers));
         partition.uncleanElection();
         return partition.logEndOffset;
       });
       trace.note('fault', () => `${target.name} loses ${removed} records and ends at ${partition.logEndOffset}`);
       if (removed > 0) coverage.add('operation: log truncated');
-      await pauseFor(this.#world, dice.scale(1, 2_000));
+      await pauseFor(this.#world, rng.scale(1, 2_000));
     }
     for (const id of this.#brokerIds) this.#bringUp(id);
   }
 
   /** At once, or after long enough for the group to revoke its partitions. */
-  async #recreateTopic(dice: Dice): Promise<void> {
+  async #recreateTopic(rng: Rng): Promise<void> {
     const { cluster, plan, ledger, coverage, trace } = this.#world;
-    const topic = dice.pick(plan.topics);
+    const topic = rng.pick(plan.topics);
     const partitions = ledger.partitionsOf([topic]);
     for (const partition of partitions) partition.delete(plan.from === 'earliest');
     cluster.deleteTopic(topic);
     trace.note('fault', () => `${topic} is deleted`);
-    if (dice.chance(0.6)) await pauseFor(this.#world, dice.scale(10, 6_000));
+    if (rng.chance(0.6)) await pauseFor(this.#world, rng.scale(10, 6_000));
     cluster.createTopic(topic, { partitions: partitions.length });
     for (const partition of partitions) partition.isDeleted = false;
     trace.note('fault', () => `${topic} is created again`);
     coverage.add('operation: topic recreated');
   }
 
-  #failOverDatabase(dice: Dice): void {
+  #failOverDatabase(rng: Rng): void {
     const { database, ledger, coverage, trace } = this.#world;
-    const { effectsLost, rewinds } = database.failOver(dice.scale(1, 12), dice.pick([0, 0, 100, 2_000]));
+    const { effectsLost, rewinds } = database.failOver(rng.scale(1, 12), rng.pick([0, 0, 100, 2_000]));
     for (const stored of rewinds) {
       const partition = ledger.partition(stored);
       partition.allowRewindTo(Number(stored.nextOffset));
@@ -199,11 +199,11 @@ export class ConsumingFaults {
     if (effectsLost > 0) coverage.add('operation: database failover lost effects');
   }
 
-  async #takeDown(dice: Dice, act: (brokerId: number) => void): Promise<void> {
-    const brokerId = dice.pick(this.#brokerIds);
+  async #takeDown(rng: Rng, act: (brokerId: number) => void): Promise<void> {
+    const brokerId = rng.pick(this.#brokerIds);
     if (this.#world.cluster.broker(brokerId).state !== 'running') return;
     act(brokerId);
-    await pauseFor(this.#world, dice.scale(10, downMaxMs));
+    await pauseFor(this.#world, rng.scale(10, downMaxMs));
     this.#bringUp(brokerId);
   }
 

@@ -10,8 +10,8 @@ import {
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { createProducer, type Transaction, type TransactionalProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
-import { Dice } from '../dice.ts';
 import type { Violation } from '../evidence.ts';
+import { Rng } from '../rng.ts';
 import { SimulatedProcess } from '../simulated-process.ts';
 import type { DatabaseClient } from './database.ts';
 import type { PartitionLedger } from './partition-ledger.ts';
@@ -51,9 +51,9 @@ export class Member implements RunningMember {
   readonly #process: SimulatedProcess;
   readonly #world: ConsumingWorld;
   readonly #transports: ProtocolTransport[] = [];
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   /** For how the application subscribes and pauses. */
-  readonly #controlDice: Dice;
+  readonly #controlRng: Rng;
   #isPaused = false;
   #wasFrozen = false;
   /** `null` until it has started. */
@@ -66,9 +66,9 @@ export class Member implements RunningMember {
     this.#world = world;
     const runtime = world.runtime.fork(name);
     this.#process = new SimulatedProcess(runtime);
-    this.#dice = new Dice(() => runtime.random());
+    this.#rng = new Rng(() => runtime.random());
     const control = world.runtime.fork(`control of ${name}`);
-    this.#controlDice = new Dice(() => control.random());
+    this.#controlRng = new Rng(() => control.random());
   }
 
   /** Rejects when no broker can be reached. */
@@ -91,7 +91,7 @@ export class Member implements RunningMember {
     }
     const store = plan.effects === 'database' ? database.connect(this.#process) : undefined;
     // With `latest`, a match that is new to the group is read from its beginning, which the ledger does not model.
-    const isByPattern = plan.mode === 'operations' && plan.from === 'earliest' && this.#controlDice.chance(0.3);
+    const isByPattern = plan.mode === 'operations' && plan.from === 'earliest' && this.#controlRng.chance(0.3);
     if (isByPattern) this.#world.coverage.add('operation: subscribed by pattern');
     const options: Options = {
       ...handling,
@@ -118,7 +118,7 @@ export class Member implements RunningMember {
         if (error === lastingFailure) return { outcome: 'retry', afterMs: 3_000 };
         if (error !== handlerFailure)
           ledger.report("only a handler's own failure reaches the failure policy", `${this.name}: ${String(error)}`);
-        if (attempt < 4) return { outcome: 'retry', afterMs: this.#dice.scale(1, 200) };
+        if (attempt < 4) return { outcome: 'retry', afterMs: this.#rng.scale(1, 200) };
         ledger.skips(message);
         this.#failing.delete(String(message.value));
         return { outcome: 'skipped' };
@@ -138,7 +138,7 @@ export class Member implements RunningMember {
     if (!isStatic) this.#world.turnover.hasNewcomer = true;
     trace.note(this.name, () => `has started: ${JSON.stringify(this.deployment)}`);
     // A pause that leaves a gap between concurrent messages excuses repeats.
-    if (plan.mode === 'operations' && plan.style !== 'by key' && this.#controlDice.chance(0.3))
+    if (plan.mode === 'operations' && plan.style !== 'by key' && this.#controlRng.chance(0.3))
       this.#pauseOnce(this.#consumer);
   }
 
@@ -216,9 +216,9 @@ export class Member implements RunningMember {
       else consumer.resume();
     };
     this.#world.coverage.add('operation: consumer paused');
-    runtime.schedule(this.#controlDice.int(0, 3_000), () => {
+    runtime.schedule(this.#controlRng.int(0, 3_000), () => {
       setPaused(true);
-      runtime.schedule(this.#controlDice.scale(100, 10_000), () => setPaused(false));
+      runtime.schedule(this.#controlRng.scale(100, 10_000), () => setPaused(false));
     });
   }
 
@@ -244,13 +244,13 @@ export class Member implements RunningMember {
     ledger.begins(this.name, first);
     const { runtime } = this.#process;
     const partition = ledger.partition(first);
-    const durationMs = Math.max(this.#dice.int(0, plan.handlingMaxMs), partition.hangsUntilMs - runtime.monotonicMs());
+    const durationMs = Math.max(this.#rng.int(0, plan.handlingMaxMs), partition.hangsUntilMs - runtime.monotonicMs());
     this.running.push(partition);
     this.started.add(partition);
     if (durationMs > 0) await new Promise<void>((resolve) => runtime.schedule(durationMs, resolve));
     this.running.splice(this.running.indexOf(partition), 1);
     if (runtime.monotonicMs() < partition.failsUntilMs) throw lastingFailure;
-    if (this.#dice.chance(plan.failing)) throw handlerFailure;
+    if (this.#rng.chance(plan.failing)) throw handlerFailure;
     for (const message of messages) {
       if (message !== first) ledger.begins(this.name, message);
       client?.insert(String(message.value));

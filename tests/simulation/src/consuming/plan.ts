@@ -1,5 +1,5 @@
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
-import { Dice } from '../dice.ts';
+import { Rng } from '../rng.ts';
 
 /**
  * - `calm`: members come and go in order, and partitions move between brokers. Each message must be handled exactly once.
@@ -60,9 +60,9 @@ export interface ConsumingPlan {
   /** Nothing happens that excuses running a handler twice. */
   readonly handlesOnce: boolean;
   /** So many of the member slots have a `groupInstanceId`. */
-  readonly staticSeats: number;
+  readonly staticSlots: number;
   /** Members that there are at once, at most. */
-  readonly seats: number;
+  readonly slots: number;
   readonly durationMs: number;
   /** Between messages. */
   readonly sendGapMs: number;
@@ -72,7 +72,7 @@ export interface ConsumingPlan {
   readonly burstMax: number;
   readonly keys: number;
   /** How long a member lives on average. */
-  readonly lifeMs: number;
+  readonly lifetimeMs: number;
   readonly memberActions: readonly MemberAction[];
   readonly style: Style;
   readonly groupProtocol: 'auto' | 'classic' | 'consumer';
@@ -97,132 +97,132 @@ export interface ConsumingPlan {
 
 export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan {
   const runtime = createSimulatedRuntime({ seed }).fork('consuming plan');
-  const dice = new Dice(() => runtime.random());
-  if (mode === 'stalls') return planStalls(seed, dice);
-  return mode === 'operations' ? withLifetimes(planOperations(seed, dice), dice) : planGroup(seed, mode, dice);
+  const rng = new Rng(() => runtime.random());
+  if (mode === 'stalls') return planStalls(seed, rng);
+  return mode === 'operations' ? withLifetimes(planOperations(seed, rng), rng) : planGroup(seed, mode, rng);
 }
 
-function planGroup(seed: number, mode: 'calm' | 'rough', dice: Dice): ConsumingPlan {
-  const kinds = (mode === 'calm' ? harmless : roughFaults).filter(() => dice.chance(0.4));
-  const sessionTimeoutMs = dice.int(3_000, 10_000);
+function planGroup(seed: number, mode: 'calm' | 'rough', rng: Rng): ConsumingPlan {
+  const kinds = (mode === 'calm' ? harmless : roughFaults).filter(() => rng.chance(0.4));
+  const sessionTimeoutMs = rng.int(3_000, 10_000);
   // Now and then longer than the session: the member must live all the same.
-  const handlingMaxMs = dice.pick([0, 0, 5, 50, 50, 500, 500, 12_000]);
-  const style = dice.pick<Style>(['in order', 'in order', 'by key', 'in batches']);
+  const handlingMaxMs = rng.pick([0, 0, 5, 50, 50, 500, 500, 12_000]);
+  const style = rng.pick<Style>(['in order', 'in order', 'by key', 'in batches']);
   return {
     seed,
     mode,
-    brokers: dice.int(1, 3),
+    brokers: rng.int(1, 3),
     topics: ['payments'],
     from: 'earliest',
     history: 0,
     effects: 'none',
     messagesPerTransaction: 1,
     handlesOnce: mode === 'calm',
-    staticSeats: 0,
+    staticSlots: 0,
     burstMax: 20,
-    partitions: dice.int(1, 4),
-    seats: dice.int(1, 4),
-    durationMs: dice.int(10_000, 60_000),
-    sendGapMs: dice.scale(2, 500),
-    keys: dice.int(1, 12),
-    lifeMs: dice.scale(1_000, 30_000),
-    memberActions: mode === 'calm' ? ['close'] : memberActions.filter(() => dice.chance(0.6)),
+    partitions: rng.int(1, 4),
+    slots: rng.int(1, 4),
+    durationMs: rng.int(10_000, 60_000),
+    sendGapMs: rng.scale(2, 500),
+    keys: rng.int(1, 12),
+    lifetimeMs: rng.scale(1_000, 30_000),
+    memberActions: mode === 'calm' ? ['close'] : memberActions.filter(() => rng.chance(0.6)),
     style,
-    groupProtocol: dice.pick(['classic', 'classic', 'consumer', 'auto']),
+    groupProtocol: rng.pick(['classic', 'classic', 'consumer', 'auto']),
     handlingMaxMs,
     messagesMax: Math.min(2_000, Math.ceil(200_000 / (handlingMaxMs + 1))),
     // One that fails when its partition is given up is left to the next owner, with those behind it that were done already.
-    failing: mode === 'calm' && style === 'by key' ? 0 : dice.pick([0, 0, 0.05, 0.3]),
+    failing: mode === 'calm' && style === 'by key' ? 0 : rng.pick([0, 0, 0.05, 0.3]),
     sessionTimeoutMs,
-    heartbeatIntervalMs: dice.int(200, sessionTimeoutMs / 3),
+    heartbeatIntervalMs: rng.int(200, sessionTimeoutMs / 3),
     // By key several have to end, one after the other.
     drainTimeoutMs: style === 'by key' ? 120_000 : 15_000,
-    commitIntervalMs: dice.pick([0, 100, 1_000, 5_000]),
-    fetchAheadBytes: dice.pick([1, 1_000, 64_000_000]),
+    commitIntervalMs: rng.pick([0, 100, 1_000, 5_000]),
+    fetchAheadBytes: rng.pick([1, 1_000, 64_000_000]),
     maxDecompressedBytes: 64_000_000,
     valueBytes: 0,
     maxConcurrentHandlers: Number.POSITIVE_INFINITY,
-    faultGapsMs: Object.fromEntries(kinds.map((kind) => [kind, dice.scale(300, 20_000)])),
+    faultGapsMs: Object.fromEntries(kinds.map((kind) => [kind, rng.scale(300, 20_000)])),
   };
 }
 
 /** Long runs with few records. */
-function planStalls(seed: number, dice: Dice): ConsumingPlan {
-  const base = planGroup(seed, dice.chance(0.3) ? 'rough' : 'calm', dice);
-  const kinds = [dice.pick(stallFaults), ...stallFaults.filter(() => dice.chance(0.2))];
+function planStalls(seed: number, rng: Rng): ConsumingPlan {
+  const base = planGroup(seed, rng.chance(0.3) ? 'rough' : 'calm', rng);
+  const kinds = [rng.pick(stallFaults), ...stallFaults.filter(() => rng.chance(0.2))];
   return {
     ...base,
     mode: 'stalls',
     handlesOnce: false,
-    seats: dice.int(1, 2),
+    slots: rng.int(1, 2),
     durationMs: 80_000,
     sendGapMs: 2_000,
     burstMax: 4,
     messagesMax: 100,
-    lifeMs: dice.scale(30_000, 300_000),
+    lifetimeMs: rng.scale(30_000, 300_000),
     handlingMaxMs: Math.min(base.handlingMaxMs, 500),
     heartbeatIntervalMs: Math.max(base.heartbeatIntervalMs, 1_000),
-    drainTimeoutMs: dice.pick([15_000, 120_000]),
-    ...(dice.chance(0.4) && { fetchAheadBytes: 1_000, maxDecompressedBytes: 16_384, valueBytes: 9_000 }),
-    maxConcurrentHandlers: dice.pick([1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]),
-    faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, dice.scale(5_000, 30_000)])) },
+    drainTimeoutMs: rng.pick([15_000, 120_000]),
+    ...(rng.chance(0.4) && { fetchAheadBytes: 1_000, maxDecompressedBytes: 16_384, valueBytes: 9_000 }),
+    maxConcurrentHandlers: rng.pick([1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]),
+    faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, rng.scale(5_000, 30_000)])) },
   };
 }
 
 /** Topics and offsets do not live for ever. */
-function withLifetimes(plan: ConsumingPlan, dice: Dice): ConsumingPlan {
+function withLifetimes(plan: ConsumingPlan, rng: Rng): ConsumingPlan {
   const recreation = {
     handlesOnce: false,
-    faultGapsMs: { ...plan.faultGapsMs, recreateTopic: dice.scale(2_000, 12_000) },
+    faultGapsMs: { ...plan.faultGapsMs, recreateTopic: rng.scale(2_000, 12_000) },
   };
   return {
     ...plan,
-    ...(dice.chance(0.3) && recreation),
+    ...(rng.chance(0.3) && recreation),
     // The offsets of a topic that no member subscribes to any more are meant to expire.
-    ...(plan.topics.length === 1 && dice.chance(0.2) && { offsetsRetentionMs: 60_000 }),
+    ...(plan.topics.length === 1 && rng.chance(0.2) && { offsetsRetentionMs: 60_000 }),
   };
 }
 
 /** Faults of operations need few records and little time, but rare combinations: many small runs find more than a few large ones. */
-function planOperations(seed: number, dice: Dice): ConsumingPlan {
-  const isRough = dice.chance(0.4);
-  const base = planGroup(seed, isRough ? 'rough' : 'calm', dice);
-  const effects = dice.pick(['none', 'transactions', 'database'] as const);
-  const durationMs = dice.int(6_000, 20_000);
-  const truncates = dice.chance(0.3);
-  const redeploys = dice.chance(0.5);
+function planOperations(seed: number, rng: Rng): ConsumingPlan {
+  const isRough = rng.chance(0.4);
+  const base = planGroup(seed, isRough ? 'rough' : 'calm', rng);
+  const effects = rng.pick(['none', 'transactions', 'database'] as const);
+  const durationMs = rng.int(6_000, 20_000);
+  const truncates = rng.chance(0.3);
+  const redeploys = rng.chance(0.5);
   const losses: ConsumingFault[] = [
     ...(truncates ? (['truncateLog'] as const) : []),
-    ...(dice.chance(effects === 'transactions' ? 0.6 : 0.15) ? (['lateCommit'] as const) : []),
-    ...(effects === 'database' && dice.chance(0.7) ? (['failOverDatabase'] as const) : []),
+    ...(rng.chance(effects === 'transactions' ? 0.6 : 0.15) ? (['lateCommit'] as const) : []),
+    ...(effects === 'database' && rng.chance(0.7) ? (['failOverDatabase'] as const) : []),
   ];
-  const kinds = [...losses, ...(dice.chance(0.4) ? (['addPartitions'] as const) : [])];
-  const messagesMax = dice.int(20, 80);
+  const kinds = [...losses, ...(rng.chance(0.4) ? (['addPartitions'] as const) : [])];
+  const messagesMax = rng.int(20, 80);
   const isSharing = effects === 'database' && base.style === 'in order' && seed % 3 > 0;
   return {
     ...base,
     mode: 'operations',
-    brokers: truncates ? dice.pick([2, 2, 3]) : dice.pick([1, 1, 2, 3]),
+    brokers: truncates ? rng.pick([2, 2, 3]) : rng.pick([1, 1, 2, 3]),
     topics: redeploys ? ['payments', 'refunds'] : ['payments'],
-    partitions: dice.int(1, 2),
-    from: dice.pick(['earliest', 'earliest', 'latest']),
-    history: dice.pick([0, 10]),
+    partitions: rng.int(1, 2),
+    from: rng.pick(['earliest', 'earliest', 'latest']),
+    history: rng.pick([0, 10]),
     effects,
     messagesPerTransaction: isSharing ? 6 : 1,
     // A rebalance aborts transactions, and a failure rolls back a shared one.
     handlesOnce: !isRough && losses.length === 0 && effects !== 'transactions' && !isSharing,
-    seats: dice.int(1, 3),
-    staticSeats: dice.pick([0, 0, 1, 3]),
+    slots: rng.int(1, 3),
+    staticSlots: rng.pick([0, 0, 1, 3]),
     durationMs,
     messagesMax,
     burstMax: 8,
     sendGapMs: Math.round((4 * durationMs) / messagesMax),
-    lifeMs: dice.scale(3_000, 30_000),
+    lifetimeMs: rng.scale(3_000, 30_000),
     memberActions: redeploys ? [...base.memberActions, 'redeploy', 'redeploy'] : base.memberActions,
     // Neither goes with `concurrency`.
     style: effects !== 'none' && base.style === 'by key' ? 'in batches' : base.style,
     handlingMaxMs: Math.min(base.handlingMaxMs, 500),
     heartbeatIntervalMs: Math.max(base.heartbeatIntervalMs, 800),
-    faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, dice.scale(2_000, 12_000)])) },
+    faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, rng.scale(2_000, 12_000)])) },
   };
 }

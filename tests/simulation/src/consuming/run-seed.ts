@@ -8,9 +8,9 @@ import { committedView } from '../transactions/committed-view.ts';
 import { SimulatedNetwork } from '../wire/simulated-network.ts';
 import { SimulatedDatabase } from './database.ts';
 import { ConsumingFaults } from './faults.ts';
+import { runSlot, startMember } from './member-slot.ts';
 import { MessageLedger } from './message-ledger.ts';
 import { type ConsumingMode, planConsuming } from './plan.ts';
-import { occupySeat, startMember } from './seat.ts';
 import { watchGroupOffsets } from './watch-commits.ts';
 import { watchStandstills } from './watch-standstills.ts';
 import { Workload } from './workload.ts';
@@ -103,12 +103,12 @@ async function live(world: ConsumingWorld): Promise<void> {
   const watching = watchGroupOffsets(world);
   const standstills = watchStandstills(world);
   const sending = workload.run();
-  const seats = Promise.all(Array.from({ length: plan.seats }, (_, seat) => occupySeat(world, seat)));
+  const slots = Promise.all(Array.from({ length: plan.slots }, (_, slot) => runSlot(world, slot)));
   // A member that starts or closes may wait for the faults to end.
   await pauseFor(world, plan.durationMs - runtime.monotonicMs());
   await faults.stop();
-  world.network?.calm();
-  const members = (await seats).flat();
+  world.network?.stopFaults();
+  const members = (await slots).flat();
   await sending;
   await workload.finish();
   if (members.length === 0)

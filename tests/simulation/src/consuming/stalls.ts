@@ -1,18 +1,18 @@
 import type { TopicPartition } from '@sendonce/consumer';
 import { createProducer } from '@sendonce/producer-core';
-import type { Dice } from '../dice.ts';
+import type { Rng } from '../rng.ts';
 import type { StallFault } from './plan.ts';
 import { type ConsumingWorld, pauseFor, quiet } from './world.ts';
 
 /** Resolves when the fault is over. */
-export async function stall(world: ConsumingWorld, kind: StallFault, dice: Dice): Promise<void> {
+export async function stall(world: ConsumingWorld, kind: StallFault, rng: Rng): Promise<void> {
   const { plan, ledger, runtime, trace } = world;
-  const target = dice.pick(ledger.partitionsOf(plan.topics));
-  const durationMs = dice.int(20_000, 90_000);
+  const target = rng.pick(ledger.partitionsOf(plan.topics));
+  const durationMs = rng.int(20_000, 90_000);
   trace.note('fault', () => `${kind} of ${target.name} lasts ${durationMs} ms`);
   if (kind === 'hangHandler') target.hangsUntilMs = runtime.monotonicMs() + durationMs;
   if (kind === 'failHandler') target.failsUntilMs = runtime.monotonicMs() + durationMs;
-  const end = await begin(world, kind, target, dice);
+  const end = await begin(world, kind, target, rng);
   await pauseFor(world, durationMs);
   await end?.();
 }
@@ -21,7 +21,7 @@ async function begin(
   world: ConsumingWorld,
   kind: StallFault,
   { topic, partition }: TopicPartition,
-  dice: Dice,
+  rng: Rng,
 ): Promise<(() => unknown) | undefined> {
   const { cluster, members } = world;
   if (kind === 'openTransaction') return openTransaction(world, { topic, partition });
@@ -30,7 +30,7 @@ async function begin(
     return () => resumes.map((resume) => resume());
   }
   if (kind !== 'longOutage') return undefined;
-  const apis = dice.pick([['fetch'], ['fetch', 'listOffsets'], ['offsetFetch'], ['metadata', 'fetch']] as const);
+  const apis = rng.pick([['fetch'], ['fetch', 'listOffsets'], ['offsetFetch'], ['metadata', 'fetch']] as const);
   const losses = apis.map((api) => cluster.faults.loseRequest({ api, times: Number.POSITIVE_INFINITY }));
   return () => losses.map((loss) => loss.cancel());
 }

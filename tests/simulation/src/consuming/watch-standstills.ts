@@ -8,10 +8,10 @@ const stillMaxMs = 30_000;
 /** How old the end offsets behind a reported lag or cause may be. */
 const freshMs = 25_000;
 /** Timeouts and backoffs make an error outlast the fault by so long. */
-const aftermathMs = 45_000;
+const errorLingerMs = 45_000;
 
 const explained = 'H1 health gives the reason why a partition with available records stands still';
-const truthful = 'H1 the reason that health gives is true';
+const trueReasonRule = 'H1 the reason that health gives is true';
 
 /** A partition's ends at a poll. */
 interface Seen {
@@ -72,7 +72,8 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
     // The end of a slow transaction is progress that no handler sees, and a standstill shows only five seconds later.
     const silentPollsMax = world.plan.effects === 'none' ? 0 : 7;
     if (cause === 'unknown' || state.silentPolls > silentPollsMax) fail(explained);
-    else if (cause !== undefined && !isTrue(cause, { world, member, partition, own, health, state })) fail(truthful);
+    else if (cause !== undefined && !isTrue(cause, { world, member, partition, own, health, state }))
+      fail(trueReasonRule);
     if (!isLagTrue(world, own, state)) fail('H1 the lag that health gives is true');
   }
   // Without an owner, it is for those that wait for the assignment to say so.
@@ -160,5 +161,5 @@ function isLagTrue(
 }
 
 function isDisturbed({ runtime, disturbances }: ConsumingWorld): boolean {
-  return disturbances.ongoing > 0 || runtime.monotonicMs() - disturbances.endedAtMs < aftermathMs;
+  return disturbances.ongoing > 0 || runtime.monotonicMs() - disturbances.endedAtMs < errorLingerMs;
 }

@@ -1,18 +1,18 @@
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { createProducer, type Producer, type ProducerRecord } from '@sendonce/producer-core';
-import { Dice } from '../dice.ts';
+import { Rng } from '../rng.ts';
 import { type ConsumingWorld, pauseFor, quiet } from './world.ts';
 
 /** Produces the records that the group consumes. */
 export class Workload {
   readonly #world: ConsumingWorld;
   readonly #producer: Producer;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
 
-  private constructor(world: ConsumingWorld, producer: Producer, dice: Dice) {
+  private constructor(world: ConsumingWorld, producer: Producer, rng: Rng) {
     this.#world = world;
     this.#producer = producer;
-    this.#dice = dice;
+    this.#rng = rng;
   }
 
   /** Resolves when the plan's history is in the log. */
@@ -26,7 +26,7 @@ export class Workload {
       batchSize: world.plan.valueBytes || undefined,
       logger: quiet,
     });
-    const workload = new Workload(world, producer, new Dice(() => runtime.random()));
+    const workload = new Workload(world, producer, new Rng(() => runtime.random()));
     workload.#enqueue(world.plan.history);
     await producer.flush();
     return workload;
@@ -36,27 +36,27 @@ export class Workload {
   async run(): Promise<void> {
     const { plan, runtime } = this.#world;
     for (let sent = 0; runtime.monotonicMs() < plan.durationMs && sent < plan.messagesMax; ) {
-      const count = this.#dice.scale(1, Math.min(plan.burstMax, plan.messagesMax));
+      const count = this.#rng.scale(1, Math.min(plan.burstMax, plan.messagesMax));
       sent += count;
       this.#enqueue(count);
-      await pauseFor(this.#world, this.#dice.gapMs(plan.sendGapMs));
+      await pauseFor(this.#world, this.#rng.gapMs(plan.sendGapMs));
     }
   }
 
   /** Half of the runs end with a record in each partition, which shows one that nobody reads. In the others, idle partitions must recover too. */
   async finish(): Promise<void> {
     const { plan, ledger } = this.#world;
-    for (const { topic, partition } of this.#dice.chance(0.5) ? ledger.partitionsOf(plan.topics) : [])
+    for (const { topic, partition } of this.#rng.chance(0.5) ? ledger.partitionsOf(plan.topics) : [])
       this.#producer.enqueue({ ...this.#record(topic, null), partition });
     await this.#producer.close();
   }
 
   #enqueue(count: number): void {
     const { plan } = this.#world;
-    const dice = this.#dice;
+    const rng = this.#rng;
     for (let index = 0; index < count; index++) {
-      const key = dice.chance(0.1) ? null : `k${dice.int(1, plan.keys)}`;
-      this.#producer.enqueue(this.#record(dice.pick(plan.topics), key));
+      const key = rng.chance(0.1) ? null : `k${rng.int(1, plan.keys)}`;
+      this.#producer.enqueue(this.#record(rng.pick(plan.topics), key));
     }
   }
 

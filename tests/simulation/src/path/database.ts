@@ -1,5 +1,5 @@
 import type { PGlite, Transaction } from '@electric-sql/pglite';
-import type { Dice } from '../dice.ts';
+import type { Rng } from '../rng.ts';
 
 /** One service's database with an asynchronous standby: two schemas, since a PGlite instance takes seconds to start. */
 export class ServiceDatabase {
@@ -7,12 +7,12 @@ export class ServiceDatabase {
   /** The chance that a transaction's connection breaks before its COMMIT, and again before the response. */
   breakChance = 0;
   readonly #db: PGlite;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
 
-  constructor(db: PGlite, schema: string, dice: Dice) {
+  constructor(db: PGlite, schema: string, rng: Rng) {
     this.#db = db;
     this.schema = schema;
-    this.#dice = dice;
+    this.#rng = rng;
   }
 
   async create(): Promise<void> {
@@ -24,7 +24,7 @@ export class ServiceDatabase {
   /** As PGlite's, on a connection that sometimes breaks. */
   async transaction(work: (transaction: Transaction) => Promise<unknown>): Promise<void> {
     const mayBreak = (): void => {
-      if (this.#dice.chance(this.breakChance)) throw new ConnectionLost();
+      if (this.#rng.chance(this.breakChance)) throw new ConnectionLost();
     };
     await this.#db.transaction((transaction) => work(transaction).then(mayBreak));
     mayBreak();

@@ -1,5 +1,5 @@
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
-import { Dice } from '../dice.ts';
+import { Rng } from '../rng.ts';
 
 /**
  * How a service deduplicates, which also decides how it recovers from a failover: `offsets` stores them with the effects and rewinds by
@@ -28,18 +28,18 @@ export interface PathPlan {
 
 export function planPath(seed: number): PathPlan {
   const runtime = createSimulatedRuntime({ seed }).fork('plan');
-  const dice = new Dice(() => runtime.random());
+  const rng = new Rng(() => runtime.random());
   const service = (modes: readonly DedupMode[]): ServicePlan => ({
-    mode: dice.pick(modes),
-    groupProtocol: dice.pick(['classic', 'consumer'] as const),
-    instances: dice.int(1, 2),
-    failureChance: dice.pick([0.05, 0.3]),
+    mode: rng.pick(modes),
+    groupProtocol: rng.pick(['classic', 'consumer'] as const),
+    instances: rng.int(1, 2),
+    failureChance: rng.pick([0.05, 0.3]),
   });
   return {
-    partitions: dice.int(1, 3),
-    orders: dice.int(10, 16),
-    keylessShare: dice.pick([0, 0.5, 0.8]),
-    hasKeyFunction: dice.chance(0.7),
+    partitions: rng.int(1, 3),
+    orders: rng.int(10, 16),
+    keylessShare: rng.pick([0, 0.5, 0.8]),
+    hasKeyFunction: rng.chance(0.7),
     ledger: service(['offsets', 'offsets', 'keys', 'leases']),
     bank: service(['offsets', 'keys']),
   };

@@ -2,7 +2,7 @@ import type { PGlite } from '@electric-sql/pglite';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Coverage } from '../coverage.ts';
-import { Dice } from '../dice.ts';
+import { Rng } from '../rng.ts';
 import { auditPath, payoutsOf } from './audit.ts';
 import { ServiceDatabase } from './database.ts';
 import { planPath, type ServicePlan } from './plan.ts';
@@ -34,17 +34,17 @@ export async function runPathSeed(db: PGlite, seed: number): Promise<PathResult>
     latencyMs: { minMs: 0, maxMs: 5 },
   });
   const chance = runtime.fork('dice');
-  const dice = new Dice(() => chance.random());
+  const rng = new Rng(() => chance.random());
   const coverage = new Coverage();
   coverage.add(`ledger: ${plan.ledger.mode}`);
   coverage.add(`ledger: ${plan.ledger.groupProtocol} protocol`);
-  const violations = await runtime.runUntilSettled(live({ plan, db, runtime, cluster, dice, coverage, activeAtMs: 0 }));
+  const violations = await runtime.runUntilSettled(live({ plan, db, runtime, cluster, rng, coverage, activeAtMs: 0 }));
   return { violations, coverage };
 }
 
 async function live(world: PathWorld): Promise<string[]> {
-  const { plan, db, dice, cluster, runtime } = world;
-  const open = (schema: string): ServiceDatabase => new ServiceDatabase(db, schema, dice);
+  const { plan, db, rng, cluster, runtime } = world;
+  const open = (schema: string): ServiceDatabase => new ServiceDatabase(db, schema, rng);
   const databases = { shop: open('shop'), ledger: open('ledger'), bank: open('bank') };
   for (const database of Object.values(databases)) await database.create();
   await using shopProducer = await serviceProducer(world, 'shop');
@@ -102,19 +102,19 @@ async function disturb(
   service?: Service,
   plan?: ServicePlan,
 ): Promise<void> {
-  const { dice, coverage, runtime } = world;
+  const { rng, coverage, runtime } = world;
   for (let count = 0; count < failovers; count++) {
-    await sleep(world, dice.int(0, 500));
+    await sleep(world, rng.int(0, 500));
     await database.replicate();
     // Until there is something to lose, which the relay may then publish.
-    const wanted = (await database.effects()).length + dice.int(1, 5);
+    const wanted = (await database.effects()).length + rng.int(1, 5);
     for (let waits = 0; waits < 12 && (await database.effects()).length < wanted; waits++) await sleep(world, 500);
-    await sleep(world, dice.int(0, 1_500));
-    if (dice.chance(0.3)) await service?.restartInstance();
+    await sleep(world, rng.int(0, 1_500));
+    if (rng.chance(0.3)) await service?.restartInstance();
     if (plan?.mode === 'leases') continue;
     coverage.add(`${database.schema}: effects lost in failovers`, await database.failOver());
     if (plan?.mode === 'keys') await service?.rewind();
-    else if (dice.chance(0.3)) await service?.restartInstance();
+    else if (rng.chance(0.3)) await service?.restartInstance();
     world.activeAtMs = runtime.monotonicMs();
   }
 }

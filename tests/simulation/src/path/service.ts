@@ -75,7 +75,7 @@ export class Service {
   }
 
   async #startInstance(): Promise<void> {
-    const { cluster, runtime, dice, coverage } = this.#world;
+    const { cluster, runtime, rng, coverage } = this.#world;
     const { plan, topic, database, producer } = this.#options;
     const [first, second, deadLetters] = failureTopicsOf(topic);
     const dedup = createDeduplicator({
@@ -90,7 +90,7 @@ export class Service {
       hooks: { onOutcome: ({ status }) => coverage.add(`${database.schema}: ${status}`) },
       logger: quiet,
     });
-    const picked = dice.pick(plan.mode === 'offsets' ? ['single', 'batches'] : ['single', 'batches', 'concurrent']);
+    const picked = rng.pick(plan.mode === 'offsets' ? ['single', 'batches'] : ['single', 'batches', 'concurrent']);
     const style = picked === 'single' && plan.mode !== 'leases' && this.#starts % 2 === 0 ? 'shared' : picked;
     coverage.add(`instances: ${style}`);
     const consumer: Consumer = await createConsumer({
@@ -126,7 +126,7 @@ export class Service {
     { client }: { readonly client?: Transaction },
     isBatch: boolean,
   ): Promise<void> {
-    const { db, dice, runtime, coverage } = this.#world;
+    const { db, rng, runtime, coverage } = this.#world;
     const { plan, topic, database, publish } = this.#options;
     this.#world.activeAtMs = runtime.monotonicMs();
     // A lease store may repeat a handler, whose own write must then be idempotent. Its records are added again.
@@ -143,6 +143,6 @@ export class Service {
     const readFrom = messages[0]!.topic;
     if (readFrom !== topic) coverage.add('handler calls in retry topics');
     const mayFail = readFrom !== failureTopicsOf(topic)[1];
-    if (mayFail && messages.some(() => dice.chance(plan.failureChance))) throw new Error('A dependency is down.');
+    if (mayFail && messages.some(() => rng.chance(plan.failureChance))) throw new Error('A dependency is down.');
   }
 }

@@ -5,7 +5,7 @@ import { type PathWorld, quiet, sleep } from './world.ts';
 
 /** Places the orders: through the outbox, or from another system that sets no key. Resolves to those of the other system. */
 export async function placeOrders(world: PathWorld, database: ServiceDatabase, outbox: Outbox): Promise<string[]> {
-  const { plan, dice, cluster, runtime } = world;
+  const { plan, rng, cluster, runtime } = world;
   await using other = await createProducer({
     transport: cluster.transport(),
     runtime: runtime.fork('other'),
@@ -13,9 +13,9 @@ export async function placeOrders(world: PathWorld, database: ServiceDatabase, o
   });
   const sent: string[] = [];
   for (let index = 0; index < plan.orders; index++) {
-    await sleep(world, dice.chance(0.6) ? 0 : dice.gapMs(800));
-    const record = { topic: 'orders', key: `account-${dice.int(1, 3)}`, value: `order-${index}` };
-    if (dice.chance(plan.keylessShare)) {
+    await sleep(world, rng.chance(0.6) ? 0 : rng.gapMs(800));
+    const record = { topic: 'orders', key: `account-${rng.int(1, 3)}`, value: `order-${index}` };
+    if (rng.chance(plan.keylessShare)) {
       await other.send(record);
       sent.push(record.value);
       continue;

@@ -4,7 +4,7 @@ import { createProducer, type Producer, type ProducerRecord } from '@sendonce/pr
 import type { SimulatedRuntime } from '@sendonce/producer-core/testing';
 import type { MemoryCluster } from '@sendonce/transport-memory';
 import type { Coverage } from '../coverage.ts';
-import type { Dice } from '../dice.ts';
+import type { Rng } from '../rng.ts';
 import type { ServiceDatabase } from './database.ts';
 import type { PathPlan } from './plan.ts';
 
@@ -14,7 +14,7 @@ export interface PathWorld {
   readonly db: PGlite;
   readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
-  readonly dice: Dice;
+  readonly rng: Rng;
   readonly coverage: Coverage;
   /** When a handler last ran, or a fault last happened. */
   activeAtMs: number;

@@ -24,8 +24,8 @@ export class SmallCluster {
     };
   }
 
-  play(story: () => Promise<void>): Promise<void> {
-    return this.runtime.runUntilSettled(story());
+  play(scenario: () => Promise<void>): Promise<void> {
+    return this.runtime.runUntilSettled(scenario());
   }
 
   pause(durationMs: number): Promise<void> {

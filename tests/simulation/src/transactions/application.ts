@@ -6,7 +6,7 @@ import {
   TransactionError,
 } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
-import { Dice } from '../dice.ts';
+import { Rng } from '../rng.ts';
 import { SimulatedProcess } from '../simulated-process.ts';
 import { GroupMember } from './group-member.ts';
 import type { TransactionEntry, WrittenRecord } from './transaction-ledger.ts';
@@ -30,34 +30,34 @@ interface Running {
 export class Application {
   readonly #world: TransactionWorld;
   readonly #name: string;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   #processes = 0;
   /** How often a process was replaced that is still there. */
   #replacements = 0;
   /** Those that nobody killed have to come to their end. */
-  readonly #lives: { readonly process: SimulatedProcess; readonly life: Promise<void> }[] = [];
+  readonly #runs: { readonly process: SimulatedProcess; readonly run: Promise<void> }[] = [];
 
   constructor(world: TransactionWorld, index: number) {
     this.#world = world;
     this.#name = `app-${index}`;
     const stream = world.runtime.fork(`application ${index}`);
-    this.#dice = new Dice(() => stream.random());
+    this.#rng = new Rng(() => stream.random());
   }
 
   async run(): Promise<void> {
     const { plan, coverage, trace } = this.#world;
     while (!this.#world.isOver) {
       const { process, transport, name, leave } = this.#start();
-      await this.#pause(this.#dice.gapMs(plan.lifeMs));
+      await this.#pause(this.#rng.gapMs(plan.lifetimeMs));
       if (this.#world.isOver) return;
-      const end = this.#dice.pick(['crash', 'crash', 'freeze', 'leave'] as const);
+      const end = this.#rng.pick(['crash', 'crash', 'freeze', 'leave'] as const);
       coverage.add(`process: ${end}`);
       trace.note(name, () => `is to ${end}`);
       if (end === 'crash') {
         process.kill();
         await transport.close();
       } else if (end === 'freeze') {
-        process.freeze(this.#dice.scale(100, 15_000));
+        process.freeze(this.#rng.scale(100, 15_000));
         this.#replacements++;
       } else leave();
     }
@@ -65,7 +65,7 @@ export class Application {
 
   /** Once the faults are over, whoever is left ends, and a new process can commit. */
   async finish(): Promise<void> {
-    await Promise.all(this.#lives.filter(({ process }) => !process.isKilled).map(({ life }) => life));
+    await Promise.all(this.#runs.filter(({ process }) => !process.isKilled).map(({ run }) => run));
     const last = this.#running();
     let producer = await this.#producer(last, this.#world.cluster.transport());
     for (let tries = 1; (await this.#transact(producer, last)) !== 'committed'; tries++) {
@@ -98,7 +98,7 @@ export class Application {
       network?.transport(process, { requestTimeoutMs: 1_000 }, report) ??
       cluster.transport({ connectTimeoutMs: 1_000, requestTimeoutMs: 1_000 });
     let isLeaving = false;
-    const life = (async () => {
+    const run = (async () => {
       const producer = await this.#producer(running, transport).catch((error: unknown) => {
         this.#world.trace.note(name, () => `did not come up: ${String(error)}`);
         return null;
@@ -106,12 +106,12 @@ export class Application {
       if (producer === null) return;
       while (!(this.#world.isOver || isLeaving) && producer.state === 'ready') {
         await this.#transact(producer, running);
-        await new Promise<void>((resolve) => process.runtime.schedule(this.#dice.gapMs(30), resolve));
+        await new Promise<void>((resolve) => process.runtime.schedule(this.#rng.gapMs(30), resolve));
       }
       this.#world.coverage.add(`process ends: ${producer.state}`);
       await producer.close();
     })();
-    this.#lives.push({ process, life });
+    this.#runs.push({ process, run });
     return {
       process,
       transport,
@@ -139,7 +139,7 @@ export class Application {
   async #transact(producer: TransactionalProducer, running: Running): Promise<TransactionEntry['outcome']> {
     const { member, number } = running;
     const { coverage, entries, trace } = this.#world;
-    const input = this.#dice.chance(0.6) ? await member.position() : null;
+    const input = this.#rng.chance(0.6) ? await member.position() : null;
     const entry: TransactionEntry = {
       id: entries.length,
       application: this.#name,
@@ -173,7 +173,7 @@ export class Application {
   ): Promise<void> {
     const { partitions, recordsMax } = this.#world.plan;
     const write = async (value: string): Promise<void> => {
-      const written: WrittenRecord = { value, partition: this.#dice.int(0, partitions - 1), offset: null };
+      const written: WrittenRecord = { value, partition: this.#rng.int(0, partitions - 1), offset: null };
       entry.records.push(written);
       const { offset } = await tx.send({ topic: 'out', partition: written.partition, value });
       written.offset = Number(offset);
@@ -183,15 +183,15 @@ export class Application {
       write(`${entry.id}:input ${input}`).catch(() => {});
       tx.consumed(member.metadata, [{ topic: 'in', partition: 0, offset: BigInt(input) }]);
     }
-    const count = this.#dice.int(0, recordsMax);
+    const count = this.#rng.int(0, recordsMax);
     for (let index = 0; index < count; index++) {
       const written = write(`${entry.id}:${index}`);
-      if (this.#dice.chance(0.2)) await written;
+      if (this.#rng.chance(0.2)) await written;
       // A send that fails is for the transaction to notice.
       else written.catch(() => {});
-      if (this.#dice.chance(0.1)) await new Promise<void>((go) => process.runtime.schedule(this.#dice.gapMs(50), go));
+      if (this.#rng.chance(0.1)) await new Promise<void>((go) => process.runtime.schedule(this.#rng.gapMs(50), go));
     }
-    if (this.#dice.chance(0.1)) throw new Error('The work failed.');
+    if (this.#rng.chance(0.1)) throw new Error('The work failed.');
     entry.mayCommit = true;
   }
 

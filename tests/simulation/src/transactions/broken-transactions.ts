@@ -16,23 +16,23 @@ const plan = 'simulation/src/transactions/transaction-plan.ts';
 
 /** Requests for an end are lost, or arrive when their connection is long gone, and epochs last for more than one transaction. */
 const lateEnds: readonly Patch[] = [
-  { file: plan, find: 'transactionVersion: dice.pick([1, 2])', replace: 'transactionVersion: 1' },
-  { file: plan, find: 'hasMembers: dice.chance(0.4)', replace: 'hasMembers: false' },
+  { file: plan, find: 'transactionVersion: rng.pick([1, 2])', replace: 'transactionVersion: 1' },
+  { file: plan, find: 'hasMembers: rng.chance(0.4)', replace: 'hasMembers: false' },
   { file: plan, find: "  'produce',\n  'initProducerId',\n", replace: '' },
   { file: plan, find: 'faultGapsMs: gaps,', replace: 'faultGapsMs: { holdBack: 200, loseRequest: 200 },' },
 ];
 
 /** Redpanda, with epochs that last for more than one transaction, and only the given faults, all on produce requests. */
 const onRedpanda = (faultGapsMs: string): readonly Patch[] => [
-  { file: plan, find: 'transactionVersion: dice.pick([1, 2])', replace: 'transactionVersion: 1' },
+  { file: plan, find: 'transactionVersion: rng.pick([1, 2])', replace: 'transactionVersion: 1' },
   { file: plan, find: 'profile: profile ?? drawnProfile', replace: "profile: 'redpanda'" },
   { file: plan, find: 'faultGapsMs: gaps,', replace: `faultGapsMs: ${faultGapsMs},` },
-  { file: faults, find: 'api: dice.pick(struckApis)', replace: "api: 'produce'" },
+  { file: faults, find: 'api: rng.pick(faultedApis)', replace: "api: 'produce'" },
 ];
 
 /** Coordinators lose their log to another broker again and again, while they write to it, too. */
 const movingCoordinators: readonly Patch[] = [
-  { file: plan, find: 'const brokers = dice.pick([1, 3, 3]);', replace: 'const brokers = 3;' },
+  { file: plan, find: 'const brokers = rng.pick([1, 3, 3]);', replace: 'const brokers = 3;' },
   { file: plan, find: 'faultGapsMs: gaps,', replace: 'faultGapsMs: { ...gaps, moveLeader: 200 },' },
 ];
 
@@ -67,9 +67,9 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     seedsMax: 100,
     patches: [
       ...onRedpanda('{ refuse: 300 }'),
-      { file: plan, find: 'recordsMax: dice.pick([1, 4, 12])', replace: 'recordsMax: 40' },
-      { file: plan, find: 'latencyMaxMs: dice.pick([1, 5, 40])', replace: 'latencyMaxMs: 40' },
-      { file: faults, find: 'dice.pick(refusals[match.api])', replace: 'code.NOT_LEADER_OR_FOLLOWER' },
+      { file: plan, find: 'recordsMax: rng.pick([1, 4, 12])', replace: 'recordsMax: 40' },
+      { file: plan, find: 'latencyMaxMs: rng.pick([1, 5, 40])', replace: 'latencyMaxMs: 40' },
+      { file: faults, find: 'rng.pick(refusals[match.api])', replace: 'code.NOT_LEADER_OR_FOLLOWER' },
       { file: partition, find: 'this.#gate.close();\n    if (this.producerId ===', replace: 'if (this.producerId ===' },
     ],
   },
@@ -79,7 +79,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     seedsMax: 100,
     patches: [
       ...onRedpanda('{ holdBack: 500 }'),
-      { file: outcomes, find: 'if (left) this.#ports.transaction?.requireNewEpoch();', replace: '' },
+      { file: outcomes, find: 'if (wasSent) this.#ports.transaction?.requireNewEpoch();', replace: '' },
     ],
   },
   {
@@ -157,7 +157,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     rule: 'X7',
     from: 42,
     seedsMax: 300,
-    given: [{ file: plan, find: 'hasMembers: dice.chance(0.4)', replace: 'hasMembers: dice.chance(1)' }],
+    given: [{ file: plan, find: 'hasMembers: rng.chance(0.4)', replace: 'hasMembers: rng.chance(1)' }],
     patches: [
       {
         file: requests,

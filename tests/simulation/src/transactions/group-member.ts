@@ -54,7 +54,7 @@ export class GroupMember {
     }
     const { groupId } = this.metadata;
     const query = { groupId, topics: [{ name: 'in', partitionIndexes: [0] }], requireStable: true };
-    const response = await this.#ask(offsetFetch, 7, query, ({ errorCode, topics }) => {
+    const response = await this.#request(offsetFetch, 7, query, ({ errorCode, topics }) => {
       const found = topics[0]?.partitions[0];
       if (found?.errorCode === unstableOffset) coverage.add('position: held by a transaction');
       return errorCode === 0 && found?.errorCode === 0;
@@ -64,7 +64,9 @@ export class GroupMember {
 
   async #belongs(): Promise<boolean> {
     if (this.metadata.generationId < 0) return false;
-    const { errorCode } = await this.#ask(heartbeat, 3, this.metadata, (response) => ofMembers.has(response.errorCode));
+    const { errorCode } = await this.#request(heartbeat, 3, this.metadata, (response) =>
+      ofMembers.has(response.errorCode),
+    );
     if (errorCode !== protocolErrorCodes.NONE) this.#world.coverage.add('group: a member has to join again');
     return errorCode === protocolErrorCodes.NONE;
   }
@@ -74,7 +76,9 @@ export class GroupMember {
     const { groupId, memberId: before } = this.metadata;
     const request = { groupId, memberId: before, protocolType: 'consumer', protocols };
     const timeouts = { sessionTimeoutMs, rebalanceTimeoutMs };
-    const joined = await this.#ask(joinGroup, 3, { ...request, ...timeouts }, (each) => ofMembers.has(each.errorCode));
+    const joined = await this.#request(joinGroup, 3, { ...request, ...timeouts }, (each) =>
+      ofMembers.has(each.errorCode),
+    );
     const isMember = joined.errorCode === protocolErrorCodes.NONE;
     const { generationId, leader, members } = joined;
     this.metadata = { groupId, memberId: isMember ? joined.memberId : '', generationId: isMember ? generationId : -1 };
@@ -82,12 +86,12 @@ export class GroupMember {
     const { memberId } = joined;
     const assignments = memberId === leader ? [{ memberId: members.at(-1)!.memberId, assignment: everything }] : [];
     const query = { groupId, memberId, generationId, assignments };
-    const { assignment, errorCode } = await this.#ask(syncGroup, 3, query, (each) => ofMembers.has(each.errorCode));
+    const { assignment, errorCode } = await this.#request(syncGroup, 3, query, (each) => ofMembers.has(each.errorCode));
     this.#isOwner = errorCode === protocolErrorCodes.NONE && assignment.length > 0;
   }
 
   /** Asks one broker after the other until a response will do. */
-  async #ask<Q extends Fields, R extends Fields>(
+  async #request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     version: number,
     body: Given<ValueOf<Q>>,

@@ -97,7 +97,7 @@ async function runPlan(world: TransactionWorld): Promise<void> {
   const until = (): boolean => entries.length >= transactionsMax;
   await runtime.run({ untilMs: plan.durationMs, until, maxSteps: stepsMax });
   world.isOver = true;
-  world.network?.calm();
+  world.network?.stopFaults();
   faults.mend();
   trace.note('heal', () => 'no more faults from here on');
   // A fault that was already triggered may still take a broker down.

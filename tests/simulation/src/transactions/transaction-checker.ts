@@ -10,7 +10,7 @@ export interface TransactionEvidence {
   readonly positions: ReadonlyMap<string, number>;
 }
 
-interface Place {
+interface RecordLocation {
   readonly partition: number;
   readonly offset: number;
 }
@@ -21,27 +21,27 @@ export function checkTransactions({ entries, views, positions }: TransactionEvid
   const report = (property: string, message: string): void => {
     violations.push({ property, message });
   };
-  const places = new Map<string, Place>();
+  const locations = new Map<string, RecordLocation>();
   for (const [partition, { visible, open }] of views.entries()) {
     if (open.length > 0)
       report('every transaction ends', `partition ${partition} has records of ${open.join(', ')} without a marker`);
     for (const { value, offset } of visible) {
-      const other = places.get(value);
+      const other = locations.get(value);
       if (other !== undefined)
         report(
           'a record is seen once',
           `"${value}" is at ${other.partition}:${other.offset} and ${partition}:${offset}`,
         );
-      places.set(value, { partition, offset });
+      locations.set(value, { partition, offset });
     }
   }
-  for (const entry of entries) checkWhole(entry, places, report);
-  checkOrder(entries, places, report);
+  for (const entry of entries) checkWhole(entry, locations, report);
+  checkOrder(entries, locations, report);
   for (const [application, position] of positions) {
     checkInputs(
       entries.filter((entry) => entry.application === application),
       position,
-      places,
+      locations,
       report,
     );
   }
@@ -50,38 +50,42 @@ export function checkTransactions({ entries, views, positions }: TransactionEvid
 
 type Report = (property: string, message: string) => void;
 
-function checkWhole(entry: TransactionEntry, places: ReadonlyMap<string, Place>, report: Report): void {
+function checkWhole(entry: TransactionEntry, locations: ReadonlyMap<string, RecordLocation>, report: Report): void {
   const { id, outcome, mayCommit, records } = entry;
-  const seen = records.filter(({ value }) => places.has(value));
+  const seen = records.filter(({ value }) => locations.has(value));
   const what = `transaction ${id} (${outcome ?? 'no word'}) shows ${seen.length} of ${records.length} records`;
   if (outcome === 'committed' && seen.length < records.length) report('what was committed is seen', what);
   if ((outcome === 'aborted' || !mayCommit) && seen.length > 0) report('what was aborted is not seen', what);
   if (seen.length > 0 && seen.length < records.length) report('a transaction is seen whole or not at all', what);
   if (outcome !== 'committed') return;
   for (const { value, partition, offset } of records) {
-    const place = places.get(value);
+    const location = locations.get(value);
     // -1: stored, and no response said where.
-    if (place === undefined || offset === -1) continue;
-    if (place.partition !== partition || place.offset !== offset)
+    if (location === undefined || offset === -1) continue;
+    if (location.partition !== partition || location.offset !== offset)
       report(
         'a record is where its response said',
-        `"${value}" is at ${place.partition}:${place.offset}, not ${partition}:${offset}`,
+        `"${value}" is at ${location.partition}:${location.offset}, not ${partition}:${offset}`,
       );
   }
 }
 
 /** Records of one process lie in each partition in the order in which they were sent, across its transactions. */
-function checkOrder(entries: readonly TransactionEntry[], places: ReadonlyMap<string, Place>, report: Report): void {
+function checkOrder(
+  entries: readonly TransactionEntry[],
+  locations: ReadonlyMap<string, RecordLocation>,
+  report: Report,
+): void {
   const last = new Map<string, { readonly value: string; readonly offset: number }>();
   for (const { application, process, records } of entries) {
     for (const { value } of records) {
-      const place = places.get(value);
-      if (place === undefined) continue;
-      const line = `${application} ${process} ${place.partition}`;
+      const location = locations.get(value);
+      if (location === undefined) continue;
+      const line = `${application} ${process} ${location.partition}`;
       const before = last.get(line);
-      if (before !== undefined && before.offset > place.offset)
+      if (before !== undefined && before.offset > location.offset)
         report('records are seen in the order in which they were sent', `"${value}" lies before "${before.value}"`);
-      last.set(line, { value, offset: place.offset });
+      last.set(line, { value, offset: location.offset });
     }
   }
 }
@@ -90,13 +94,13 @@ function checkOrder(entries: readonly TransactionEntry[], places: ReadonlyMap<st
 function checkInputs(
   entries: readonly TransactionEntry[],
   position: number,
-  places: ReadonlyMap<string, Place>,
+  locations: ReadonlyMap<string, RecordLocation>,
   report: Report,
 ): void {
   const outputs = new Map(Array.from({ length: position }, (_, input) => [input, 0]));
   for (const { consumed, records } of entries) {
     if (consumed === null) continue;
-    const isSeen = records.some(({ value }) => places.has(value));
+    const isSeen = records.some(({ value }) => locations.has(value));
     outputs.set(consumed, (outputs.get(consumed) ?? 0) + (isSeen ? 1 : 0));
   }
   for (const [input, count] of outputs) {

@@ -1,9 +1,9 @@
 import { SimulatedRuntime } from '@sendonce/producer-core/testing';
-import { Dice } from '../dice.ts';
 import type { ProfileName } from '../plan.ts';
+import { Rng } from '../rng.ts';
 
 /** Requests that a fault affects: what transactions are made of. */
-export const struckApis = [
+export const faultedApis = [
   'produce',
   'initProducerId',
   'addPartitionsToTxn',
@@ -55,7 +55,7 @@ export interface TransactionPlan {
   /** Processes are members of a group, each with a transactional id of its own. Else they share one, and the group has no members. */
   readonly hasMembers: boolean;
   /** How long a process lives on average. */
-  readonly lifeMs: number;
+  readonly lifetimeMs: number;
   /** Near the last one, transactions soon continue with another producer id. */
   readonly firstProducerEpoch: number;
 }
@@ -65,38 +65,38 @@ export const heldBackMaxMs = 8_000;
 
 /** What the seed stands for. The run's own chances are drawn from other streams. */
 export function transactionPlanOf(seed: number, profile?: ProfileName): TransactionPlan {
-  const dice = new Dice(new SimulatedRuntime({ seed }).fork('transaction plan').random);
-  const brokers = dice.pick([1, 3, 3]);
-  const drawnProfile = dice.pick(['kafka-4', 'redpanda', 'tutorial'] as const);
-  const requestTimeoutMs = dice.scale(200, 1_500);
+  const rng = new Rng(new SimulatedRuntime({ seed }).fork('transaction plan').random);
+  const brokers = rng.pick([1, 3, 3]);
+  const drawnProfile = rng.pick(['kafka-4', 'redpanda', 'tutorial'] as const);
+  const requestTimeoutMs = rng.scale(200, 1_500);
   const gaps: Partial<Record<TransactionFault, number>> = {};
   for (const fault of transactionFaults) {
-    const gapMs = dice.scale(100, 4_000);
+    const gapMs = rng.scale(100, 4_000);
     const needsOthers = fault === 'moveLeader' && brokers === 1;
-    if (dice.chance(fault === 'changeVersion' ? 0.1 : 0.4) && !needsOthers) gaps[fault] = gapMs;
+    if (rng.chance(fault === 'changeVersion' ? 0.1 : 0.4) && !needsOthers) gaps[fault] = gapMs;
   }
   return {
     seed,
-    transactionVersion: dice.pick([1, 2]),
+    transactionVersion: rng.pick([1, 2]),
     profile: profile ?? drawnProfile,
     brokers,
-    partitions: dice.pick([1, 2, 4]),
-    latencyMaxMs: dice.pick([1, 5, 40]),
-    applications: dice.pick([1, 1, 2]),
-    durationMs: dice.scale(2_000, 20_000),
+    partitions: rng.pick([1, 2, 4]),
+    latencyMaxMs: rng.pick([1, 5, 40]),
+    applications: rng.pick([1, 1, 2]),
+    durationMs: rng.scale(2_000, 20_000),
     faultGapsMs: gaps,
     producer: {
       requestTimeoutMs,
-      deliveryTimeoutMs: requestTimeoutMs + dice.scale(100, 6_000),
-      transactionTimeoutMs: dice.scale(1_000, 20_000),
-      maxBlockMs: dice.scale(500, 5_000),
-      metadataMaxAgeMs: dice.pick([1_000, 300_000]),
-      retryBackoffMs: dice.scale(2, 100),
-      lingerMs: dice.pick([0, 5]),
+      deliveryTimeoutMs: requestTimeoutMs + rng.scale(100, 6_000),
+      transactionTimeoutMs: rng.scale(1_000, 20_000),
+      maxBlockMs: rng.scale(500, 5_000),
+      metadataMaxAgeMs: rng.pick([1_000, 300_000]),
+      retryBackoffMs: rng.scale(2, 100),
+      lingerMs: rng.pick([0, 5]),
     },
-    recordsMax: dice.pick([1, 4, 12]),
-    lifeMs: dice.scale(200, 10_000),
-    hasMembers: dice.chance(0.4),
-    firstProducerEpoch: dice.chance(0.2) ? dice.int(32_740, 32_766) : 0,
+    recordsMax: rng.pick([1, 4, 12]),
+    lifetimeMs: rng.scale(200, 10_000),
+    hasMembers: rng.chance(0.4),
+    firstProducerEpoch: rng.chance(0.2) ? rng.int(32_740, 32_766) : 0,
   };
 }

@@ -4,9 +4,9 @@ import type { Violation } from '../evidence.ts';
 import { readNumbers } from '../log-reader.ts';
 
 /** What a transport was asked to send, of one batch. */
-interface Asked {
+interface Requested {
   /** In the order of the calls to its broker. */
-  place: number;
+  callIndex: number;
   times: number;
   arrivals: number;
 }
@@ -29,9 +29,9 @@ export class ArrivalMonitor {
   readonly #report: (violation: Violation) => void;
   /** Whether a response was lost on its way. Then the next one comes to a request that did not ask for it. */
   readonly #hasLostResponses: () => boolean;
-  readonly #asked = new Map<string, Asked>();
+  readonly #requested = new Map<string, Requested>();
   /** Of each broker: requests that it was to be sent. */
-  readonly #places = new Map<number, number>();
+  readonly #callCounts = new Map<number, number>();
   readonly #lastArrived = new Map<number, number>();
 
   constructor(report: (violation: Violation) => void, hasLostResponses: () => boolean) {
@@ -45,16 +45,17 @@ export class ArrivalMonitor {
       close: () => transport.close(),
       metadata: (topics, options) => transport.metadata(topics, options),
       initProducerId: () => transport.initProducerId(),
-      produce: (brokerId, request) => this.#watch(transport.produce(brokerId, request), this.#ask(brokerId, request)),
+      produce: (brokerId, request) =>
+        this.#watch(transport.produce(brokerId, request), this.#request(brokerId, request)),
       request: (brokerId, api, body, options) => this.#watch(transport.request(brokerId, api, body, options), []),
     };
   }
 
-  async #watch<T>(response: Promise<T>, asked: readonly Asked[]): Promise<T> {
+  async #watch<T>(response: Promise<T>, requested: readonly Requested[]): Promise<T> {
     try {
       return await response;
     } catch (error) {
-      this.#failed(asked, error);
+      this.#failed(requested, error);
       throw error;
     }
   }
@@ -68,28 +69,28 @@ export class ArrivalMonitor {
     };
   }
 
-  #ask(brokerId: number, { partitions }: ProduceRequest): readonly Asked[] {
-    const place = (this.#places.get(brokerId) ?? 0) + 1;
-    this.#places.set(brokerId, place);
+  #request(brokerId: number, { partitions }: ProduceRequest): readonly Requested[] {
+    const callIndex = (this.#callCounts.get(brokerId) ?? 0) + 1;
+    this.#callCounts.set(brokerId, callIndex);
     return partitions.map(({ partition, batch }) => {
       const key = keyOf(partition, batch);
-      const asked = this.#asked.get(key) ?? { place, times: 0, arrivals: 0 };
-      asked.place = place;
-      asked.times++;
-      this.#asked.set(key, asked);
-      return asked;
+      const requested = this.#requested.get(key) ?? { callIndex, times: 0, arrivals: 0 };
+      requested.callIndex = callIndex;
+      requested.times++;
+      this.#requested.set(key, requested);
+      return requested;
     });
   }
 
-  #failed(batches: readonly Asked[], error: unknown): void {
+  #failed(batches: readonly Requested[], error: unknown): void {
     if (!(error instanceof TransportError)) return;
     if (error.code === 'MALFORMED_REPLY' && !this.#hasLostResponses())
       this.#report({ property: 'T1: what an honest broker returns is understood', message: error.message });
     if (error.sent === 'maybe') return;
-    for (const asked of batches) {
-      asked.times--;
-      if (asked.arrivals > asked.times)
-        this.#report({ property: 'T2: what is said not to have left never arrives', message: error.message });
+    for (const requested of batches) {
+      requested.times--;
+      if (requested.arrivals > requested.times)
+        this.#report({ property: 'T2: what is reported as not sent never arrives', message: error.message });
     }
   }
 
@@ -105,15 +106,15 @@ export class ArrivalMonitor {
   }
 
   #batchArrived(brokerId: number, partition: number, batch: Uint8Array): void {
-    const asked = this.#asked.get(keyOf(partition, batch));
+    const requested = this.#requested.get(keyOf(partition, batch));
     const what = `a batch for partition ${partition} at broker ${brokerId}`;
-    if (asked === undefined || ++asked.arrivals > asked.times) {
+    if (requested === undefined || ++requested.arrivals > requested.times) {
       this.#report({ property: 'T1: a transport sends nothing by itself', message: what });
       return;
     }
-    if (asked.place < (this.#lastArrived.get(brokerId) ?? 0))
+    if (requested.callIndex < (this.#lastArrived.get(brokerId) ?? 0))
       this.#report({ property: 'T3: requests arrive in the order of the calls', message: what });
-    this.#lastArrived.set(brokerId, asked.place);
+    this.#lastArrived.set(brokerId, requested.callIndex);
   }
 }
 

@@ -2,9 +2,9 @@ import { type ProtocolTransport, type Runtime, TransportError } from '@sendonce/
 import { type ConnectionOpener, createKafkaTransport } from '@sendonce/transport-kafka';
 import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
 import type { Coverage } from '../coverage.ts';
-import { Dice } from '../dice.ts';
 import type { Violation } from '../evidence.ts';
 import type { ProducerPlan, WirePlan } from '../plan.ts';
+import { Rng } from '../rng.ts';
 import type { SimulatedProcess } from '../simulated-process.ts';
 import { ArrivalMonitor } from './arrival-monitor.ts';
 import { type Path, SimulatedSocket } from './simulated-socket.ts';
@@ -20,11 +20,11 @@ export class SimulatedNetwork {
   readonly #cluster: MemoryCluster;
   readonly #runtime: Runtime;
   readonly #plan: WirePlan;
-  readonly #dice: Dice;
+  readonly #rng: Rng;
   readonly #coverage: Coverage;
   /** By their addresses. */
   readonly #brokerIds = new Map<string, number>();
-  #isCalm = false;
+  #areFaultsStopped = false;
   #hasLostResponses = false;
 
   constructor(cluster: MemoryCluster, brokers: number, runtime: Runtime, plan: WirePlan, coverage: Coverage) {
@@ -32,7 +32,7 @@ export class SimulatedNetwork {
     this.#cluster = cluster;
     this.#runtime = runtime;
     this.#plan = plan;
-    this.#dice = new Dice(() => runtime.random());
+    this.#rng = new Rng(() => runtime.random());
     for (let brokerId = 1; brokerId <= brokers; brokerId++) {
       const { host, port } = cluster.addressOf(brokerId);
       this.#brokerIds.set(`${host}:${port}`, brokerId);
@@ -43,8 +43,8 @@ export class SimulatedNetwork {
   }
 
   /** No path stands still from now on. */
-  calm(): void {
-    this.#isCalm = true;
+  stopFaults(): void {
+    this.#areFaultsStopped = true;
   }
 
   /** The transport that ships, inside its process: the process's freezing and its end are the transport's too. */
@@ -67,18 +67,18 @@ export class SimulatedNetwork {
 
   get #path(): Path {
     const { latencyMaxMs, cuts, stalls } = this.#plan;
-    const dice = this.#dice;
+    const rng = this.#rng;
     return {
       runtime: this.#runtime,
       delayMs: () => {
-        if (this.#isCalm || !dice.chance(stalls)) return dice.int(0, latencyMaxMs);
+        if (this.#areFaultsStopped || !rng.chance(stalls)) return rng.int(0, latencyMaxMs);
         this.#coverage.add('wire: a path stood still');
-        return dice.scale(50, longestStallMs);
+        return rng.scale(50, longestStallMs);
       },
       cut: (bytes) => {
-        if (!dice.chance(cuts)) return bytes;
+        if (!rng.chance(cuts)) return bytes;
         this.#coverage.add('wire: bytes arrived cut');
-        return dice.int(1, bytes);
+        return rng.int(1, bytes);
       },
     };
   }
@@ -98,7 +98,7 @@ export class SimulatedNetwork {
               reject(new TransportError(`Broker ${brokerId} refused the connection.`, { sent: 'no' }));
               return;
             }
-            const [socket, atBroker] = SimulatedSocket.pair(this.#path, (what) => process.tell(what));
+            const [socket, atBroker] = SimulatedSocket.pair(this.#path, (what) => process.deliver(what));
             atBroker.on('data', monitor.at({ brokerId, isGivenUp: () => socket.destroyed }));
             this.#cluster.serve(brokerId, atBroker);
             resolve({
@@ -108,7 +108,7 @@ export class SimulatedNetwork {
               sessionLifetimeMs: this.#plan.sessionLifetimeMs,
             });
           };
-          this.#runtime.schedule(this.#path.delayMs(), () => process.tell(response));
+          this.#runtime.schedule(this.#path.delayMs(), () => process.deliver(response));
         }),
     };
   }

@@ -125,7 +125,7 @@ export class SimulatedSocket extends EventEmitter {
   write(bytes: Uint8Array, onTaken?: () => void): boolean {
     if (this.destroyed) return false;
     this.#out.push(bytes);
-    if (onTaken !== undefined) this.#runtime.endOfTurn(() => this.#tell(onTaken));
+    if (onTaken !== undefined) this.#runtime.endOfTurn(() => this.#deliver(onTaken));
     this.writableNeedDrain = this.#out.bytes >= systemBufferBytes;
     return !this.writableNeedDrain;
   }
@@ -155,11 +155,11 @@ export class SimulatedSocket extends EventEmitter {
   onBytes(chunk: Buffer): void {
     // Nobody reads here any more: the system responds with a reset.
     if (this.destroyed) this.#out.reset();
-    else this.#tell(() => this.destroyed || this.emit('data', chunk));
+    else this.#deliver(() => this.destroyed || this.emit('data', chunk));
   }
 
   onEnd(): void {
-    this.#tell(() => {
+    this.#deliver(() => {
       if (this.destroyed) return;
       this.readableEnded = true;
       this.emit('end');
@@ -168,14 +168,14 @@ export class SimulatedSocket extends EventEmitter {
   }
 
   onReset(): void {
-    this.#tell(() => {
+    this.#deliver(() => {
       if (this.destroyed) return;
       this.#out.reset();
       this.#close(Object.assign(new Error('read ECONNRESET'), { code: 'ECONNRESET' }));
     });
   }
 
-  #tell(what: () => void): void {
+  #deliver(what: () => void): void {
     this.#unreported.push(what);
     this.#wake(() => this.#unreported.shift()!());
   }
@@ -183,13 +183,13 @@ export class SimulatedSocket extends EventEmitter {
   #onRoom(): void {
     if (!this.writableNeedDrain || this.destroyed) return;
     this.writableNeedDrain = false;
-    this.#tell(() => this.emit('drain'));
+    this.#deliver(() => this.emit('drain'));
   }
 
   #close(error?: Error): void {
     this.destroyed = true;
     this.#runtime.endOfTurn(() =>
-      this.#tell(() => {
+      this.#deliver(() => {
         if (error !== undefined) this.emit('error', error);
         this.emit('close');
       }),

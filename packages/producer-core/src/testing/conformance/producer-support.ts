@@ -11,7 +11,7 @@ export type CaseProducerOptions = Omit<ProducerOptions, 'transport' | 'runtime' 
 export const quiet = { info: () => {}, warn: () => {} };
 
 /** Timeouts short enough that a case with lost responses takes a second or two of real time. */
-export const briskly: CaseProducerOptions = {
+export const fastTimeouts: CaseProducerOptions = {
   requestTimeoutMs: 500,
   deliveryTimeoutMs: 30_000,
   retryBackoffMs: 20,
@@ -23,7 +23,7 @@ export function createCaseProducer(
   options: CaseProducerOptions = {},
 ): Promise<Producer> {
   return createProducer({
-    ...briskly,
+    ...fastTimeouts,
     ...options,
     transport: environment.createTransport(),
     runtime: environment.runtime,

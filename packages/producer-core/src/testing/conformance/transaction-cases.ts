@@ -7,12 +7,12 @@ import type { TransactionalProducer } from '../../transaction/abstract-transacti
 import { defineTransportCase } from './case-support.ts';
 import { CommittedReader } from './committed-reader.ts';
 import type { ConformanceApi, ConformanceCapability, ConformanceCase, ConformanceEnvironment } from './environment.ts';
-import { briskly, quiet } from './producer-support.ts';
+import { fastTimeouts, quiet } from './producer-support.ts';
 
 type Options = Partial<TransactionalProducerOptions>;
 
 /** What a case works with: a topic of its own, whose name is the transactional id, too. */
-interface Scene {
+interface Fixture {
   readonly topic: string;
   readonly reader: CommittedReader;
   readonly environment: ConformanceEnvironment;
@@ -24,14 +24,14 @@ function defineTransactionCase(
   rules: readonly string[],
   sentence: string,
   needs: readonly ConformanceCapability[],
-  run: (scene: Scene) => Promise<void>,
+  run: (fixture: Fixture) => Promise<void>,
 ): ConformanceCase {
   return defineTransportCase(rules, sentence, needs, async (transport, environment) => {
     const topic = await environment.createTopic({ partitions: 1 });
     const producers: TransactionalProducer[] = [];
     const start = async (options: Options = {}): Promise<TransactionalProducer> => {
       const producer = await createProducer({
-        ...briskly,
+        ...fastTimeouts,
         runtime: environment.runtime,
         ...options,
         transport: environment.createTransport(),
@@ -51,24 +51,24 @@ function defineTransactionCase(
 }
 
 /** While it stands still it notices no time, so that the producer in it does not abort what gets too old. */
-class StandingProcess implements Runtime {
+class FreezableProcess implements Runtime {
   readonly #runtime: Runtime;
-  #stoodStillAtMs: number | null = null;
+  #frozenAtMs: number | null = null;
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime;
   }
 
   standStill(): void {
-    this.#stoodStillAtMs = this.monotonicMs();
+    this.#frozenAtMs = this.monotonicMs();
   }
 
   resume(): void {
-    this.#stoodStillAtMs = null;
+    this.#frozenAtMs = null;
   }
 
   monotonicMs(): number {
-    return this.#stoodStillAtMs ?? this.#runtime.monotonicMs();
+    return this.#frozenAtMs ?? this.#runtime.monotonicMs();
   }
 
   wallClockMs(): number {
@@ -176,7 +176,7 @@ export const transactionCases: readonly ConformanceCase[] = [
     'one that the coordinator aborted for its age is told as that, and the producer goes on where the cluster lets it',
     ['abort-old-transactions'],
     async ({ environment, reader, start, topic }) => {
-      const process = new StandingProcess(environment.runtime);
+      const process = new FreezableProcess(environment.runtime);
       const producer = await start({ transactionTimeoutMs: 1_000, runtime: process });
       const late = producer.transaction(async (tx) => {
         await tx.send({ topic, value: 'late' });
@@ -198,7 +198,7 @@ export const transactionCases: readonly ConformanceCase[] = [
     'a process that slept until its transaction was aborted, and has a successor by then, leaves the id to it',
     ['abort-old-transactions'],
     async ({ environment, reader, start, topic }) => {
-      const process = new StandingProcess(environment.runtime);
+      const process = new FreezableProcess(environment.runtime);
       const sleeper = await start({ transactionTimeoutMs: 1_000, runtime: process });
       const late = sleeper.transaction(async (tx) => {
         await tx.send({ topic, value: 'late' });
@@ -217,11 +217,11 @@ export const transactionCases: readonly ConformanceCase[] = [
     [],
     async ({ reader, start, topic }) => {
       const producer = await start();
-      const stranger = { groupId: topic, memberId: 'stranger', generationId: 3 };
+      const nonMember = { groupId: topic, memberId: 'stranger', generationId: 3 };
       const { code } = await failureOf(
         producer.transaction((tx) => {
           void tx.send({ topic, value: 'of a stranger' });
-          tx.consumed(stranger, [{ topic, partition: 0, offset: 0n }]);
+          tx.consumed(nonMember, [{ topic, partition: 0, offset: 0n }]);
         }),
       );
       assert.equal(code, 'TRANSACTION_ABORTED');

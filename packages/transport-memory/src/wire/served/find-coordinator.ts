@@ -23,17 +23,17 @@ export const servedFindCoordinator = serve({
     const keys = version < firstForSeveral ? [key] : coordinatorKeys;
     const coordinators = keys.map((each, index) => {
       const nodeId = reply.api === 'findCoordinator' ? reply.brokerIds[index]! : -1;
-      const nobody = { key: each, nodeId: -1, host: '', port: -1, errorMessage: null };
+      const noCoordinator = { key: each, nodeId: -1, host: '', port: -1, errorMessage: null };
       if (keyType !== groupKeyType && keyType !== transactionKeyType) {
         const isPerKey = keyType === shareKeyType && version >= firstForSeveral;
         return {
-          ...nobody,
+          ...noCoordinator,
           errorCode: INVALID_REQUEST,
           errorMessage: isPerKey ? '' : standardMessages.INVALID_REQUEST,
         };
       }
-      if (reply.api !== 'findCoordinator') return { ...nobody, errorCode: errorOf(reply) };
-      if (nodeId < 0) return { ...nobody, errorCode: COORDINATOR_NOT_AVAILABLE };
+      if (reply.api !== 'findCoordinator') return { ...noCoordinator, errorCode: errorOf(reply) };
+      if (nodeId < 0) return { ...noCoordinator, errorCode: COORDINATOR_NOT_AVAILABLE };
       return {
         key: each,
         nodeId,

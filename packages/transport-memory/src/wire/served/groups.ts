@@ -43,10 +43,10 @@ export const servedConsumerGroupHeartbeat = serve({
     const group = groupReply(reply);
     if (group.kind !== 'consumerHeartbeat') return { errorCode: errorAt(reply, 0) };
     const { assignment, ...response } = group.response;
-    const isWelcome = response.errorCode === NONE && response.memberEpoch >= 0;
+    const isMember = response.errorCode === NONE && response.memberEpoch >= 0;
     return {
       ...response,
-      heartbeatIntervalMs: isWelcome ? heartbeatIntervalMs : 0,
+      heartbeatIntervalMs: isMember ? heartbeatIntervalMs : 0,
       assignment: assignment && { topicPartitions: byTopic(assignment) },
     };
   },

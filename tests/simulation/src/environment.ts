@@ -3,10 +3,10 @@ import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
 import type { Plan } from './plan.ts';
 
 /** The simulated environment of a run. */
-export interface Stage {
+export interface Environment {
   readonly plan: Plan;
   readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
   /** All events that the checks go by: the cluster itself keeps only its last ones. */
-  readonly testimony: readonly ClusterEvent[];
+  readonly clusterEvents: readonly ClusterEvent[];
 }

@@ -11,7 +11,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 const notLeaderOrFollower = 6;
 const topic = 'payments';
 
-export interface PaymentStory {
+export interface PaymentScenario {
   /** The trace of the payment that took three attempts. */
   readonly traceId: string;
   readonly metadata: RecordMetadata;
@@ -21,7 +21,7 @@ export interface PaymentStory {
  * A payment, as two services see it: the API that sends it, in three attempts, and the ledger that applies it. The client sends the same payment
  * again a moment later, in a batch with another one, and the ledger recognises it.
  */
-export async function playPaymentStory(exporter: SpanExporter, serviceName: string): Promise<PaymentStory> {
+export async function runPaymentScenario(exporter: SpanExporter, serviceName: string): Promise<PaymentScenario> {
   context.disable();
   context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
   const tracerProvider = new TracerProvider({

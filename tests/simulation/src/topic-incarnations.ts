@@ -1,15 +1,15 @@
 import { CommittedLog } from './committed-log.ts';
-import type { FormerLife, PartitionEvidence } from './evidence.ts';
+import type { Environment } from './environment.ts';
+import type { FormerIncarnation, PartitionEvidence } from './evidence.ts';
 import type { TopicPlan } from './plan.ts';
-import type { Stage } from './stage.ts';
 
 /** What may be different when a topic is recreated. */
 export type TopicShape = Pick<TopicPlan, 'partitions' | 'maxMessageBytes'>;
 
-interface TopicLife {
+interface TopicIncarnation {
   readonly plan: TopicPlan;
   /** Counts how often the topic was created. */
-  life: number;
+  incarnation: number;
   createdAtMs: number;
   /** The ids of the incarnations after the first, in order. */
   readonly laterIds: string[];
@@ -18,18 +18,21 @@ interface TopicLife {
 }
 
 /** The topics of a run: which exist now, what their logs hold, and what the logs held of those that were deleted. */
-export class TopicLives {
-  readonly #stage: Stage;
-  readonly #topics: ReadonlyMap<string, TopicLife>;
-  readonly #former: FormerLife[] = [];
+export class TopicIncarnations {
+  readonly #environment: Environment;
+  readonly #topics: ReadonlyMap<string, TopicIncarnation>;
+  readonly #former: FormerIncarnation[] = [];
 
-  constructor(stage: Stage) {
-    this.#stage = stage;
+  constructor(environment: Environment) {
+    this.#environment = environment;
     this.#topics = new Map(
-      stage.plan.cluster.topics.map((plan) => [plan.name, { plan, life: 1, createdAtMs: 0, laterIds: [], logs: [] }]),
+      environment.plan.cluster.topics.map((plan) => [
+        plan.name,
+        { plan, incarnation: 1, createdAtMs: 0, laterIds: [], logs: [] },
+      ]),
     );
     for (const topic of this.#topics.values()) this.#follow(topic, topic.plan.partitions);
-    stage.cluster.onEvent((event) => {
+    environment.cluster.onEvent((event) => {
       if (event.type === 'topic-created') this.#topic(event.topic).laterIds.push(event.topicId);
     });
   }
@@ -54,12 +57,12 @@ export class TopicLives {
   }
 
   /** How often the topic was created. */
-  livesOf(name: string): number {
-    return this.#topic(name).life;
+  incarnationsOf(name: string): number {
+    return this.#topic(name).incarnation;
   }
 
   /** Which of the topic's incarnations has the id: the first is there before anyone listens. */
-  lifeWithId(name: string, topicId: string): number {
+  incarnationWithId(name: string, topicId: string): number {
     return this.#topic(name).laterIds.indexOf(topicId) + 2;
   }
 
@@ -67,39 +70,46 @@ export class TopicLives {
   delete(name: string): void {
     const topic = this.#topic(name);
     for (const [partition, log] of topic.logs.entries()) {
-      const { life, createdAtMs } = topic;
-      const deletedAtMs = this.#stage.runtime.monotonicMs();
-      this.#former.push({ topic: name, partition, life, createdAtMs, deletedAtMs, batches: log.committedBatches() });
+      const { incarnation, createdAtMs } = topic;
+      const deletedAtMs = this.#environment.runtime.monotonicMs();
+      this.#former.push({
+        topic: name,
+        partition,
+        incarnation,
+        createdAtMs,
+        deletedAtMs,
+        batches: log.committedBatches(),
+      });
     }
     topic.logs = [];
-    this.#stage.cluster.deleteTopic(name);
+    this.#environment.cluster.deleteTopic(name);
   }
 
   create(name: string, shape: TopicShape): void {
     const topic = this.#topic(name);
     const { name: _, ...options } = topic.plan;
-    this.#stage.cluster.createTopic(name, { ...options, ...shape });
-    topic.life++;
-    topic.createdAtMs = this.#stage.runtime.monotonicMs();
+    this.#environment.cluster.createTopic(name, { ...options, ...shape });
+    topic.incarnation++;
+    topic.createdAtMs = this.#environment.runtime.monotonicMs();
     this.#follow(topic, shape.partitions);
   }
 
   grow(name: string, partitions: number): void {
-    this.#stage.cluster.addPartitions(name, partitions);
+    this.#environment.cluster.addPartitions(name, partitions);
     this.#follow(this.#topic(name), partitions);
   }
 
-  evidence(): { readonly partitions: PartitionEvidence[]; readonly formerLives: readonly FormerLife[] } {
-    return { partitions: this.logs.map((log) => log.evidence()), formerLives: this.#former };
+  evidence(): { readonly partitions: PartitionEvidence[]; readonly formerIncarnations: readonly FormerIncarnation[] } {
+    return { partitions: this.logs.map((log) => log.evidence()), formerIncarnations: this.#former };
   }
 
-  #follow({ plan: { name }, life, createdAtMs, logs }: TopicLife, partitions: number): void {
+  #follow({ plan: { name }, incarnation, createdAtMs, logs }: TopicIncarnation, partitions: number): void {
     for (let partition = logs.length; partition < partitions; partition++) {
-      logs.push(new CommittedLog(this.#stage, { topic: name, partition, life, createdAtMs }));
+      logs.push(new CommittedLog(this.#environment, { topic: name, partition, incarnation, createdAtMs }));
     }
   }
 
-  #topic(name: string): TopicLife {
+  #topic(name: string): TopicIncarnation {
     return this.#topics.get(name)!;
   }
 }

@@ -1,8 +1,8 @@
 import type { PartitionName } from '../config/partition-name.ts';
 import { byTopic, noPartitions } from './assignment.ts';
 import { isReconciled } from './consumer-group.ts';
-import { leaves } from './consumer-heartbeat.ts';
-import type { GroupCoordinators, Resident } from './coordinators.ts';
+import { leaveEpoch } from './consumer-heartbeat.ts';
+import type { GroupCoordinators, GroupListener } from './coordinators.ts';
 import type { OffsetToCommit } from './group-requests.ts';
 import type { GroupShard } from './group-shard.ts';
 
@@ -12,7 +12,7 @@ const rebalanceTimeoutMs = 60_000;
  * An in-process KIP-848 member. It is notified of every change and reconciles immediately instead of over several
  * heartbeats.
  */
-export class ResidentMember implements Resident {
+export class InProcessMember implements GroupListener {
   readonly memberId: string;
   readonly groupId: string;
   readonly #topics: readonly string[];
@@ -44,16 +44,16 @@ export class ResidentMember implements Resident {
     this.#hasLeft = true;
     this.#coordinators.leave(this.groupId, this);
     const shard = this.#coordinators.shardOf(this.groupId);
-    if (shard !== null) this.#say(shard, leaves);
+    if (shard !== null) this.#heartbeat(shard, leaveEpoch);
   }
 
-  look(): void {
+  reconcile(): void {
     const shard = this.#coordinators.shardOf(this.groupId);
     if (shard === null || this.#hasLeft) return;
     for (let before = this.#find(shard); ; ) {
       if (before !== undefined) this.#assign(before.partitions);
       if (before?.isSettled) break;
-      this.#say(shard, before?.member.epoch ?? 0);
+      this.#heartbeat(shard, before?.member.epoch ?? 0);
       const after = this.#find(shard);
       if (after?.member === before?.member) break;
       before = after;
@@ -89,7 +89,7 @@ export class ResidentMember implements Resident {
     return { member, partitions, isSettled: isMetadataFresh && isReconciled(member, epoch) };
   }
 
-  #say(shard: GroupShard, memberEpoch: number): void {
+  #heartbeat(shard: GroupShard, memberEpoch: number): void {
     const group = shard.find(this.groupId);
     const member = group?.kind === 'consumer' ? group.state.members.get(this.memberId) : undefined;
     const heartbeat = {

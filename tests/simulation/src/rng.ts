@@ -1,5 +1,5 @@
 /** Random values for plans and workloads, from one stream of a seed. */
-export class Dice {
+export class Rng {
   readonly #random: () => number;
 
   constructor(random: () => number) {

@@ -1,27 +1,27 @@
-import { Dice } from '../dice.ts';
+import { Rng } from '../rng.ts';
 import { type Deployment, Member } from './member.ts';
 import { type ConsumingWorld, pauseFor } from './world.ts';
 
 /** Runs one member after the other, as a supervisor does, until the plan's time is over. Returns the last one, unless it has ended. */
-export async function occupySeat(world: ConsumingWorld, seat: number): Promise<Member[]> {
+export async function runSlot(world: ConsumingWorld, slot: number): Promise<Member[]> {
   const { plan, runtime, coverage, trace } = world;
-  const stream = runtime.fork(`seat ${seat}`);
-  const dice = new Dice(() => stream.random());
+  const stream = runtime.fork(`seat ${slot}`);
+  const rng = new Rng(() => stream.random());
   const subscription = (): readonly string[] =>
-    plan.topics.length === 1 ? plan.topics : dice.pick([plan.topics, ...plan.topics.map((topic) => [topic])]);
-  let deployment: Deployment = { topics: subscription(), instance: `seat-${seat}`, isStatic: seat < plan.staticSeats };
-  for (let life = 1; ; life++) {
-    await pauseFor(world, dice.gapMs(500));
-    const member = await startMember(world, `member ${seat}.${life}`, deployment);
-    if (deployment.isStatic && life > 1) coverage.add('operation: static member restarted');
-    await pauseFor(world, Math.min(dice.gapMs(plan.lifeMs), plan.durationMs - runtime.monotonicMs()));
+    plan.topics.length === 1 ? plan.topics : rng.pick([plan.topics, ...plan.topics.map((topic) => [topic])]);
+  let deployment: Deployment = { topics: subscription(), instance: `seat-${slot}`, isStatic: slot < plan.staticSlots };
+  for (let incarnation = 1; ; incarnation++) {
+    await pauseFor(world, rng.gapMs(500));
+    const member = await startMember(world, `member ${slot}.${incarnation}`, deployment);
+    if (deployment.isStatic && incarnation > 1) coverage.add('operation: static member restarted');
+    await pauseFor(world, Math.min(rng.gapMs(plan.lifetimeMs), plan.durationMs - runtime.monotonicMs()));
     if (runtime.monotonicMs() >= plan.durationMs) return [member];
-    const action = plan.memberActions.length === 0 ? 'stay' : dice.pick(plan.memberActions);
+    const action = plan.memberActions.length === 0 ? 'stay' : rng.pick(plan.memberActions);
     coverage.add(`action: ${action}`);
     trace.note('action', () => `${member.name}: ${action}`);
     if (action === 'close' || action === 'redeploy') await member.close();
     if (action === 'kill') member.kill();
-    if (action === 'freeze') member.freeze(dice.scale(100, plan.sessionTimeoutMs * 3));
+    if (action === 'freeze') member.freeze(rng.scale(100, plan.sessionTimeoutMs * 3));
     if (action === 'stay' || action === 'freeze') {
       await pauseFor(world, plan.durationMs - runtime.monotonicMs());
       return [member];

@@ -7,7 +7,7 @@ export interface LastRequest {
 }
 
 /** A process that is killed at a request: the one with that number, before it is sent, or the one that is described. */
-export class MortalProcess {
+export class KillableProcess {
   readonly #last: number | LastRequest;
   readonly #death = Promise.withResolvers<'killed'>();
   readonly #transports: ProtocolTransport[] = [];
@@ -27,15 +27,15 @@ export class MortalProcess {
     return {
       connect: (signal) => own.connect(signal),
       close: () => own.close(),
-      metadata: (...args) => this.#ask('Metadata', () => own.metadata(...args)),
-      initProducerId: () => this.#ask('InitProducerId', () => own.initProducerId()),
-      produce: (...args) => this.#ask('Produce', () => own.produce(...args)),
-      request: (...args) => this.#ask(args[1].name, () => own.request(...args)),
+      metadata: (...args) => this.#send('Metadata', () => own.metadata(...args)),
+      initProducerId: () => this.#send('InitProducerId', () => own.initProducerId()),
+      produce: (...args) => this.#send('Produce', () => own.produce(...args)),
+      request: (...args) => this.#send(args[1].name, () => own.request(...args)),
     };
   }
 
-  async #ask<T>(api: string, request: () => Promise<T>): Promise<T> {
-    const when = this.#diesOver(api);
+  async #send<T>(api: string, request: () => Promise<T>): Promise<T> {
+    const when = this.#diesAt(api);
     if (when === 'before') this.#die();
     if (this.#isDead) return silence;
     try {
@@ -48,7 +48,7 @@ export class MortalProcess {
     }
   }
 
-  #diesOver(api: string): LastRequest['when'] | null {
+  #diesAt(api: string): LastRequest['when'] | null {
     this.#requests++;
     if (typeof this.#last === 'number') return this.#requests === this.#last ? 'before' : null;
     return this.#last.api === api ? this.#last.when : null;
