@@ -5,7 +5,7 @@ import type { PartitionLog } from '../log/partition-log.ts';
 import type { Transaction, TransactionState } from './transaction.ts';
 
 /** In Kafka's order: the index is the persisted value. */
-const stateNames: readonly TransactionState[] = [
+export const stateNames: readonly TransactionState[] = [
   'Empty',
   'Ongoing',
   'PrepareCommit',

@@ -7,6 +7,7 @@ import {
   protocolErrorCodes,
 } from '@sendonce/kafka-protocol';
 import type { PartitionName } from '../../broker/requests.ts';
+import { stateNames } from '../../transaction/state-log.ts';
 import { errorOf, serve } from './served-api.ts';
 
 const { INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, NONE, PRODUCER_FENCED, TRANSACTION_ABORTABLE } = protocolErrorCodes;
@@ -166,16 +167,8 @@ export const servedDescribeTransactions = serve({
   },
 });
 
-const stateNames = [
-  'Empty',
-  'Ongoing',
-  'PrepareCommit',
-  'PrepareAbort',
-  'CompleteCommit',
-  'CompleteAbort',
-  'Dead',
-  'PrepareEpochFence',
-];
+/** Kafka also accepts two states that no transaction has here. */
+const stateFilterNames = [...stateNames, 'Dead', 'PrepareEpochFence'];
 
 export const servedListTransactions = serve({
   api: listTransactions,
@@ -195,7 +188,7 @@ export const servedListTransactions = serve({
       );
     return {
       errorCode: NONE,
-      unknownStateFilters: stateFilters.filter((state) => !stateNames.includes(state)),
+      unknownStateFilters: stateFilters.filter((state) => !stateFilterNames.includes(state)),
       transactionStates: found.map(({ transactionalId, producerId, state }) => ({
         transactionalId,
         producerId,
