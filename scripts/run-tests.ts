@@ -1,4 +1,4 @@
-import { spawn, spawnSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setUpMachine } from './set-up.ts';
@@ -20,11 +20,6 @@ process.env.NODE_COMPILE_CACHE = join(repositoryRoot, 'node_modules/.cache/compi
 const args = process.argv.slice(2);
 const project = /--project[= ](\S+)/.exec(args.join(' '))?.[1];
 const missing = project === 'unit' ? [] : setUpMachine(project === 'long');
-// Downloads start at once, so that little of them counts against a test's time limit.
-const fetching =
-  args.length === 0
-    ? spawn(process.execPath, [join(repositoryRoot, 'tests/services/src/fetch-all.ts')], { stdio: 'ignore' })
-    : null;
 const { status } = spawnSync(
   process.execPath,
   [
@@ -39,7 +34,6 @@ const { status } = spawnSync(
   ],
   { cwd: repositoryRoot, stdio: 'inherit' },
 );
-fetching?.kill();
 const counts = readTestCounts(countsFile, status);
 const line = closingLine(counts);
 // For .ci/run: npm itself prints more after this when a test failed.

@@ -43,7 +43,8 @@ export default class CountingReporter implements Reporter {
       const failedBefore = counts.failed;
       for (const test of module.children.allTests()) {
         counts[outcomeOf(test)] += 1;
-        if (test.diagnostic()?.flaky) console.log(`Flaky, passed only on retry: ${test.fullName}`);
+        if (test.diagnostic()?.flaky)
+          console.log(`Flaky, passed only on retry: ${test.fullName}\n${test.result().errors?.[0]?.stack}`);
       }
       if (module.state() === 'failed' && counts.failed === failedBefore) counts.failed += 1;
     }

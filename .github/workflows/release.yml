@@ -11,7 +11,7 @@ jobs:
   # Runs all of the project's code, and may change nothing. What it packed is what is published.
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 100 # the limits of the CI and nightly jobs together
+    timeout-minutes: 120 # the limits of the CI and nightly jobs together
     permissions:
       contents: read
     outputs:

@@ -17,7 +17,7 @@ export function citationProblems(rulesPage: string, sources: readonly SourceText
   const untested = new Set(explained);
   const problems: string[] = [];
   for (const { path, text } of sources) {
-    const isTest = /\.test\.ts$|\/testing\//.test(path);
+    const isTest = /\.test(kit)?\.ts$|\/testing\//.test(path);
     for (const [index, line] of text.split('\n').entries()) {
       for (const [rule] of line.matchAll(citation)) {
         if (isTest) untested.delete(rule);

@@ -23,7 +23,7 @@ export interface ClusterUnderTest {
   stop(): Promise<void>;
 }
 
-type StartCluster = (options: { readonly brokers: 1 | 3 }) => Promise<ClusterUnderTest>;
+export type StartCluster = (options: { readonly brokers: 1 | 3 }) => Promise<ClusterUnderTest>;
 
 const transactionTimeoutCheckMs = 200;
 
@@ -33,7 +33,7 @@ export const shortTimeouts = {
   'transaction.abort.timed.out.transaction.cleanup.interval.ms': transactionTimeoutCheckMs,
 };
 
-const startRealKafka: StartCluster = async ({ brokers }) =>
+export const startRealKafka: StartCluster = async ({ brokers }) =>
   behindProxy(await startKafkaBehindProxy({ brokers, config: shortTimeouts }));
 
 export const behindProxy = (cluster: KafkaBehindProxy): ClusterUnderTest => ({
@@ -44,7 +44,7 @@ export const behindProxy = (cluster: KafkaBehindProxy): ClusterUnderTest => ({
 });
 
 /** No Java, and nothing to wait for. */
-const startReferenceBroker: StartCluster = async ({ brokers }) => {
+export const startReferenceBroker: StartCluster = async ({ brokers }) => {
   const cluster = createMemoryCluster({ brokers, transactionTimeoutCheckMs });
   const address = await cluster.listen();
   const bootstrap = address.brokers;
@@ -74,9 +74,3 @@ const startReferenceBroker: StartCluster = async ({ brokers }) => {
     },
   };
 };
-
-/** Tests of a cluster's behaviour run against both. */
-export const clusters: readonly { readonly name: string; readonly start: StartCluster }[] = [
-  { name: 'the reference broker', start: startReferenceBroker },
-  { name: 'a real Kafka', start: startRealKafka },
-];

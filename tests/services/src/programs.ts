@@ -91,6 +91,7 @@ export const programs = {
     homebrew: 'prometheus',
     folders: () => [join(cacheFolder, 'prometheus', 'usr', 'bin')],
     unpacked: true,
+    long: true,
   },
   chromium: {
     names: [

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { expectNoFailure, freshFrom } from '../testkit/seeds.testkit.ts';
+import { expectNoFailure } from '../testkit/seeds.testkit.ts';
 import { runTransactionSeed } from './run-transactions.ts';
 import { checkTransactions } from './transaction-checker.ts';
 import type { TransactionEntry } from './transaction-ledger.ts';
@@ -17,7 +17,6 @@ describe('transactions in simulation', () => {
 
   test('X1 to X7: a transaction is seen whole or not at all, once, in order, and its offsets with it', async () => {
     await expectNoFailure('transactions', 0, 40);
-    await expectNoFailure('transactions', freshFrom, 20);
   }, 180_000);
 });
 

@@ -1,0 +1,4 @@
+import { testCrashes } from './crash-matrix.testkit.ts';
+
+testCrashes('pglite');
+testCrashes('redis-cluster');

@@ -1,0 +1,5 @@
+import { describe } from 'vitest';
+import { startRealKafka } from './clusters.testkit.ts';
+import { testThreeBrokers } from './three-brokers.testkit.ts';
+
+describe('on a real Kafka', () => testThreeBrokers(startRealKafka));
