@@ -234,7 +234,7 @@ describe('the packages in an empty project', () => {
       .filter(({ runs }) => runs === 'alone')
       .map(({ code, line }) => [`${page}:${line}`, code] as const),
   );
-  const [, example] = examples.find(([place]) => place.startsWith('packages/producer-core/'))!;
+  const [, example] = examples.find(([location]) => location.startsWith('packages/producer-core/'))!;
   /** The producer's example, for where a module can't await at its top. */
   const [imports, body] = [/^import.*$/gm, /^(?!import).*$/gm].map((lines) => example.match(lines)!.join('\n'));
   const wrapped = `${imports}\nasync function main() {\n${body}\n}\nvoid main();\n`;
@@ -277,9 +277,9 @@ describe('the packages in an empty project', () => {
   ])(
     'TypeScript: %s',
     async (name, type, module, code) => {
-      const place = `typescript-${name.replaceAll(/\W+/g, '-')}`;
-      write(`${place}/package.json`, JSON.stringify({ type }));
-      const file = write(`${place}/example.ts`, code);
+      const location = `typescript-${name.replaceAll(/\W+/g, '-')}`;
+      write(`${location}/package.json`, JSON.stringify({ type }));
+      const file = write(`${location}/example.ts`, code);
       const options = ['--strict', '--target', 'es2023', '--module', module, '--types', 'node'];
       await run(process.execPath, [inProject('typescript/bin/tsc'), ...options, file], project);
       expect(await run(process.execPath, [file.replace('.ts', '.js')], project)).toContain(says);

@@ -121,7 +121,7 @@ describe('D4: a Redis clock that was ahead when a key was claimed, by a consumer
     ['alone', ['a'], 17],
     ['together with others', ['a', 'b', 'c'], 10],
   ])(
-    'holds a key that was claimed %s for one lease, and not until the clock is there again',
+    'holds a key that was claimed %s for one lease, and not until the clock catches up',
     async (_, keys, leaseEndsAt) => {
       await client.flushall();
       const store = redisStore({ client });

@@ -70,7 +70,7 @@ test.each(['classic', 'consumer'] as const)(
 );
 
 test.each(['classic', 'consumer'] as const)(
-  'H5: by the %s protocol a member with a name has its partitions back after a restart, and the others notice nothing',
+  'H5: by the %s protocol a static member keeps its partitions through a restart, without a rebalance',
   async (groupProtocol) => {
     const topic = `named-${groupProtocol}`;
     await kafka.createTopic({ topic, partitions: partitions.length, replicationFactor: 1 });
@@ -108,7 +108,7 @@ test.each(['classic', 'consumer'] as const)(
   },
 );
 
-test('X7: on a real Kafka each order has one invoice, although its consumer is killed over every kind of request', async () => {
+test('X7: on a real Kafka each order has one invoice, although its consumer is killed at every kind of request', async () => {
   for (const topic of ['orders', 'invoices']) await kafka.createTopic({ topic, partitions: 1, replicationFactor: 1 });
   const orders = Array.from({ length: 20 }, (_, index) => `${index}`);
   for (const value of orders) await producer.send({ topic: 'orders', value });

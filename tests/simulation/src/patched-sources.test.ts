@@ -18,7 +18,7 @@ function sourceOf({ file }: Patch): string {
 
 // Whether the simulation notices each of them is seen by `npm run test:long`; whoever changes a line they patch learns of it here.
 test.each([...brokenProducers, ...brokenTransports, ...brokenTransactions, ...brokenConsumers, ...brokenPaths])(
-  'the patches fit of: $name',
+  'the patches fit: $name',
   ({ name, patches, ...more }) => {
     const patched = new Map<string, string>();
     for (const patch of [...('given' in more ? more.given : []), ...patches])

@@ -110,7 +110,7 @@ export class WireMonitor {
         this.#options.observer.response(brokerId, result, sent.numbers);
         if (isStored(result)) this.#stored(sent, topic, partition);
         else if (!mayBeStored(result)) this.#open.get(`${topic}-${partition}`)?.delete(sent);
-        // Its parts are more batches than the one whose place they take: the rule is one of new numbers.
+        // Its parts are more batches than the one they replace: the rule applies only to new sequence numbers.
         if (isTooLarge(result)) this.#split.add(`${topic}-${partition}`);
       }
       return results;

@@ -279,7 +279,7 @@ describe('ids that can’t be used', () => {
   });
 
   test.each([1, 2] as const)(
-    'X5: version %i: a process that woke up in a transaction too old learns of the newer one',
+    'X5: version %i: a process that wakes up in a timed-out transaction learns of the newer one',
     async (version) => {
       const bench = await transactionBench(version, { transactionTimeoutMs: 10_000 });
       const error = await failureOf(bench, async (tx) => {

@@ -44,7 +44,7 @@ describe('SCRAM', () => {
   const withIterations = (count: number) => challenge.replace('4096', String(count));
 
   test.each([1, minIterations - 1, maxIterations + 1, 2 ** 31 - 1])(
-    '%d iterations are refused before any is made, and no proof is sent',
+    '%d iterations are refused before any is computed, and no proof is sent',
     async (count) => {
       await expect(exchange(withIterations(count), `v=${signature}`)).rejects.toThrow(
         `requires ${count} SCRAM iterations`,

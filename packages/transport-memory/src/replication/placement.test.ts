@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../index.ts';
 
 it.each([1, 2, 3, 4, 5])(
-  'M6: a partition wanders from broker to broker while records are sent: seed %i',
+  'M6: a partition is reassigned from broker to broker while records are sent: seed %i',
   async (seed) => {
     const runtime = createSimulatedRuntime({ seed });
     const delayMs = { minMs: 0, maxMs: 50 };
