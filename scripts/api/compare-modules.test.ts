@@ -35,12 +35,14 @@ const breaking: readonly (readonly [string, string])[] = [
   ['export function X(): { type: "a"; «n: 1→» } | { type: "b" }', 'X().n was removed'],
   ['export function X(): { type: "a" } | { type: "b" }« | { type: "c" }→»', 'X() is no longer { type: "c"; }'],
   ['export const X: «number→string»', 'X may now be string'],
+  ['export const X: «unique symbol→symbol»', 'X may now be symbol'],
   ['export type X = "a"« | "b"→»', 'X no longer accepts "b"'],
   ['export interface X { a: 1; «→b: 1» }', 'X.b is now required'],
   ['export interface X«→<T = string | null>» { a: «string→T» }', 'X.a may now be null'],
 ];
 
 const compatible: readonly string[] = [
+  'export const X: unique symbol',
   '«→export function X(): void»',
   'export function X(): «never→string»',
   'export interface X«→<T = string>» { a: «string→T» }',

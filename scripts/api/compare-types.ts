@@ -96,6 +96,9 @@ export class TypeComparison {
   #compare(released: Type, current: Type, direction: Direction, at: string): Break[] {
     for (const type of [released, ...membersOf(released)]) this.#used.add(identityOf(type));
     if (released.id === current.id) return [];
+    // Each declaration of a unique symbol is a type of its own.
+    if (released.flags & current.flags & TypeFlags.UniqueESSymbol && this.#show(released) === this.#show(current))
+      return [];
     if (released.isConditionalType() && current.isConditionalType()) {
       return [
         ...this.#compare(released.getTrueType(), current.getTrueType(), direction, at),
