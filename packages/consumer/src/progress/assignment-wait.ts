@@ -31,15 +31,14 @@ export class AssignmentWait {
   readonly #membership: Membership;
   readonly #coordinator: Coordinator;
   #standstill: StandstillSample | null = null;
-  /** The latest since the group was found settled. It continues if a description shows that an assignment was only partial. */
-  #lastWait: StandstillSample | null = null;
   /** A member lacks partitions that it is meant to have, or may have to give up some. */
   #isUnsettled = false;
   /** How many partitions this member was meant to have when the group was last described. */
   #targetCount = 0;
   /** The epoch in which the group was last found settled. */
   #settledIn = -1;
-  #epoch = { generation: -1, sinceMs: 0 };
+  /** When this member first saw that epoch end; `null` while it lasts. */
+  #rebalanceSinceMs: number | null = null;
   #isDescribing = false;
 
   constructor({ membership, coordinator }: { readonly membership: Membership; readonly coordinator: Coordinator }) {
@@ -49,16 +48,17 @@ export class AssignmentWait {
 
   /** `null` while it has partitions and waits for no more. */
   sample(assigned: number, nowMs: number): StandstillSample | null {
-    const before = this.#standstill ?? (this.#isUnsettled ? this.#lastWait : null);
+    const before = this.#standstill;
     const explanation = this.#explain(assigned);
-    const { generation } = this.#membership.current;
-    if (generation !== this.#epoch.generation) this.#epoch = { generation, sinceMs: nowMs };
-    // The rebalance began with the epoch, however late a description shows it.
-    const beganMs = explanation === awaitingOthers ? this.#epoch.sinceMs : nowMs;
-    const causeSinceMs = before !== null && before.cause === explanation?.cause ? before.causeSinceMs : beganMs;
+    const { state, generation } = this.#membership.current;
+    const isSettled = state === 'stable' && generation === this.#settledIn;
+    this.#rebalanceSinceMs = isSettled ? null : (this.#rebalanceSinceMs ?? nowMs);
+    // However late a description shows the wait, and however many epochs and partial assignments have passed since.
+    const beganMs = (explanation === awaitingOthers ? this.#rebalanceSinceMs : null) ?? nowMs;
+    const causeSinceMs =
+      before !== null && before.cause === explanation?.cause ? Math.min(before.causeSinceMs, beganMs) : beganMs;
     const sinceMs = Math.min(before?.sinceMs ?? nowMs, causeSinceMs);
     this.#standstill = explanation && { ...explanation, sinceMs, causeSinceMs };
-    this.#lastWait = this.#standstill ?? this.#lastWait;
     return this.#standstill;
   }
 
@@ -98,7 +98,7 @@ export class AssignmentWait {
       this.#targetCount = own === undefined ? 0 : countOf(own.targetAssignment);
       if (this.#isUnsettled) return;
       this.#settledIn = generation;
-      this.#lastWait = null;
+      this.#rebalanceSinceMs = null;
     } catch {
       // Heartbeats report an unreachable coordinator.
     } finally {

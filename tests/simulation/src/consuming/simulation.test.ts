@@ -69,6 +69,10 @@ test('H1: a wait for the assignment continues through a partial one that is not 
   await expectNoFailure('rough', 361_090_825, 1);
 }, 120_000);
 
+test('H1: a wait for the assignment continues through epochs in which the group could not be described', async () => {
+  await expectNoFailure('rough', 610_930_743, 1);
+}, 120_000);
+
 test('the checker accepts a lag that a leader reported between the last poll and its death', async () => {
   await expectNoFailure('stalls', 361_090_757, 1);
 }, 120_000);
