@@ -129,7 +129,10 @@ export class Consumer implements AsyncDisposable {
       ...parts,
       membership,
       assigned: this.#assigned,
-      onJoined: () => this.#changes.notify(),
+      onJoined: () => {
+        this.#changes.notify();
+        this.#progress.describeGroupIfWaiting();
+      },
     });
     this.#progress = new ProgressWatch({ ...parts, membership, fetcher: this.#fetcher });
     options.hooks.started({ groupId, health: () => this.health() });

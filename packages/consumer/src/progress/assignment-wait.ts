@@ -1,5 +1,7 @@
 import { consumerGroupDescribe, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { Coordinator } from '../group/coordinator.ts';
+import { groupActionFor } from '../group/group-errors.ts';
 import type { Membership } from '../group/membership.ts';
 import type { StandstillSample } from './partition-progress.ts';
 import type { Explanation } from './standstill.ts';
@@ -26,18 +28,40 @@ function countOf(assignment: {
   return assignment.topicPartitions.reduce((sum, { partitions }) => sum + partitions.length, 0);
 }
 
+type DescribedGroup = ReturnType<typeof consumerGroupDescribe.decodeResponse>['body']['groups'][number];
+
+/** What a description of the group showed. */
+interface Description {
+  /** This member's epoch at the time. */
+  readonly generation: number;
+  /** A member lacks partitions that it is meant to have, or may have to give up some. */
+  readonly isUnsettled: boolean;
+  /** How many partitions this member is meant to have. */
+  readonly targetCount: number;
+}
+
+function descriptionOf(group: DescribedGroup, memberId: string, generation: number): Description {
+  // A description omits the partitions that a member is still revoking. They show as missing from their next owner.
+  // The targets are recomputed only with the next heartbeat.
+  const isUnsettled =
+    group.assignmentEpoch < group.groupEpoch ||
+    group.members.some(({ memberEpoch, assignment, targetAssignment }) =>
+      memberEpoch < group.assignmentEpoch
+        ? countOf(assignment) + countOf(targetAssignment) > 0
+        : countOf(assignment) < countOf(targetAssignment),
+    );
+  const own = group.members.find((each) => each.memberId === memberId);
+  return { generation, isUnsettled, targetCount: own === undefined ? 0 : countOf(own.targetAssignment) };
+}
+
 /** Explains why a consumer has no partitions, or may lack some. */
 export class AssignmentWait {
   readonly #membership: Membership;
   readonly #coordinator: Coordinator;
   #standstill: StandstillSample | null = null;
-  /** A member lacks partitions that it is meant to have, or may have to give up some. */
-  #isUnsettled = false;
-  /** How many partitions this member was meant to have when the group was last described. */
-  #targetCount = 0;
-  /** The epoch in which the group was last found settled. */
-  #settledIn = -1;
-  /** When this member first saw that epoch end; `null` while it lasts. */
+  /** `null` if there has been none since this member was last seen joining. */
+  #description: Description | null = null;
+  /** Since when the group is not known to be settled. */
   #rebalanceSinceMs: number | null = null;
   #isDescribing = false;
 
@@ -48,11 +72,10 @@ export class AssignmentWait {
 
   /** `null` while it has partitions and waits for no more. */
   sample(assigned: number, nowMs: number): StandstillSample | null {
+    if (this.#membership.current.state !== 'stable') this.#description = null;
+    this.#rebalanceSinceMs = this.#isSettled ? null : (this.#rebalanceSinceMs ?? nowMs);
     const before = this.#standstill;
     const explanation = this.#explain(assigned);
-    const { state, generation } = this.#membership.current;
-    const isSettled = state === 'stable' && generation === this.#settledIn;
-    this.#rebalanceSinceMs = isSettled ? null : (this.#rebalanceSinceMs ?? nowMs);
     // However late a description shows the wait, and however many epochs and partial assignments have passed since.
     const beganMs = (explanation === awaitingOthers ? this.#rebalanceSinceMs : null) ?? nowMs;
     const causeSinceMs =
@@ -62,12 +85,22 @@ export class AssignmentWait {
     return this.#standstill;
   }
 
+  get #isSettled(): boolean {
+    return (
+      this.#description?.isUnsettled === false && this.#description.generation === this.#membership.current.generation
+    );
+  }
+
   #explain(assigned: number): Explanation | null {
-    if (this.#membership.current.state !== 'stable') return joining;
-    if (this.#isUnsettled) return awaitingOthers;
-    if (assigned > 0) return null;
-    // The heartbeat response with its partitions may still be on its way.
-    return this.#targetCount > 0 && this.#membership.current.groupProtocol === 'consumer' ? joining : unassigned;
+    const { state, groupProtocol } = this.#membership.current;
+    if (state !== 'stable') return joining;
+    if (groupProtocol === 'consumer') {
+      if (this.#description === null) return joining;
+      if (this.#description.isUnsettled) return awaitingOthers;
+      // The heartbeat response with its partitions may still be on its way.
+      if (assigned === 0 && this.#description.targetCount > 0) return joining;
+    }
+    return assigned > 0 ? null : unassigned;
   }
 
   /**
@@ -76,33 +109,24 @@ export class AssignmentWait {
    */
   async describe(): Promise<void> {
     const { groupProtocol, generation, memberId, state } = this.#membership.current;
-    if (groupProtocol !== 'consumer') this.#isUnsettled = false;
-    if (groupProtocol !== 'consumer' || state !== 'stable' || generation === this.#settledIn || this.#isDescribing)
-      return;
+    if (groupProtocol !== 'consumer' || state !== 'stable' || this.#isSettled || this.#isDescribing) return;
+    // If the broker refuses to describe the group, the assignment has to be taken as complete.
+    const refused: Description = { generation, isUnsettled: false, targetCount: 0 };
     this.#isDescribing = true;
     try {
       const request = { groupIds: [this.#membership.identity.groupId] };
       const { body } = await this.#coordinator.request(consumerGroupDescribe, request, { connection: 'describe' });
-      const [group] = body.groups;
-      if (group?.errorCode !== protocolErrorCodes.NONE) return;
-      // A description omits the partitions that a member is still revoking. They show as missing from their next owner.
-      // The targets are recomputed only with the next heartbeat.
-      this.#isUnsettled =
-        group.assignmentEpoch < group.groupEpoch ||
-        group.members.some(({ memberEpoch, assignment, targetAssignment }) =>
-          memberEpoch < group.assignmentEpoch
-            ? countOf(assignment) + countOf(targetAssignment) > 0
-            : countOf(assignment) < countOf(targetAssignment),
-        );
-      const own = group.members.find((each) => each.memberId === memberId);
-      this.#targetCount = own === undefined ? 0 : countOf(own.targetAssignment);
-      if (this.#isUnsettled) return;
-      this.#settledIn = generation;
-      this.#rebalanceSinceMs = null;
-    } catch {
+      const group = body.groups[0]!;
+      const action = groupActionFor(group.errorCode);
+      if (action === 'none') this.#description = descriptionOf(group, memberId, generation);
+      else if (action === 'refused') this.#description = refused;
+    } catch (error) {
       // Heartbeats report an unreachable coordinator.
+      if (error instanceof ProtocolError && error.errorCode === protocolErrorCodes.UNSUPPORTED_VERSION)
+        this.#description = refused;
     } finally {
       this.#isDescribing = false;
     }
+    if (this.#isSettled) this.#rebalanceSinceMs = null;
   }
 }

@@ -52,6 +52,15 @@ export class ProgressWatch {
     }
   }
 
+  /** After a join. A member without partitions, or one that has waited for them, cannot leave its health open until the next check. */
+  describeGroupIfWaiting(): void {
+    const { partitions, runtime, supervisor } = this.#parts;
+    const nowMs = runtime.monotonicMs();
+    const wait = this.#assignmentWait.sample(partitions.size, nowMs);
+    if (wait !== null && (partitions.size === 0 || nowMs - wait.sinceMs >= checkEveryMs))
+      supervisor.watch(this.#assignmentWait.describe());
+  }
+
   /** Emits nothing, so hooks may call it. */
   sample(): ProgressSample {
     const { partitions, runtime, supervisor } = this.#parts;

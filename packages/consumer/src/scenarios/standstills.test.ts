@@ -1,4 +1,9 @@
-import { consumerGroupHeartbeat, listOffsets } from '@sendonce/kafka-protocol';
+import {
+  consumerGroupDescribe,
+  consumerGroupHeartbeat,
+  listOffsets,
+  protocolErrorCodes,
+} from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
@@ -274,6 +279,48 @@ describe('H1: health names the cause of a standstill:', () => {
       });
     },
   );
+
+  test.each([0, 1])(
+    'a dead member’s successor never takes itself for a spare, and its wait ends with the assignment (%i lost descriptions)',
+    async (lost) => {
+      const group = new SimulatedGroup(2);
+      await group.play(async () => {
+        const transport = group.cluster.transport();
+        const options = { groupProtocol: 'consumer', handle: () => {} } as const;
+        await group.consume({ ...options, transport, hooks: {}, logger: () => {} });
+        await group.pause(6_000);
+        await transport.close();
+        if (lost > 0) group.cluster.faults.loseRequest({ api: 'consumerGroupDescribe', times: lost });
+        const consumer = await group.consume(options);
+        while (consumer.assignment.length === 0) {
+          expect(consumer.health()).toMatchObject({ lag: null, standstill: { cause: 'joining' } });
+          await group.pause(100);
+        }
+        await group.pause(200);
+        expect(consumer.health().blocked).toEqual([]);
+      });
+    },
+  );
+
+  test('a spare member that may not describe its group, with the consumer protocol', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const options = { groupProtocol: 'consumer', handle: () => {} } as const;
+      await group.consume(options);
+      await group.pause(6_000);
+      const transport = group.cluster.transport();
+      const groups = [{ errorCode: protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, members: [] }];
+      const request = (brokerId: number, api: { key: number }, ...rest: unknown[]) =>
+        api.key === consumerGroupDescribe.key
+          ? Promise.resolve({ body: { groups } })
+          : Reflect.apply(transport.request, transport, [brokerId, api, ...rest]);
+      const changes = { request: request as ProtocolTransport['request'] };
+      const spare = await group.consume({ ...options, transport: changedTransport(transport, changes) });
+      await group.pause(60_000);
+      expect(spare.health()).toMatchObject({ lag: 0, standstill: { cause: 'unassigned' }, blocked: [] });
+      expect(group.warnings).toEqual([]);
+    });
+  });
 
   test('a dead member that was to give up all its partitions, with the consumer protocol', async () => {
     const group = new SimulatedGroup(1, { topics: { payments: {}, refunds: {} } });

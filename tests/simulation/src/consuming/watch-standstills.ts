@@ -86,7 +86,9 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
   const isWaiting = ({ state, standstill, blocked }: ConsumerHealth): boolean =>
     state === 'closing' ||
     standstill?.cause === 'joining' ||
-    blocked.some(({ name }) => name === 'the assignment' || name === 'the group');
+    blocked.some(({ name }) => name === 'the assignment' || name === 'the group') ||
+    // Without metadata, no member learns of an added partition.
+    (partition.releasedAtMs === 0 && isDisturbed(world) && blocked.some(({ name }) => name === 'the cluster'));
   if (!healths.some(isWaiting)) ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
 }
 
