@@ -51,7 +51,10 @@ function descriptionOf(group: DescribedGroup, memberId: string, generation: numb
         : countOf(assignment) < countOf(targetAssignment),
     );
   const own = group.members.find((each) => each.memberId === memberId);
-  return { generation, isUnsettled, targetCount: own === undefined ? 0 : countOf(own.targetAssignment) };
+  if (own === undefined) return { generation, isUnsettled, targetCount: 0 };
+  // The response with its new epoch, and perhaps more partitions, may have been lost.
+  const isBehind = own.memberEpoch > generation;
+  return { generation, isUnsettled: isUnsettled || isBehind, targetCount: countOf(own.targetAssignment) };
 }
 
 /** Explains why a consumer has no partitions, or may lack some. */

@@ -22,7 +22,9 @@ export class PartitionProgress {
   movedAtMs = Number.NEGATIVE_INFINITY;
   readonly #fetchWaitMs: number;
   #fetched = noEnds;
+  /** The last known one. */
   #position = -1;
+  #isPositionLost = false;
   /** Since when it has not moved although it has records, or may have; `null` while it is caught up. */
   #sinceMs: number | null = null;
   /** When it last moved or was known to be caught up. */
@@ -61,8 +63,10 @@ export class PartitionProgress {
   /** Takes a sample, and returns the partition's standstill, if it has one. */
   sample(facts: PartitionFacts, nowMs: number): StandstillSample | null {
     const { position, lag, behindTransaction } = facts;
-    // Finding its position, or losing it and finding the same one again, is no progress.
-    if (position >= 0 && this.#position >= 0 && position !== this.#position) {
+    // Finding its position, or losing it and finding the same or an earlier one, is no progress.
+    const hasMoved = this.#isPositionLost ? position > this.#position : position !== this.#position;
+    this.#isPositionLost = position < 0;
+    if (position >= 0 && this.#position >= 0 && hasMoved) {
       this.movedAtMs = nowMs;
       this.#noteFine(nowMs);
     }
@@ -71,8 +75,9 @@ export class PartitionProgress {
       this.#noteFine(Math.max(this.#fineAtMs, this.endsAtMs));
       return null;
     }
-    // If the end is unknown, records may have arrived at any time since it was last confirmed.
-    this.#sinceMs ??= lag === null && position >= 0 ? this.#fineAtMs : nowMs;
+    // If the end is unknown, or has been since the last sample, records may have arrived at any time since it was last confirmed.
+    const wasEndUnknown = lag === null || nowMs - this.#fineAtMs > endsExpireMs;
+    this.#sinceMs ??= wasEndUnknown && position >= 0 ? this.#fineAtMs : nowMs;
     const explanation = this.#explain(facts, nowMs);
     if (this.#last?.cause !== explanation.cause) this.#last = { cause: explanation.cause, sinceMs: nowMs };
     if (nowMs - this.#sinceMs < standstillAfterMs) return null;

@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest';
+import { PartitionProgress } from './partition-progress.ts';
+import type { PartitionFacts } from './standstill.ts';
+
+/** A paused partition whose end offset is `end`, or was not confirmed again if that is `null`. */
+function pausedPartition() {
+  const progress = new PartitionProgress(0, 0);
+  return (nowMs: number, position: number, end: number | null) => {
+    if (end !== null) progress.noteEnds({ highWatermark: end, readableTo: end }, nowMs);
+    const facts = { state: 'running', isPaused: true, position, ...progress.lagAt(position, nowMs) };
+    return progress.sample(facts as PartitionFacts, nowMs);
+  };
+}
+
+test.each([
+  [45, { sinceMs: 0 }],
+  [32, { sinceMs: 0 }],
+  [50, null],
+])('H1: losing position 45 and finding %i is progress only if that is further', (found, standstill) => {
+  const sample = pausedPartition();
+  sample(0, 45, 100);
+  sample(10_000, -1, null);
+  expect(sample(30_000, found, 100)).toEqual(standstill && expect.objectContaining(standstill));
+});
+
+test('H1: a seek back is progress', () => {
+  const sample = pausedPartition();
+  sample(0, 45, 100);
+  expect(sample(10_000, 32, 100)).toBeNull();
+});
+
+test.each([true, false])(
+  'H1: records found after the end offset has expired count from its last confirmation (sampled meanwhile: %s)',
+  (isSampled) => {
+    const sample = pausedPartition();
+    expect(sample(1_000, 0, 0)).toBeNull();
+    if (isSampled) sample(22_000, 0, null);
+    expect(sample(24_000, 0, 19)).toMatchObject({ cause: 'paused', sinceMs: 1_000 });
+  },
+);
+
+test('H1: records that arrive while the end offset is known count from their arrival', () => {
+  const sample = pausedPartition();
+  sample(1_000, 0, 0);
+  expect(sample(15_000, 0, 19)).toBeNull();
+  expect(sample(20_000, 0, 19)).toMatchObject({ sinceMs: 15_000 });
+});
