@@ -73,6 +73,14 @@ test('H1: a wait for the assignment continues through epochs in which the group 
   await expectNoFailure('rough', 610_930_743, 1);
 }, 120_000);
 
+test('H1: a wait for the assignment continues while the response with the last partitions is lost', async () => {
+  await expectNoFailure('stalls', 20_001_240, 1);
+}, 120_000);
+
+test('the checker does not expect a report of a dead member whose delayed heartbeat settled the group', async () => {
+  await expectNoFailure('rough', 20_002_531, 1);
+}, 120_000);
+
 test('the checker accepts a lag that a leader reported between the last poll and its death', async () => {
   await expectNoFailure('stalls', 361_090_757, 1);
 }, 120_000);

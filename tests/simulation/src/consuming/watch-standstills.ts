@@ -1,7 +1,9 @@
 import type { ConsumerHealth, PartitionHealth, StandstillCause } from '@sendonce/consumer';
+import { consumerGroupDescribe } from '@sendonce/kafka-protocol';
+import { lookUpCoordinator } from '@sendonce/kafka-protocol/transport';
 import type { PartitionLedger } from './partition-ledger.ts';
 import type { RunningMember } from './running-member.ts';
-import type { ConsumingWorld } from './world.ts';
+import { type ConsumingWorld, groupId } from './world.ts';
 
 const pollMs = 1_000;
 const stillMaxMs = 30_000;
@@ -89,7 +91,32 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
     blocked.some(({ name }) => name === 'the assignment' || name === 'the group') ||
     // Without metadata, no member learns of an added partition.
     (partition.releasedAtMs === 0 && isDisturbed(world) && blocked.some(({ name }) => name === 'the cluster'));
-  if (!healths.some(isWaiting)) ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
+  if (healths.some(isWaiting)) return;
+  const report = (): void => ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
+  if (world.plan.groupProtocol === 'classic') report();
+  else
+    void hidesDeadMember(world).then((isHidden) => {
+      if (isHidden) world.turnover.hasNewcomer = false;
+      else report();
+    });
+}
+
+/** A dead member's delayed heartbeat may confirm the newcomer's epoch. The group is then stable, and no member can know better. */
+async function hidesDeadMember({ cluster, members }: ConsumingWorld): Promise<boolean> {
+  const alive = members.size;
+  const transport = cluster.transport();
+  const options = { timeoutMs: pollMs, connection: 'checker' };
+  const describe = async () => {
+    const { nodeId } = await lookUpCoordinator(transport, { key: groupId, keyType: 0 }, options);
+    return (await transport.request(nodeId, consumerGroupDescribe, { groupIds: [groupId] }, options)).body.groups[0];
+  };
+  // Faults hit these requests too.
+  const group = await describe()
+    .catch(describe)
+    .catch(describe)
+    .catch(() => undefined);
+  await transport.close();
+  return group?.groupState === 'Stable' && group.members.length > alive;
 }
 
 interface Claim {
