@@ -368,7 +368,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ...stalls,
     patches: [
       { file: 'consumer/src/progress/end-offsets.ts', find: '>= lookUpEveryMs', replace: '< 0' },
-      { file: 'consumer/src/progress/partition-progress.ts', find: '> endsExpireMs', replace: '< 0' },
+      { file: 'consumer/src/progress/partition-progress.ts', find: 'endsAtMs > endsExpireMs', replace: 'endsAtMs < 0' },
     ],
   },
   {
