@@ -1,6 +1,6 @@
 import type { ConsumerHealth, PartitionHealth, StandstillCause } from '@sendonce/consumer';
 import { consumerGroupDescribe } from '@sendonce/kafka-protocol';
-import { lookUpCoordinator } from '@sendonce/kafka-protocol/transport';
+import { lookUpCoordinator } from '@sendonce/producer-core/transport';
 import type { PartitionLedger } from './partition-ledger.ts';
 import type { RunningMember } from './running-member.ts';
 import { type ConsumingWorld, groupId } from './world.ts';
