@@ -81,6 +81,10 @@ test('the checker does not expect a report of a dead member whose delayed heartb
   await expectNoFailure('rough', 20_002_531, 1);
 }, 120_000);
 
+test('the checker accepts a slow revocation as the reason why an added partition has no owner', async () => {
+  await expectNoFailure('operations', 517_545_940, 1);
+}, 120_000);
+
 test('the checker accepts a lag that a leader reported between the last poll and its death', async () => {
   await expectNoFailure('stalls', 361_090_757, 1);
 }, 120_000);

@@ -88,6 +88,8 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
   const isWaiting = ({ state, standstill, blocked }: ConsumerHealth): boolean =>
     state === 'closing' ||
     standstill?.cause === 'joining' ||
+    // A classic rebalance waits for the revocation, which the owner's own check verifies.
+    (standstill?.cause === 'revoking' && world.plan.groupProtocol === 'classic') ||
     blocked.some(({ name }) => name === 'the assignment' || name === 'the group') ||
     // Without metadata, no member learns of an added partition.
     (partition.releasedAtMs === 0 && isDisturbed(world) && blocked.some(({ name }) => name === 'the cluster'));
