@@ -1,5 +1,5 @@
 import { PassThrough } from 'node:stream';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { JsonPrinter } from './json-printer.ts';
 import type { Printer, ScriptItem } from './script.ts';
 import { TextPrinter } from './text-printer.ts';
@@ -48,11 +48,8 @@ describe('text', () => {
   });
 
   it('has colours on a terminal', () => {
-    const before = { ...process.env };
-    onTestFinished(() => {
-      process.env = before;
-    });
-    for (const name of ['NO_COLOR', 'FORCE_COLOR', 'NODE_DISABLE_COLORS']) delete process.env[name];
+    onTestFinished(() => void vi.unstubAllEnvs());
+    for (const name of ['NO_COLOR', 'FORCE_COLOR', 'NODE_DISABLE_COLORS']) vi.stubEnv(name, undefined);
     const terminal = Object.assign(new PassThrough(), { isTTY: true, columns: 80, getColorDepth: () => 24 });
     expect(printed((stream) => new TextPrinter(stream), terminal)).toContain('\u001b[');
   });
