@@ -2,6 +2,7 @@ import type { ConsumerMessage, TopicPartition } from '@sendonce/consumer';
 import type { MemoryCluster, PartitionHandle } from '@sendonce/transport-memory';
 import type { Violation } from '../evidence.ts';
 import { readLoggedBatch } from '../log-reader.ts';
+import type { Trace } from '../trace.ts';
 import { type LedgerRecord, PartitionLedger } from './partition-ledger.ts';
 import type { ConsumingPlan } from './plan.ts';
 
@@ -13,12 +14,14 @@ export class MessageLedger {
   readonly violations: Violation[] = [];
   readonly #plan: ConsumingPlan;
   readonly #cluster: MemoryCluster;
+  readonly #trace: Trace;
   /** By id. */
   readonly #records: LedgerRecord[] = [];
   readonly #topics = new Map<string, PartitionLedger[]>();
   repeats = 0;
 
-  constructor(plan: ConsumingPlan, cluster: MemoryCluster) {
+  constructor(plan: ConsumingPlan, cluster: MemoryCluster, trace: Trace) {
+    this.#trace = trace;
     this.#plan = plan;
     this.#cluster = cluster;
     for (const topic of plan.topics) {
@@ -29,6 +32,7 @@ export class MessageLedger {
 
   report(property: string, message: string): void {
     this.violations.push({ property, message });
+    this.#trace.note('VIOLATION', () => `${property}: ${message}`);
   }
 
   partitionsOf(topics: readonly string[]): PartitionLedger[] {
@@ -51,7 +55,7 @@ export class MessageLedger {
           isTransactional: this.#plan.effects === 'transactions',
         },
         (from) => idsIn(this.#cluster.partition(topic, partition), from).map((id) => this.#records[id] ?? marker),
-        (violation) => this.violations.push(violation),
+        ({ property, message }) => this.report(property, message),
       ),
     );
   }

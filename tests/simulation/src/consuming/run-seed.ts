@@ -58,20 +58,21 @@ export async function runConsumingSeed(
   });
   const coverage = new Coverage();
   const wire = planWire(seed);
+  const trace = new Trace(isTraced, () => runtime.monotonicMs());
   const world: ConsumingWorld = {
     plan,
     runtime,
     cluster,
     network: isOnWire ? new SimulatedNetwork(cluster, plan.brokers, runtime.fork('network'), wire, coverage) : null,
-    ledger: new MessageLedger(plan, cluster),
+    ledger: new MessageLedger(plan, cluster, trace),
     coverage,
-    trace: new Trace(isTraced, () => runtime.monotonicMs()),
+    trace,
     database: new SimulatedDatabase(runtime.fork('database')),
     members: new Set(),
     turnover: { hasNewcomer: false },
     disturbances: { ongoing: 0, endedAtMs: Number.NEGATIVE_INFINITY },
   };
-  const { ledger, trace } = world;
+  const { ledger } = world;
   trace.note('plan', () => JSON.stringify(plan));
   const unhandled = (reason: unknown): void =>
     ledger.report('no rejection is left unhandled', reason instanceof Error ? (reason.stack ?? '') : String(reason));
@@ -85,7 +86,6 @@ export async function runConsumingSeed(
     await new Promise((resolve) => setImmediate(resolve));
     process.off('unhandledRejection', unhandled);
   }
-  for (const { property, message } of ledger.violations) trace.note('VIOLATION', () => `${property}: ${message}`);
   coverage.add('runs');
   coverage.add(`runs: ${plan.groupProtocol} protocol`);
   coverage.add(`runs: effects ${plan.effects}`);
@@ -139,7 +139,7 @@ async function catchUp(world: ConsumingWorld, topics: readonly string[]): Promis
   const { plan, runtime, ledger } = world;
   const deadlineMs = runtime.monotonicMs() + catchUpMaxMs[plan.mode];
   while (backlog(world, topics).length > 0 && runtime.monotonicMs() < deadlineMs) await pauseFor(world, 250);
-  ledger.violations.push(...backlog(world, topics));
+  for (const { property, message } of backlog(world, topics)) ledger.report(property, message);
 }
 
 /** What the group has yet to do in these topics. */
