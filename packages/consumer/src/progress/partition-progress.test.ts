@@ -45,3 +45,24 @@ test('H1: records that arrive while the end offset is known count from their arr
   expect(sample(15_000, 0, 19)).toBeNull();
   expect(sample(20_000, 0, 19)).toMatchObject({ sinceMs: 15_000 });
 });
+
+test.each([
+  ['behind an open transaction', { highWatermark: 3, readableTo: 0 }, {}, 'open-transaction'],
+  [
+    'behind an open transaction, and not fetched',
+    { highWatermark: 3, readableTo: 0 },
+    { overdueBroker: 1 },
+    'no-response',
+  ],
+  ['with readable records', { highWatermark: 3, readableTo: 2 }, {}, 'unknown'],
+  ['idle', { highWatermark: 0, readableTo: 0 }, {}, 'unknown'],
+])('H1: the cause after the end offsets expire, for a partition that was %s', (_, ends, fetch, cause) => {
+  const progress = new PartitionProgress(0, 0);
+  progress.noteEnds(ends, 0);
+  const sample = (nowMs: number) => {
+    const facts = { state: 'running', position: 0, overdueBroker: null, ...fetch, ...progress.lagAt(0, nowMs) };
+    return progress.sample(facts as PartitionFacts, nowMs);
+  };
+  sample(0);
+  expect(sample(40_000)).toMatchObject({ cause });
+});

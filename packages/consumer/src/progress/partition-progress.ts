@@ -14,6 +14,13 @@ export interface StandstillSample extends Explanation {
   readonly causeSinceMs: number;
 }
 
+function lagOf({ highWatermark, readableTo }: Ends, position: number): { lag: number; behindTransaction: number } {
+  return {
+    lag: Math.max(0, readableTo - position),
+    behindTransaction: Math.max(0, highWatermark - Math.max(readableTo, position)),
+  };
+}
+
 /** Follows a partition's position and end offsets from one sample to the next. */
 export class PartitionProgress {
   /** The latest, from a fetch or a lookup. */
@@ -53,11 +60,7 @@ export class PartitionProgress {
 
   lagAt(position: number, nowMs: number): Pick<PartitionFacts, 'lag' | 'behindTransaction'> {
     if (position < 0 || nowMs - this.endsAtMs > endsExpireMs) return { lag: null, behindTransaction: null };
-    const { highWatermark, readableTo } = this.ends;
-    return {
-      lag: Math.max(0, readableTo - position),
-      behindTransaction: Math.max(0, highWatermark - Math.max(readableTo, position)),
-    };
+    return lagOf(this.ends, position);
   }
 
   /** Takes a sample, and returns the partition's standstill, if it has one. */
@@ -75,7 +78,7 @@ export class PartitionProgress {
       this.#noteFine(Math.max(this.#fineAtMs, this.endsAtMs));
       return null;
     }
-    // If the end is unknown, or has been since the last sample, records may have arrived at any time since it was last confirmed.
+    // If the end offset has expired, now or between two samples, records may have arrived at any time since its last confirmation.
     const wasEndUnknown = lag === null || nowMs - this.#fineAtMs > endsExpireMs;
     this.#sinceMs ??= wasEndUnknown && position >= 0 ? this.#fineAtMs : nowMs;
     const explanation = this.#explain(facts, nowMs);
@@ -87,7 +90,11 @@ export class PartitionProgress {
   #explain(facts: PartitionFacts, nowMs: number): Explanation {
     // After another cause, such as a pause, it may have to wait for the poll that it missed, and then for its own.
     const heldUntilMs = Math.max(this.#sinceMs! + this.#fetchWaitMs, this.#otherCauseAtMs + 2 * this.#fetchWaitMs);
-    const explanation = explain(facts, this.#fetchWaitMs > 0 && nowMs < heldUntilMs);
+    let explanation = explain(facts, this.#fetchWaitMs > 0 && nowMs < heldUntilMs);
+    // The end offsets may have expired, but nothing hinders fetching, and a fetch would have shown that a transaction has ended.
+    const known = lagOf(this.ends, facts.position);
+    if (explanation.cause === 'unknown' && known.lag === 0 && known.behindTransaction > 0)
+      explanation = explain({ ...facts, ...known }, false);
     if (explanation.cause !== 'unknown' && explanation.cause !== 'fetch-wait') this.#otherCauseAtMs = nowMs;
     if (explanation.cause !== 'unknown') this.#explainedAtMs = nowMs;
     else if (nowMs - this.#explainedAtMs <= resumeMs)

@@ -88,3 +88,7 @@ test('the checker accepts a slow revocation as the reason why an added partition
 test('the checker accepts a lag that a leader reported between the last poll and its death', async () => {
   await expectNoFailure('stalls', 361_090_757, 1);
 }, 120_000);
+
+test('H1: an open transaction remains the cause while end offset lookups fail', async () => {
+  await expectNoFailure('stalls', 30_000_215, 1);
+}, 120_000);
