@@ -1,6 +1,6 @@
 import { fetch, offsetForLeaderEpoch, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { FetchTarget, SessionRequest } from './fetch-session.ts';
@@ -116,7 +116,7 @@ export async function epochEnds(
       ),
     );
   } catch (error) {
-    if (!(error instanceof ProtocolError && error.errorCode === protocolErrorCodes.UNSUPPORTED_VERSION)) throw error;
+    if (!isUnsupportedApi(error)) throw error;
     const unknown = { errorCode: protocolErrorCodes.NONE, leaderEpoch: -1, offset: -1 };
     return new Map(queries.map((query) => [nameOf(query), unknown]));
   }

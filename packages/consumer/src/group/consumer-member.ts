@@ -1,5 +1,6 @@
 import { consumerGroupHeartbeat, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import { GroupError } from './group-errors.ts';
 import { areSameTopics, type GroupMember, type MemberParts, type MemberState, nextState } from './group-member.ts';
@@ -144,7 +145,8 @@ export class ConsumerMember implements GroupMember {
       .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId }, { timeoutMs })
       .catch((error) => {
         this.#mayHaveMissed = true;
-        return rethrowUnsupported(error);
+        if (!isUnsupportedApi(error)) throw error;
+        throw new GroupError(protocolErrorCodes.UNSUPPORTED_VERSION, 'ConsumerGroupHeartbeat');
       });
     // The response does not name the topic.
     if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#parts.cluster.refresh();
@@ -195,11 +197,4 @@ export class ConsumerMember implements GroupMember {
     const subscribed = new Set(this.#parts.subscription.topics);
     return sanitizedPartitions(named.filter(({ topic }) => subscribed.has(topic)));
   }
-}
-
-/** The transport rejects an unsupported API without sending the request. */
-function rethrowUnsupported(error: unknown): never {
-  const { UNSUPPORTED_VERSION } = protocolErrorCodes;
-  const isUnknown = error instanceof ProtocolError && error.errorCode === UNSUPPORTED_VERSION;
-  throw isUnknown ? new GroupError(UNSUPPORTED_VERSION, 'ConsumerGroupHeartbeat') : error;
 }

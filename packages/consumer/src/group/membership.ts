@@ -1,5 +1,5 @@
 import { consumerGroupDescribe, describeGroups, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { ClassicMember } from './classic-member.ts';
@@ -102,7 +102,7 @@ export class Membership {
       const { body } = await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] });
       return !this.#hasMembers(body.groups[0], 'ConsumerGroupDescribe');
     } catch (error) {
-      if (error instanceof ProtocolError && error.errorCode === protocolErrorCodes.UNSUPPORTED_VERSION) return true;
+      if (isUnsupportedApi(error)) return true;
       throw error;
     }
   }

@@ -1,8 +1,9 @@
-import { consumerGroupDescribe, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import { consumerGroupDescribe } from '@sendonce/kafka-protocol';
+import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupActionFor } from '../group/group-errors.ts';
 import type { Membership } from '../group/membership.ts';
+import { type Description, descriptionOf } from './group-description.ts';
 import type { StandstillSample } from './partition-progress.ts';
 import type { Explanation } from './standstill.ts';
 
@@ -21,41 +22,6 @@ const unassigned: Explanation = {
   reason:
     'The group has assigned no partition to this consumer. It has more members than partitions; dead members count until their sessions expire.',
 };
-
-function countOf(assignment: {
-  readonly topicPartitions: readonly { readonly partitions: readonly number[] }[];
-}): number {
-  return assignment.topicPartitions.reduce((sum, { partitions }) => sum + partitions.length, 0);
-}
-
-type DescribedGroup = ReturnType<typeof consumerGroupDescribe.decodeResponse>['body']['groups'][number];
-
-/** What a description of the group showed. */
-interface Description {
-  /** This member's epoch at the time. */
-  readonly generation: number;
-  /** A member lacks partitions that it is meant to have, or may have to give up some. */
-  readonly isUnsettled: boolean;
-  /** How many partitions this member is meant to have. */
-  readonly targetCount: number;
-}
-
-function descriptionOf(group: DescribedGroup, memberId: string, generation: number): Description {
-  // A description omits the partitions that a member is still revoking. They show as missing from their next owner.
-  // The targets are recomputed only with the next heartbeat.
-  const isUnsettled =
-    group.assignmentEpoch < group.groupEpoch ||
-    group.members.some(({ memberEpoch, assignment, targetAssignment }) =>
-      memberEpoch < group.assignmentEpoch
-        ? countOf(assignment) + countOf(targetAssignment) > 0
-        : countOf(assignment) < countOf(targetAssignment),
-    );
-  const own = group.members.find((each) => each.memberId === memberId);
-  if (own === undefined) return { generation, isUnsettled, targetCount: 0 };
-  // The response with its new epoch, and perhaps more partitions, may have been lost.
-  const isBehind = own.memberEpoch > generation;
-  return { generation, isUnsettled: isUnsettled || isBehind, targetCount: countOf(own.targetAssignment) };
-}
 
 /** Explains why a consumer has no partitions, or may lack some. */
 export class AssignmentWait {
@@ -125,8 +91,7 @@ export class AssignmentWait {
       else if (action === 'refused') this.#description = refused;
     } catch (error) {
       // Heartbeats report an unreachable coordinator.
-      if (error instanceof ProtocolError && error.errorCode === protocolErrorCodes.UNSUPPORTED_VERSION)
-        this.#description = refused;
+      if (isUnsupportedApi(error)) this.#description = refused;
     } finally {
       this.#isDescribing = false;
     }
