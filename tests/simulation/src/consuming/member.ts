@@ -45,6 +45,7 @@ export class Member implements RunningMember {
   readonly running: PartitionLedger[] = [];
   readonly paused = new Set<PartitionLedger>();
   readonly started = new Set<PartitionLedger>();
+  readonly recoveredAtMs = new Map<string, number>();
   awakeSinceMs = 0;
   /** Messages whose latest attempt failed, by value. */
   readonly #failing = new Map<string, PartitionLedger>();
@@ -269,6 +270,7 @@ export class Member implements RunningMember {
     const { type, ...details } = event;
     coverage.add(`event: ${type}`);
     trace.note(this.name, () => `${type} ${JSON.stringify(details, showBigInt)}`);
+    if (event.type === 'trouble-ended') this.recoveredAtMs.set(event.source!, this.#world.runtime.monotonicMs());
     if ('partitions' in event) {
       const partitions = event.partitions.map((each) => ledger.partition(each));
       if (event.type !== 'partitions-assigned') this.#release(partitions);

@@ -12,6 +12,8 @@ export interface RunningMember {
   readonly paused: ReadonlySet<PartitionLedger>;
   /** When it started or last thawed; in the future while it is frozen. */
   readonly awakeSinceMs: number;
+  /** When a reported error last ended, by its source. */
+  readonly recoveredAtMs: ReadonlyMap<string, number>;
   /** Partitions of which a handler has got a message since they were assigned. */
   readonly started: ReadonlySet<PartitionLedger>;
   health(): ConsumerHealth;

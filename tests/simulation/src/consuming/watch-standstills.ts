@@ -9,6 +9,8 @@ const pollMs = 1_000;
 const stillMaxMs = 30_000;
 /** How old the end offsets behind a reported lag or cause may be. */
 const freshMs = 25_000;
+/** After so long, health lists a wait for the assignment as blocked. */
+const listedMs = 15_000;
 /** Timeouts and backoffs make an error outlast the fault by so long. */
 const errorLingerMs = 45_000;
 
@@ -28,7 +30,7 @@ interface Watched {
   /** Consecutive polls with the cause `resuming`, and with no standstill. */
   resumingPolls: number;
   silentPolls: number;
-  /** The last `freshMs`, oldest first. */
+  /** The last `freshMs` and the poll before them, oldest first. A leader may respond between two polls that find it dead. */
   seen: Seen[];
 }
 
@@ -44,7 +46,7 @@ export function watchStandstills(world: ConsumingWorld): { end(): void } {
       watched.set(each, state);
       const { leader, highWatermark, lastStableOffset } = cluster.partition(each.topic, each.partition);
       const isLed = leader >= 0 && cluster.broker(leader).state !== 'killed';
-      state.seen = state.seen.filter(({ atMs }) => nowMs - atMs <= freshMs);
+      state.seen = state.seen.filter((_, index, all) => nowMs - (all[index + 1]?.atMs ?? nowMs) < freshMs);
       if (isLed) state.seen.push({ atMs: nowMs, highWatermark, lastStableOffset });
       if (each.outcomes !== state.outcomes || !each.hasOpenRecord)
         Object.assign(state, { sinceMs: nowMs, resumingPolls: 0, silentPolls: 0 });
@@ -93,6 +95,12 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
     blocked.some(({ name }) => name === 'the assignment' || name === 'the group') ||
     // Without metadata, no member learns of an added partition.
     (partition.releasedAtMs === 0 && isDisturbed(world) && blocked.some(({ name }) => name === 'the cluster'));
+  // A rebalance can begin only after an outage, and takes a while to be listed.
+  const hasJustEnded = (source: string): boolean =>
+    subscribers.some(
+      ({ recoveredAtMs }) => runtime.monotonicMs() < (recoveredAtMs.get(source) ?? -Infinity) + listedMs,
+    );
+  if (hasJustEnded('the group') || (partition.releasedAtMs === 0 && hasJustEnded('the cluster'))) return;
   if (healths.some(isWaiting)) return;
   const report = (): void => ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
   if (world.plan.groupProtocol === 'classic') report();
