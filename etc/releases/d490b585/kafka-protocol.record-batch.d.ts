@@ -44,6 +44,7 @@ export declare interface DecodeOptions {
 export declare function decodeRecordBatch(bytes: Uint8Array, options?: DecodeOptions): DecodedBatch;
 export declare function decodeRecordBatches(bytes: Uint8Array, options?: DecodeOptions): Generator<DecodedBatch, void, undefined>;
 export declare function decodeRecords(batch: Buffer, header: RecordBatchHeader, options?: DecodeOptions): DecodedRecord[];
+export declare function decompressSnappy(bytes: Uint8Array, maxBytes: number, decompressBlock: (block: Buffer) => Uint8Array): Uint8Array;
 export declare function encodedRecordSize(key: RecordBytes, value: RecordBytes, headers: RecordHeaders | undefined, offsetDelta?: number, timestampDelta?: number): number;
 export declare const headerAt: {
     readonly baseOffset: 0;
