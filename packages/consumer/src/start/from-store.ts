@@ -9,7 +9,7 @@ import type { Parts } from '../partition/parts.ts';
 import { type Creation, inheritFrom, isOfGroup, namespaceTag } from '../partition/reading.ts';
 import { type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
 import { byLeader, type Lookup, maySkip, startAt } from './start-at.ts';
-import { isOfLaterOwner, lostFrom, storedStart, verifiable } from './stored-start.ts';
+import { hasLost, isOfLaterOwner, storedStart, verifiable } from './stored-start.ts';
 import { startUncommitted } from './uncommitted.ts';
 
 /** Starts partitions from the offsets that the deduplicator's database and the group have. */
@@ -94,7 +94,7 @@ function resume(
   if (offset === null) return false;
   const state = { ...inherited, created: created ?? uncommittedCreation(parts, partition, ofGroup) };
   startAt(parts, partition, verifiable(offset, ofGroup, end), state);
-  if (reading !== null && lostFrom(stored, reading, reading.storedTo, groupId) !== null)
+  if (reading !== null && hasLost(stored, ofGroup!, groupId))
     reportBehind(parts, partition, reading.storedTo, stored, offset);
   return true;
 }

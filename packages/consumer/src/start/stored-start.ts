@@ -65,8 +65,16 @@ export function rewindOffset(
  * A member may not know yet that it was expelled. The next owner moves the offset back if it processes a message that was skipped
  * before, which is no loss: a failover only brings back rows of earlier readings.
  */
-export function isOfLaterOwner(stored: EffectOffset | undefined, reading: Reading, groupId: string): boolean {
-  return stored !== undefined && isOfGroup(stored, groupId) && ordinalOf(stored.reader) > reading.ordinal;
+export function isOfLaterOwner(stored: EffectOffset | undefined, reading: CommittedReading, groupId: string): boolean {
+  const ordinal = ordinalOf(reading.id);
+  return stored !== undefined && isOfGroup(stored, groupId) && ordinal > 0 && ordinalOf(stored.reader) > ordinal;
+}
+
+/** Whether the database has lost an effect that the group's commit knows of. After a seek or truncation, a row that is newer than the commit may be lower. */
+export function hasLost(stored: EffectOffset, { offset, reading }: GroupOffset, groupId: string): boolean {
+  if (reading === null || isOfLaterOwner(stored, reading, groupId)) return false;
+  const expected = stored.reader === readerOf(reading, groupId) ? Math.min(reading.storedTo, offset) : reading.storedTo;
+  return lostFrom(stored, reading, expected, groupId) !== null;
 }
 
 /**

@@ -127,3 +127,36 @@ test.each([
   });
   expect(state.processed).toEqual([0n, 1n, 0n, 1n]);
 });
+
+test.each([
+  ['the seek', false],
+  ['what followed the seek', true],
+])('no loss is reported if the stored offset moved back and %s was not committed', async (_, isSeekCommitted) => {
+  const group = new SimulatedGroup(1);
+  const { state, options } = database();
+  const loseCommits = () => group.cluster.faults.loseRequest({ api: 'offsetCommit', times: Number.POSITIVE_INFINITY });
+  await group.play(async () => {
+    await group.send(['a', 'b', 'c']);
+    let isSecondPass = false;
+    const process: typeof options.dedup.process = async (message, ...rest) => {
+      if (isSecondPass) first.pause();
+      return options.dedup.process(message, ...rest);
+    };
+    const first = await group.consume({ ...options, dedup: { ...options.dedup, process } });
+    await group.until(() => group.committed() === 3);
+    first.pause();
+    let lost = isSeekCommitted ? null : loseCommits();
+    await first.seek({ topic: 'payments', partition: 0, to: 1n });
+    await group.pause(6_000);
+    lost ??= loseCommits();
+    isSecondPass = true;
+    first.resume();
+    await group.until(() => state.row!.nextOffset === 2n);
+    await first.close({ timeoutMs: 0 });
+    expect(group.committed()).toBe(isSeekCommitted ? 1 : 3);
+    lost.cancel();
+    await group.consume(options);
+    await group.until(() => state.row!.nextOffset === 3n);
+  });
+  expect(group.eventsOf('store-behind')).toEqual([]);
+});
