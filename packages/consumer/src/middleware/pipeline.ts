@@ -10,10 +10,10 @@ import { type HandlerTrace, handlerTrace } from './handler-trace.ts';
 import { marks } from './marks.ts';
 import { TransactionSharing } from './shared-transaction.ts';
 import { ownDeadLetterCheck, type PatternMatches, retryTopicCheck } from './topic-checks.ts';
-import { TransactionQueue } from './transaction-queue.ts';
+import { type QueueParts, TransactionQueue } from './transaction-queue.ts';
 import { transactions } from './transactions.ts';
 
-interface PipelineParts extends DedupParts {
+interface PipelineParts extends DedupParts, QueueParts {
   readonly subscription: PatternMatches;
   readonly trace: HandlerTrace;
 }
@@ -57,7 +57,7 @@ export interface Pipeline {
 
 export function createPipeline(given: PipelineParts): Pipeline {
   const { options } = given;
-  const transactionQueue = options.transactions && new TransactionQueue(options.transactions, options.transport);
+  const transactionQueue = options.transactions && new TransactionQueue(options.transactions, given);
   const parts = { ...given, transactionQueue, limit: new HandlerLimit(options.maxConcurrentHandlers) };
   const last = callHandler(options);
   const run = middleware.reduceRight((next, wrap) => wrap(next, parts), last);

@@ -1,25 +1,28 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { forwarded } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { noteCommitFailure } from '../failure/unknown-commit.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
+import { confirmTopics } from '../partition/confirm-topics.ts';
 import type { RunningTransaction } from '../partition/handling-state.ts';
+import type { Partition } from '../partition/partition.ts';
+import type { Parts } from '../partition/parts.ts';
 import type { Delivery } from './delivery.ts';
 
+export type QueueParts = Pick<Parts, 'cluster' | 'partitions' | 'runtime' | 'transport'>;
 type Work = (tx: OffsetTransaction) => Promise<unknown>;
 
 /** The option `transactions`. Partitions run concurrently, but a single producer has one transaction at a time, so they queue for it. */
 export class TransactionQueue implements TransactionRunner {
   readonly #runner: TransactionRunner;
-  readonly #transport: ProtocolTransport;
+  readonly #parts: QueueParts;
   #tail: Promise<unknown> = Promise.resolve();
 
-  constructor(runner: TransactionRunner, transport: ProtocolTransport) {
+  constructor(runner: TransactionRunner, parts: QueueParts) {
     this.#runner = runner;
-    this.#transport = transport;
+    this.#parts = parts;
   }
 
   /** For the consumer's own commits. */
@@ -38,6 +41,8 @@ export class TransactionQueue implements TransactionRunner {
         // The partition may have been revoked while this was queued.
         context.signal.throwIfAborted();
         await work(tx);
+        running.phase = 'ending';
+        await this.#requireSameTopic(partition);
         tx.consumed(context.group, messages);
       } finally {
         running.phase = 'ending';
@@ -57,11 +62,22 @@ export class TransactionQueue implements TransactionRunner {
   /** Writes a failed message to another topic and commits its offset atomically, so that a crash cannot duplicate or lose it. */
   async move(delivery: Delivery, record: MovedRecord): Promise<void> {
     // Checked first: a transaction that waits for a missing topic blocks the other partitions.
-    const cluster = new ClusterView(this.#transport, [record.topic]);
+    const cluster = new ClusterView(this.#parts.transport, [record.topic]);
     await cluster.refresh();
     const fault = cluster.faultOf(record.topic);
     if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
     await this.commitWith(delivery, (tx) => tx.send(forwarded(record)));
+  }
+
+  /** TxnOffsetCommit names the topic. With the consumer protocol, a recreated one may already have another owner, whose offset it would overwrite. */
+  async #requireSameTopic(partition: Partition): Promise<void> {
+    const { cluster, partitions, runtime } = this.#parts;
+    if (partition.isTopicUnconfirmed(runtime.monotonicMs())) await confirmTopics(this.#parts, [...partitions.values()]);
+    if (partition.incarnation === cluster.incarnationOf(partition.topic)) return;
+    throw new SendonceError(`Topic "${partition.topic}" was recreated, so the offset of its message is void.`, {
+      code: 'TOPIC_UNKNOWN',
+      retriable: true,
+    });
   }
 
   /** `onTurn` is called when it leaves the queue of a single producer. A pool does not show that. */

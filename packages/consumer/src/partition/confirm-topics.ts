@@ -6,7 +6,10 @@ import type { Parts } from './parts.ts';
 const waitMaxMs = 300;
 
 /** Refreshes metadata, which replaces the partitions of recreated topics. Never rejects. */
-export async function confirmTopics({ cluster, runtime }: Parts, partitions: readonly Partition[]): Promise<void> {
+export async function confirmTopics(
+  { cluster, runtime }: Pick<Parts, 'cluster' | 'runtime'>,
+  partitions: readonly Partition[],
+): Promise<void> {
   await within(waitMaxMs, Promise.allSettled([cluster.refreshAfterNow()]), runtime);
   for (const partition of partitions) partition.confirmTopic(runtime.monotonicMs());
 }

@@ -169,7 +169,12 @@ describe.each<['classic' | 'consumer', TopicIds]>([
     });
   });
 
-  test('if a transaction that began before commits to it', async () => {
+  // With the consumer protocol, the new topic may already have another owner, whose offset would be overwritten.
+  test.each([
+    ['ends after the recreation', null],
+    ['ends while the topic is missing', null],
+    ['is delayed on the network', 5],
+  ])('if a transaction %s (offset in the new topic: %s)', async (when, committed) => {
     const group = new Scenario();
     await group.play(async () => {
       await group.fill(numbers(5));
@@ -178,13 +183,39 @@ describe.each<['classic' | 'consumer', TopicIds]>([
       const first = await group.consume({ ...optionsIn(group), transactions });
       await group.until(() => group.handled.length === 5);
       const closing = first.close();
-      await group.recreate();
+      if (when === 'is delayed on the network') {
+        cluster.faults.delay({ api: 'txnOffsetCommit' }, { requestMs: 1_500 });
+        group.openGate();
+        await group.pause(500);
+      }
+      if (when === 'ends while the topic is missing') runtime.schedule(100, group.openGate);
+      await group.recreate(when === 'ends while the topic is missing' ? 3_000 : 0);
       await group.pause(2_000);
       group.openGate();
       await closing;
+      expect(group.committed()).toBe(committed);
       await group.consume({ ...optionsIn(group), transactions });
       await group.expectNewTopicRead();
       await transactions.close();
+    });
+  });
+
+  test('and not taken for a truncated one while metadata is unavailable', async () => {
+    const group = new Scenario();
+    await group.play(async () => {
+      await group.fill(numbers(5));
+      const consumer = await group.consume({ ...optionsIn(group), handle: group.handle });
+      await group.until(() => group.committed() === 5);
+      consumer.pause();
+      await group.pause(1_000);
+      await group.recreate(0, fresh.slice(0, 3));
+      const outage = group.cluster.faults.loseRequest({ api: 'metadata', times: Number.POSITIVE_INFINITY });
+      consumer.resume();
+      await group.pause(3_000);
+      outage.cancel();
+      await group.pause(4 * settleMs);
+      expect(group.eventsOf('log-truncated')).toEqual([]);
+      expect(group.handled).toEqual([...numbers(5), ...fresh.slice(0, 3)]);
     });
   });
 

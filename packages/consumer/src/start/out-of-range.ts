@@ -1,6 +1,5 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { sourceOf } from '../observe/error-sources.ts';
-import { confirmTopics } from '../partition/confirm-topics.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { recordMoveBack } from '../partition/reading.ts';
@@ -9,10 +8,10 @@ import { type Lookup, resetPositionOf, startAt } from './start-at.ts';
 
 /** Repositions partitions whose next offset is not in the log. */
 export async function reposition(lookup: Lookup, led: readonly Partition[]): Promise<void> {
-  const { errors, observer, onRemovedMessages, runtime, untagged } = lookup;
+  const { cluster, errors, observer, onRemovedMessages, runtime, untagged } = lookup;
   const [firsts, ends] = await Promise.all([positionsAt(lookup, led, 'earliest'), positionsAt(lookup, led, 'latest')]);
   // These may be the offsets of a recreated topic.
-  await confirmTopics(lookup, led);
+  await cluster.refreshAfterNow();
   for (const partition of led) {
     const { name, commits, fetching, handling } = partition;
     const first = firsts.get(name);

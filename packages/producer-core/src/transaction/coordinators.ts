@@ -15,6 +15,8 @@ import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { actionFor, decidingCode, type ErrorAction, type Operation } from './error-actions.ts';
 import type { CoordinatorRequest } from './requests.ts';
 
+const { UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
+
 /** A producer's requests reach a coordinator in their order. */
 const connection = 'transactions';
 
@@ -71,7 +73,7 @@ export class Coordinators {
   }
 
   async #attempt<Q extends Fields, R extends Fields>(
-    { api, body, operation, errorCodes, to, versions }: CoordinatorRequest<Q, R>,
+    { api, body, consumedTopics, operation, errorCodes, to, versions }: CoordinatorRequest<Q, R>,
     untilMs: number,
   ): Promise<Attempt<R>> {
     const { requestTimeoutMs, runtime } = this.#options;
@@ -86,6 +88,9 @@ export class Coordinators {
       const errorCode = decidingCode(operation, errorCodes(response));
       if (errorCode === protocolErrorCodes.NONE) return { action: 'done', body: response };
       const classified = classify(operation, errorCode, api.name);
+      // The request names the topic, so a retry could overwrite the group's offset in a recreated one.
+      if (errorCode === UNKNOWN_TOPIC_OR_PARTITION && consumedTopics && (await this.#isAnyMissing(consumedTopics)))
+        return { ...classified, action: 'abort' };
       // A coordinator that loses its partition while writing the commit also returns these codes, and its successor may complete
       // the commit.
       if (operation === 'commit' && ['again', 'elsewhere'].includes(classified.action)) this.undecided.add(operation);
@@ -99,6 +104,11 @@ export class Coordinators {
       if (isSent && lost.sent !== 'no') this.undecided.add(operation);
       return { action: 'elsewhere', error: lost };
     }
+  }
+
+  async #isAnyMissing(names: readonly string[]): Promise<boolean> {
+    const { topics } = await outsideCallers(() => this.#transport.metadata(names, { allowAutoTopicCreation: false }));
+    return topics.some(({ errorCode }) => errorCode === UNKNOWN_TOPIC_OR_PARTITION);
   }
 
   async #find(

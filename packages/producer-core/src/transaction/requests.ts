@@ -24,6 +24,8 @@ export interface CoordinatorRequest<Q extends Fields, R extends Fields> {
   /** `null`: any broker. */
   readonly to: CoordinatorKey | null;
   readonly body: Given<ValueOf<Q>>;
+  /** The topics whose offsets it commits. */
+  readonly consumedTopics?: readonly string[];
   errorCodes(response: ValueOf<R>): readonly number[];
 }
 
@@ -120,6 +122,7 @@ export const txnOffsetCommitRequest = (
         })),
       })),
     },
+    consumedTopics: [...new Set(offsets.map(({ topic }) => topic))],
     errorCodes: ({ topics }) => topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode)),
   });
 

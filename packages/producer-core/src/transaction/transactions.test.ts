@@ -388,6 +388,16 @@ describe('X7: offsets of what was consumed', () => {
     },
   );
 
+  test.each([
+    ['has not reached the coordinator is retried', 'invoices', ['TxnOffsetCommit', 'commit']],
+    ['was deleted aborts, since a retry could reach its successor', 'orders', ['abort']],
+  ])('the offset of a topic that %s', async (_, topic, following) => {
+    const bench = await transactionBench(2);
+    bench.transport.next('TxnOffsetCommit', 'UNKNOWN_TOPIC_OR_PARTITION');
+    await Promise.allSettled([run(bench, (tx) => tx.consumed(group, [{ topic, partition: 0, offset: 1n }]))]);
+    expect(bench.transport.requestNames()).toEqual(['TxnOffsetCommit', ...following]);
+  });
+
   test('leader epoch, metadata and an explicit next offset are committed as given', async () => {
     const bench = await transactionBench(2);
     await run(bench, (tx) => {
