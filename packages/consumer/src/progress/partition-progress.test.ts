@@ -66,3 +66,11 @@ test.each([
   sample(0);
   expect(sample(40_000)).toMatchObject({ cause });
 });
+
+test('H1: a partition whose position is being looked up again is not caught up', () => {
+  const progress = new PartitionProgress(0, 0);
+  progress.noteEnds({ highWatermark: 3, readableTo: 3 }, 0);
+  const facts = { state: 'starting', position: 6, ...progress.lagAt(6, 0) } as PartitionFacts;
+  progress.sample(facts, 0);
+  expect(progress.sample(facts, 5_000)).toMatchObject({ cause: 'starting' });
+});

@@ -74,7 +74,7 @@ export class PartitionProgress {
       this.#noteFine(nowMs);
     }
     if (position >= 0) this.#position = position;
-    if (lag === 0 && behindTransaction === 0 && !facts.isInHandler) {
+    if (lag === 0 && behindTransaction === 0 && !facts.isInHandler && facts.state !== 'starting') {
       this.#noteFine(Math.max(this.#fineAtMs, this.endsAtMs));
       return null;
     }
