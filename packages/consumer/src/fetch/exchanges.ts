@@ -186,7 +186,7 @@ export class Exchanges {
       const found = response.of(target);
       partition.buffer.budget.change(state.account, -reservedBytes);
       // A session reports these only once, so they count even if the position has changed.
-      if (found?.errorCode === NONE) this.#noteOffsets(state, found);
+      if (found?.errorCode === NONE) this.#noteOffsets(state, found, nowMs);
       if (!state.awaits(attempt)) hadBatches ||= hasBytes(found);
       else if (found === undefined && isIncremental) this.#succeeded(state, nowMs);
       else if (found === undefined)
@@ -220,11 +220,11 @@ export class Exchanges {
     }
   }
 
-  #noteOffsets({ partition }: FetchState, response: PartitionResponse): void {
+  #noteOffsets({ partition }: FetchState, response: PartitionResponse, nowMs: number): void {
     const { highWatermark, lastStableOffset } = response;
     const isStableOnly = this.#parts.isolation === 'read_committed' && lastStableOffset >= 0n;
     const readableTo = Number(isStableOnly ? lastStableOffset : highWatermark);
-    partition.fetching.noteEnds({ highWatermark: Number(highWatermark), readableTo });
+    partition.fetching.noteEnds({ highWatermark: Number(highWatermark), readableTo }, nowMs);
   }
 
   #succeeded({ partition }: FetchState, nowMs: number): void {

@@ -22,6 +22,7 @@ export class FetchingState {
   #validatedBy: Leader | null = null;
   #truncatedAt: Position | null = null;
   #ends = noEnds;
+  #endsAtMs = Number.NEGATIVE_INFINITY;
   #isSuspended = true;
   #bufferedFrom = -1;
   /** When the first of the evicted batches of a retry topic is due, on the wall clock. */
@@ -54,6 +55,11 @@ export class FetchingState {
   /** As of the last fetch. */
   get ends(): Ends {
     return this.#ends;
+  }
+
+  /** When a fetch response reported them. */
+  get endsAtMs(): number {
+    return this.#endsAtMs;
   }
 
   /** It is not fetched, because its worker cannot take more records. */
@@ -92,7 +98,8 @@ export class FetchingState {
     this.#truncatedAt = at;
   }
 
-  noteEnds(ends: Ends): void {
+  noteEnds(ends: Ends, nowMs: number): void {
+    this.#endsAtMs = nowMs;
     this.#ends = ends;
   }
 

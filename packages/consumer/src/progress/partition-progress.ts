@@ -46,11 +46,11 @@ export class PartitionProgress {
   }
 
   /** Only a change proves that a fetch has reported them: a partition that is not fetched keeps its last ones. */
-  noteFetched({ highWatermark, readableTo }: Ends, nowMs: number): void {
+  noteFetched({ highWatermark, readableTo }: Ends, atMs: number): void {
     const fetched = this.#fetched;
     if (readableTo < 0 || (highWatermark === fetched.highWatermark && readableTo === fetched.readableTo)) return;
     this.#fetched = { highWatermark, readableTo };
-    this.noteEnds(this.#fetched, nowMs);
+    if (atMs >= this.endsAtMs) this.noteEnds(this.#fetched, atMs);
   }
 
   noteEnds(ends: Ends, nowMs: number): void {

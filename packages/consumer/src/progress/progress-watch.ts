@@ -137,7 +137,7 @@ export class ProgressWatch {
     const fetchWaitMs = fetchMinBytes > 1 ? fetchMaxWaitMs : 0;
     const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs, fetchWaitMs);
     this.#progress.set(partition.name, progress);
-    progress.noteFetched(partition.fetching.ends, nowMs);
+    progress.noteFetched(partition.fetching.ends, partition.fetching.endsAtMs);
     const { state, buffer, commits, handling } = partition;
     const { handledTo: position } = handling;
     const { transaction, isWaitingForSlot, isWaitingForStore } = handling.current;

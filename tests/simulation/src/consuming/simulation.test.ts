@@ -82,6 +82,8 @@ test.each([
   ],
   ['the checker accepts a lag that a leader reported between the last poll and its death', 'stalls', 361_090_757],
   ['H1: an open transaction remains the cause while end offset lookups fail', 'stalls', 30_000_215],
+  ['H1: end offsets expire by the time of their fetch response', 'stalls', 40_002_858],
+  ['X7: a retried offset commit does not reach a recreated topic', 'operations', 40_001_579],
   ['the checker accepts a lag from a leader that every later poll found dead', 'stalls', 30_004_617],
   ['the checker allows for the rebalance after the coordinator was unreachable', 'rough', 30_001_125],
   ['the checker allows for the rebalance after metadata was unreachable', 'stalls', 20_005_945],
