@@ -49,6 +49,7 @@ export class SimulatedDatabase {
   #downUntilMs = 0;
   /** Partitions whose stored offset was lost at some time. */
   readonly #rolledBack = new Set<string>();
+  readonly deletedTopicIds = new Set<string | null>();
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime;
@@ -151,6 +152,10 @@ export class SimulatedDatabase {
   }
 
   #commit(open: OpenTransaction): void {
+    // An expelled member's transaction for a deleted topic takes the row of the recreated one.
+    for (const [row, { topicId }] of open.offsets)
+      if (this.deletedTopicIds.has(topicId) && (this.#offsets.get(row)?.topicId ?? topicId) !== topicId)
+        this.#rolledBack.add(row);
     this.#log.push(open);
     this.#apply(open);
     this.#open.delete(open);

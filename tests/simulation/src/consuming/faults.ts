@@ -41,9 +41,13 @@ export class ConsumingFaults {
   }
 
   start(): void {
-    const { cluster, plan, coverage } = this.#world;
+    const { cluster, plan, coverage, database } = this.#world;
     const where = plan.effects === 'transactions' ? 'with' : 'without';
     cluster.onEvent(() => coverage.add(`operation: commit held back ${where} transactions`), ['request-held-back']);
+    cluster.onEvent(
+      (event) => event.type === 'topic-deleted' && database.deletedTopicIds.add(event.topicId),
+      ['topic-deleted'],
+    );
     for (const [kind, gapMs] of Object.entries(this.#world.plan.faultGapsMs))
       void this.#injectRepeatedly(kind as ConsumingFault, gapMs);
   }

@@ -1,7 +1,19 @@
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { createProducer, type Producer, type ProducerRecord } from '@sendonce/producer-core';
+import type { Runtime } from '@sendonce/producer-core/transport';
 import { Rng } from '../rng.ts';
 import { type ConsumingWorld, pauseFor, quiet } from './world.ts';
+
+function producerIn({ cluster, plan }: ConsumingWorld, runtime: Runtime): Promise<Producer> {
+  return createProducer({
+    transport: cluster.transport(),
+    runtime,
+    // It has to see that topics grow.
+    metadataMaxAgeMs: 1_000,
+    batchSize: plan.valueBytes || undefined,
+    logger: quiet,
+  });
+}
 
 /** Produces the records that the group consumes. */
 export class Workload {
@@ -18,14 +30,7 @@ export class Workload {
   /** Resolves when the plan's history is in the log. */
   static async start(world: ConsumingWorld): Promise<Workload> {
     const runtime = world.runtime.fork('sending');
-    const producer = await createProducer({
-      transport: world.cluster.transport(),
-      runtime,
-      // It has to see that topics grow.
-      metadataMaxAgeMs: 1_000,
-      batchSize: world.plan.valueBytes || undefined,
-      logger: quiet,
-    });
+    const producer = await producerIn(world, runtime);
     const workload = new Workload(world, producer, new Rng(() => runtime.random()));
     workload.#enqueue(world.plan.history);
     await producer.flush();
@@ -45,10 +50,14 @@ export class Workload {
 
   /** Half of the runs end with a record in each partition, which shows one that nobody reads. In the others, idle partitions must recover too. */
   async finish(): Promise<void> {
-    const { plan, ledger } = this.#world;
-    for (const { topic, partition } of this.#rng.chance(0.5) ? ledger.partitionsOf(plan.topics) : [])
-      this.#producer.enqueue({ ...this.#record(topic, null), partition });
+    const { plan, ledger, runtime } = this.#world;
+    const isEachWritten = this.#rng.chance(0.5);
     await this.#producer.close();
+    if (!isEachWritten) return;
+    // The first producer may not know a partition that has just been added.
+    await using last = await producerIn(this.#world, runtime.fork('last records'));
+    for (const { topic, partition } of ledger.partitionsOf(plan.topics))
+      last.enqueue({ ...this.#record(topic, null), partition });
   }
 
   #enqueue(count: number): void {
