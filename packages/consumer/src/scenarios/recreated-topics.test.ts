@@ -286,6 +286,23 @@ test.each([
   });
 });
 
+test("a row that the recreated topic's owner has taken is not reported as lost", async () => {
+  const group = new Scenario();
+  await group.play(async () => {
+    await group.fill(numbers(5));
+    const dedup = storingOffsets();
+    const consumer = await group.consume({ groupProtocol: 'classic', dedup, handle: group.handle });
+    await group.until(() => group.committed() === 5);
+    consumer.pause();
+    await group.pause(1_000);
+    await group.recreate();
+    const [row] = await dedup.offsets!(['payments']);
+    Object.assign(row!, { topicId: (await group.cluster.transport().metadata(['payments'])).topics[0]!.topicId });
+    await group.pause(settleMs);
+    expect(group.eventsOf('store-behind')).toEqual([]);
+  });
+});
+
 test('a paused partition stays paused in the recreated topic', async () => {
   const group = new Scenario();
   const partitions = [{ topic: 'payments', partition: 0 }];

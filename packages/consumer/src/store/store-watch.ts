@@ -51,9 +51,9 @@ export class StoreWatch {
     this.#wakeUp.notify();
   }
 
-  /** Compares the partitions with the database, and rewinds those that are ahead of it. Rejects if the database can't be read. */
+  /** Compares the partitions with the database, and rewinds those that are ahead of it. Rejects if the database or the metadata can't be read. */
   async check(partitions: readonly Partition[]): Promise<void> {
-    const { dedup, groupId, runtime } = this.#parts;
+    const { cluster, dedup, groupId, runtime } = this.#parts;
     // Copied first: a transaction that commits during the query may be missing from its result.
     const before = partitions.flatMap((partition) => {
       const { reading } = partition.commits;
@@ -62,6 +62,9 @@ export class StoreWatch {
     });
     if (before.length === 0) return;
     const offsets = await dedup!.offsets!([...new Set(before.map(({ partition }) => partition.topic))]);
+    // The topic may have been recreated unnoticed, and its new owner taken the row. Fresh metadata then ends the partition.
+    const isTaken = (of: Partition): boolean => offsets.some((each) => isRowOf(each, of) && !isOffsetOf(each, of));
+    if (before.some(({ partition }) => isTaken(partition))) await cluster.refreshAfterNow();
     for (const { partition, reading, handledTo, pass } of before) {
       if (pass.isCancelled) continue;
       const stored = offsets.find((each) => isOffsetOf(each, partition));
@@ -81,7 +84,10 @@ function forgetReplicated(partition: Partition, nowMs: number): void {
   }
 }
 
-function isOffsetOf({ topic, partition, topicId }: EffectOffset, of: Partition): boolean {
-  const isSameTopic = topicId === null || of.topicId === undefined || topicId === of.topicId;
-  return topic === of.topic && partition === of.partition && isSameTopic;
+function isRowOf({ topic, partition }: EffectOffset, of: Partition): boolean {
+  return topic === of.topic && partition === of.partition;
+}
+
+function isOffsetOf(row: EffectOffset, of: Partition): boolean {
+  return isRowOf(row, of) && (row.topicId === null || of.topicId === undefined || row.topicId === of.topicId);
 }
