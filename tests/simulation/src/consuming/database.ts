@@ -63,6 +63,12 @@ export class SimulatedDatabase {
     return Math.max(0, ...this.#log.map(({ effects }) => effects.length));
   }
 
+  /** Not one of a deleted topic. */
+  offsetOf(partition: Pick<StoredOffset, 'topic' | 'partition'>): StoredOffset | undefined {
+    const stored = this.#offsets.get(rowOf(partition));
+    return stored && this.deletedTopicIds.has(stored.topicId) ? undefined : stored;
+  }
+
   hasLostOffsetOf(partition: Pick<StoredOffset, 'topic' | 'partition'>): boolean {
     return this.#rolledBack.has(rowOf(partition));
   }

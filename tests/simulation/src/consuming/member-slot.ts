@@ -12,7 +12,10 @@ export async function runSlot(world: ConsumingWorld, slot: number): Promise<Memb
   let deployment: Deployment = { topics: subscription(), instance: `seat-${slot}`, isStatic: slot < plan.staticSlots };
   for (let incarnation = 1; ; incarnation++) {
     await pauseFor(world, rng.gapMs(500));
-    const member = await startMember(world, `member ${slot}.${incarnation}`, deployment);
+    const member = await startMember(world, `member ${slot}.${incarnation}`, {
+      ...deployment,
+      isSuccessor: incarnation > 1,
+    });
     if (deployment.isStatic && incarnation > 1) coverage.add('operation: static member restarted');
     await pauseFor(world, Math.min(rng.gapMs(plan.lifetimeMs), plan.durationMs - runtime.monotonicMs()));
     if (runtime.monotonicMs() >= plan.durationMs) return [member];
@@ -47,5 +50,15 @@ export async function startMember(world: ConsumingWorld, name: string, deploymen
       member.kill();
       await pauseFor(world, 1_000);
     }
+  }
+}
+
+/** A JoinGroup that arrives after its process has ended fences the static successor. No client can prevent that; a supervisor restarts it. */
+export async function restartFenced(world: ConsumingWorld, members: Member[]): Promise<void> {
+  if (world.plan.faultGapsMs.delayRequest === undefined) return;
+  for (const [index, member] of members.entries()) {
+    if (!member.isFenced || !member.deployment.isSuccessor) continue;
+    await member.close();
+    members[index] = await startMember(world, `${member.name} again`, member.deployment);
   }
 }

@@ -25,6 +25,8 @@ export interface Deployment {
   /** Stays the same over restarts. */
   readonly instance: string;
   readonly isStatic: boolean;
+  /** An earlier process had the same instance. */
+  readonly isSuccessor?: boolean;
 }
 
 /** What the plan's `effects` add to a handler's context. */
@@ -47,6 +49,8 @@ export class Member implements RunningMember {
   readonly started = new Set<PartitionLedger>();
   readonly recoveredAtMs = new Map<string, number>();
   awakeSinceMs = 0;
+  /** Another process has taken its instance ID, so it has to be restarted. */
+  isFenced = false;
   /** Messages whose latest attempt failed, by value. */
   readonly #failing = new Map<string, PartitionLedger>();
   readonly #process: SimulatedProcess;
@@ -265,12 +269,23 @@ export class Member implements RunningMember {
     });
   }
 
+  /** A stored offset has no leader epoch. Without a commit in Kafka, nothing shows that the log was truncated below it. */
+  #excuseUnverifiable(at: TopicPartition): void {
+    const { cluster, database, ledger } = this.#world;
+    const partition = ledger.partition(at);
+    const stored = partition.wasTruncated ? database.offsetOf(at) : undefined;
+    if (stored !== undefined && cluster.committedOffset(groupId, at.topic, at.partition) === null)
+      partition.excuseBefore(Number(stored.nextOffset));
+  }
+
   #onEvent(event: ConsumerEvent): void {
     const { coverage, trace, ledger, database } = this.#world;
     const { type, ...details } = event;
     coverage.add(`event: ${type}`);
     trace.note(this.name, () => `${type} ${JSON.stringify(details, showBigInt)}`);
     if (event.type === 'trouble-ended') this.recoveredAtMs.set(event.source!, this.#world.runtime.monotonicMs());
+    if (event.type === 'trouble' && event.reason.includes('FENCED_INSTANCE_ID')) this.isFenced = true;
+    if (event.type === 'partitions-assigned') for (const each of event.partitions) this.#excuseUnverifiable(each);
     if ('partitions' in event) {
       const partitions = event.partitions.map((each) => ledger.partition(each));
       if (event.type !== 'partitions-assigned') this.#release(partitions);

@@ -178,8 +178,9 @@ function withLifetimes(plan: ConsumingPlan, rng: Rng): ConsumingPlan {
   return {
     ...plan,
     ...(rng.chance(0.3) && recreation),
-    // The offsets of a topic that no member subscribes to any more are meant to expire.
-    ...(plan.topics.length === 1 && rng.chance(0.2) && { offsetsRetentionMs: 60_000 }),
+    // The offsets of a topic that no member subscribes to any more are meant to expire, and so are those of a group that waits
+    // longer than this for a dead member's session.
+    ...(plan.topics.length === 1 && rng.chance(0.2) && { offsetsRetentionMs: 90_000 }),
   };
 }
 

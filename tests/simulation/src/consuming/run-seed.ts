@@ -8,7 +8,8 @@ import { committedView } from '../transactions/committed-view.ts';
 import { SimulatedNetwork } from '../wire/simulated-network.ts';
 import { SimulatedDatabase } from './database.ts';
 import { ConsumingFaults } from './faults.ts';
-import { runSlot, startMember } from './member-slot.ts';
+import type { Member } from './member.ts';
+import { restartFenced, runSlot, startMember } from './member-slot.ts';
 import { MessageLedger } from './message-ledger.ts';
 import { type ConsumingMode, planConsuming } from './plan.ts';
 import { watchGroupOffsets } from './watch-commits.ts';
@@ -118,7 +119,7 @@ async function live(world: ConsumingWorld): Promise<void> {
     coverage.add('operation: members ended with different subscriptions');
   // Frozen members wake up, and the sessions of dead ones end.
   if (plan.mode !== 'operations') await pauseFor(world, plan.sessionTimeoutMs * 2);
-  await catchUp(world, subscribed);
+  await catchUp(world, members, subscribed);
   if (plan.offsetsRetentionMs !== undefined) {
     await pauseFor(world, plan.offsetsRetentionMs + restartMs);
     await Promise.all(members.splice(0).map((member) => member.close()));
@@ -126,7 +127,7 @@ async function live(world: ConsumingWorld): Promise<void> {
     members.push(await startMember(world, 'restarted', { topics: plan.topics, instance: 'last', isStatic: false }));
     coverage.add('operation: restarted after idling beyond the retention of offsets');
     await pauseFor(world, restartMs);
-    await catchUp(world, subscribed);
+    await catchUp(world, members, subscribed);
   }
   watching.end();
   standstills.end();
@@ -135,10 +136,13 @@ async function live(world: ConsumingWorld): Promise<void> {
   ledger.checkEffectsOnce(effectsOf(world));
 }
 
-async function catchUp(world: ConsumingWorld, topics: readonly string[]): Promise<void> {
+async function catchUp(world: ConsumingWorld, members: Member[], topics: readonly string[]): Promise<void> {
   const { plan, runtime, ledger } = world;
   const deadlineMs = runtime.monotonicMs() + catchUpMaxMs[plan.mode];
-  while (backlog(world, topics).length > 0 && runtime.monotonicMs() < deadlineMs) await pauseFor(world, 250);
+  while (backlog(world, topics).length > 0 && runtime.monotonicMs() < deadlineMs) {
+    await restartFenced(world, members);
+    await pauseFor(world, 250);
+  }
   for (const { property, message } of backlog(world, topics)) ledger.report(property, message);
 }
 

@@ -13,6 +13,8 @@ const freshMs = 25_000;
 const listedMs = 15_000;
 /** Timeouts and backoffs make an error outlast the fault by so long. */
 const errorLingerMs = 45_000;
+/** If its abort was lost, a transaction's offsets stay pending until the coordinator times it out. */
+const transactionLingerMs = 75_000;
 
 const explained = 'H1 health gives the reason why a partition with available records stands still';
 const trueReasonRule = 'H1 the reason that health gives is true';
@@ -105,14 +107,14 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
   const report = (): void => ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
   if (world.plan.groupProtocol === 'classic') report();
   else
-    void hidesDeadMember(world).then((isHidden) => {
+    void hidesDeadMember(world, partition).then((isHidden) => {
       if (isHidden) world.turnover.hasNewcomer = false;
       else report();
     });
 }
 
-/** A dead member's delayed heartbeat may confirm the newcomer's epoch. The group is then stable, and no member can know better. */
-async function hidesDeadMember({ cluster, members }: ConsumingWorld): Promise<boolean> {
+/** A dead member's delayed heartbeat may confirm the newcomer's epoch. It then holds the partition like a live one, and no member can know better. */
+async function hidesDeadMember({ cluster, members }: ConsumingWorld, orphan: PartitionLedger): Promise<boolean> {
   const alive = members.size;
   const transport = cluster.transport();
   const options = { timeoutMs: pollMs, connection: 'checker' };
@@ -126,7 +128,13 @@ async function hidesDeadMember({ cluster, members }: ConsumingWorld): Promise<bo
     .catch(describe)
     .catch(() => undefined);
   await transport.close();
-  return group?.groupState === 'Stable' && group.members.length > alive;
+  if (group === undefined || group.members.length <= alive) return false;
+  const current = group.members.filter(({ memberEpoch }) => memberEpoch === group.groupEpoch);
+  const held = current.flatMap(({ assignment }) => assignment.topicPartitions);
+  return (
+    group.groupState === 'Stable' ||
+    held.some(({ topicName, partitions }) => topicName === orphan.topic && partitions.includes(orphan.partition))
+  );
 }
 
 interface Claim {
@@ -199,6 +207,7 @@ function isLagTrue(
   return lag >= Math.min(...lags) && lag <= Math.max(...lags, latest);
 }
 
-function isDisturbed({ runtime, disturbances }: ConsumingWorld): boolean {
-  return disturbances.ongoing > 0 || runtime.monotonicMs() - disturbances.endedAtMs < errorLingerMs;
+function isDisturbed({ plan, runtime, disturbances }: ConsumingWorld): boolean {
+  const lingerMs = plan.effects === 'transactions' ? transactionLingerMs : errorLingerMs;
+  return disturbances.ongoing > 0 || runtime.monotonicMs() - disturbances.endedAtMs < lingerMs;
 }
