@@ -42,8 +42,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: 'const handling = pipeline.runOne(',
-        replace: 'partition.handling.handledMessage(message); committer.schedule(); const handling = pipeline.runOne(',
+        find: 'const handling = this.#start(',
+        replace: 'this.#finish(messages[index]!, pass); const handling = this.#start(',
       },
     ],
   },
@@ -68,8 +68,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: 'if (!(await failureHandler.settle(message, thrown, pass))) return;',
-        replace: 'void failureHandler.settle(message, thrown, pass);',
+        find: 'if (!(await this.#parts.failureHandler.settle(messages[index]!, thrown, pass))) return;',
+        replace: 'void this.#parts.failureHandler.settle(messages[index]!, thrown, pass);',
       },
     ],
   },
