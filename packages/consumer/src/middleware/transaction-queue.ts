@@ -41,12 +41,11 @@ export class TransactionQueue implements TransactionRunner {
         // The partition may have been revoked while this was queued.
         context.signal.throwIfAborted();
         await work(tx);
-        running.phase = 'ending';
-        await this.#requireSameTopic(partition);
-        tx.consumed(context.group, messages);
       } finally {
         running.phase = 'ending';
       }
+      await this.#requireSameTopic(partition);
+      tx.consumed(context.group, messages);
     };
     try {
       await this.#enqueue(withOffsets, undefined, () => {

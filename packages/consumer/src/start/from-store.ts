@@ -94,7 +94,7 @@ function resume(
   if (offset === null) return false;
   const state = { ...inherited, created: created ?? uncommittedCreation(parts, partition, ofGroup) };
   startAt(parts, partition, verifiable(offset, ofGroup, end), state);
-  if (reading !== null && hasLost(stored, ofGroup!, groupId))
+  if (reading !== null && hasLost(stored, reading, ofGroup!.offset, groupId))
     reportBehind(parts, partition, reading.storedTo, stored, offset);
   return true;
 }

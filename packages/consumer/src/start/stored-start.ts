@@ -70,9 +70,9 @@ export function isOfLaterOwner(stored: EffectOffset | undefined, reading: Commit
   return stored !== undefined && isOfGroup(stored, groupId) && ordinal > 0 && ordinalOf(stored.reader) > ordinal;
 }
 
-/** Whether the database has lost an effect that the group's commit knows of. After a seek or truncation, a row that is newer than the commit may be lower. */
-export function hasLost(stored: EffectOffset, { offset, reading }: GroupOffset, groupId: string): boolean {
-  if (reading === null || isOfLaterOwner(stored, reading, groupId)) return false;
+/** Whether the database has lost an effect that the group's commit of `offset` knows of. After a seek or truncation, a row that is newer than the commit may be lower. */
+export function hasLost(stored: EffectOffset, reading: CommittedReading, offset: number, groupId: string): boolean {
+  if (isOfLaterOwner(stored, reading, groupId)) return false;
   const expected = stored.reader === readerOf(reading, groupId) ? Math.min(reading.storedTo, offset) : reading.storedTo;
   return lostFrom(stored, reading, expected, groupId) !== null;
 }

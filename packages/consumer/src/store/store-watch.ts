@@ -1,4 +1,5 @@
 import type { EffectOffset } from '../model/deduplicator.ts';
+import { nameOf } from '../model/topic-partition.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Parts } from '../partition/parts.ts';
 import { rewind } from '../start/from-store.ts';
@@ -62,12 +63,13 @@ export class StoreWatch {
     });
     if (before.length === 0) return;
     const offsets = await dedup!.offsets!([...new Set(before.map(({ partition }) => partition.topic))]);
+    const rows = Map.groupBy(offsets, nameOf);
     // The topic may have been recreated unnoticed, and its new owner taken the row. Fresh metadata then ends the partition.
-    const isTaken = (of: Partition): boolean => offsets.some((each) => isRowOf(each, of) && !isOffsetOf(each, of));
-    if (before.some(({ partition }) => isTaken(partition))) await cluster.refreshAfterNow();
+    if (before.some(({ partition }) => rows.get(partition.name)?.some((row) => !isSameTopic(row, partition))))
+      await cluster.refreshAfterNow();
     for (const { partition, reading, handledTo, pass } of before) {
       if (pass.isCancelled) continue;
-      const stored = offsets.find((each) => isOffsetOf(each, partition));
+      const stored = rows.get(partition.name)?.find((row) => isSameTopic(row, partition));
       const offset = rewindOffset(stored, reading, handledTo, groupId);
       if (offset !== null) rewind(this.#parts, partition, offset, stored);
       else forgetReplicated(partition, runtime.wallClockMs());
@@ -84,10 +86,6 @@ function forgetReplicated(partition: Partition, nowMs: number): void {
   }
 }
 
-function isRowOf({ topic, partition }: EffectOffset, of: Partition): boolean {
-  return topic === of.topic && partition === of.partition;
-}
-
-function isOffsetOf(row: EffectOffset, of: Partition): boolean {
-  return isRowOf(row, of) && (row.topicId === null || of.topicId === undefined || row.topicId === of.topicId);
+function isSameTopic({ topicId }: EffectOffset, of: Partition): boolean {
+  return topicId === null || of.topicId === undefined || topicId === of.topicId;
 }
