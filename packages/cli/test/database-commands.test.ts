@@ -33,6 +33,7 @@ test('a failed outbox row is diagnosed and released without SQL', async () => {
     client,
     ['x'.repeat(5_000), 'second', 'third'].map((value) => ({ topic: 'orders', key, value })),
   );
+  await outbox.add(client, { topic: 'orders', key, value: 'delayed', delayMs: 3_600_000 });
   await client.query('COMMIT').finally(() => client.release());
   const cluster = createMemoryCluster({ topics: { orders: { maxMessageBytes: 1_000 } } });
   await using producer = await createProducer({ transport: cluster.transport(), logger });
@@ -43,6 +44,7 @@ test('a failed outbox row is diagnosed and released without SQL', async () => {
   expect((await doctor('', environment)).statuses['postgres.failed-rows']).toBe('failed');
   const { out } = await sendonce('outbox status', environment);
   expect(out).toMatch(/^sendonce.sendonce_outbox: 3 rows waiting, the oldest for \d+s; 1 failed/);
+  expect(out).toContain('Delayed events: 1.');
   expect(out).toMatch(/^1 +orders +Müller\\u\{1b\}\[2J\\u\{9b\}\\u\{a\} +2 .*TOO_LARGE/m);
   expect((await sendonce('outbox status --json', environment)).out).not.toContain('\u009b');
 

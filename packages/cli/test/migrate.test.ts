@@ -127,7 +127,7 @@ test('--check names pending migrations, dropped objects and missing privileges, 
     expect([code, JSON.parse(out).missingPrivileges]).toEqual([1, lacking]);
   }
   await owner.query(
-    'DELETE FROM sendonce.sendonce_outbox_versions WHERE version = 3; DROP VIEW sendonce.sendonce_dedup_keys',
+    'DELETE FROM sendonce.sendonce_outbox_versions WHERE version >= 3; DROP VIEW sendonce.sendonce_dedup_keys',
   );
   expect(await migrate('--check')).toMatchObject({
     code: 1,

@@ -6,7 +6,7 @@ import type { Producer } from '@sendonce/producer-core';
 import type { ConsumeOptions } from './consuming/options.ts';
 import type { ClientHealth } from './health.ts';
 import type { Topics } from './kafka/topics.ts';
-import type { KeyStore, Publish, SqlClient, TransactionContext } from './model/context.ts';
+import type { Cancel, KeyStore, Publish, SqlClient, TransactionContext } from './model/context.ts';
 import type { Subscription, TopicNames } from './typed-topics/types.ts';
 
 export interface ClientCloseOptions {
@@ -31,6 +31,8 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   transaction<T>(work: (context: TransactionContext<Sql>) => T | Promise<T>): Promise<T>;
   /** Publishes events on their own, or with `{ transaction }` in your ORM's transaction. In a handler, use the `publish` of its context. */
   readonly publish: Publish;
+  /** Cancels a delayed event on its own, or with `{ transaction }` in your ORM's transaction. In a handler, use the `cancel` of its context. */
+  readonly cancel: Cancel;
   /** Starts a consumer, which runs until it or the client is closed. */
   consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(
     options: ConsumeOptions<Value, Sql, Store, Subscribed>,
@@ -43,7 +45,7 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   ensureTopics(topics: Topics): Promise<void>;
   /**
    * Resolves when the outbox is empty and this client's consumers have caught up, also with the events that their handlers publish. Rejects with
-   * `NOT_IDLE`, which says what is left.
+   * `NOT_IDLE`, which says what is left. It does not wait for delayed events: call `outbox.makeDue()` first.
    */
   idle(options?: IdleOptions): Promise<void>;
   health(): ClientHealth;

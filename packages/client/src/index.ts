@@ -12,6 +12,8 @@ export type { ClientHealth, ClientState } from './health.ts';
 export type { TopicOptions, Topics } from './kafka/topics.ts';
 export type {
   BatchContext,
+  Cancel,
+  CancelOptions,
   HandlerContext,
   KeyStore,
   Publish,

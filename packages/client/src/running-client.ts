@@ -14,7 +14,7 @@ import { type ClientHealth, type ClientState, healthOf } from './health.ts';
 import { untilIdle } from './idle.ts';
 import { isOutage } from './kafka/outage.ts';
 import { ensureTopics, readTopics, type Topics } from './kafka/topics.ts';
-import type { KeyStore, Publish } from './model/context.ts';
+import type { Cancel, KeyStore, Publish } from './model/context.ts';
 import type { Log } from './model/log.ts';
 import { Deadline } from './model/time.ts';
 import { Publisher } from './publishing/publisher.ts';
@@ -72,6 +72,8 @@ export class RunningClient implements Client {
     );
 
   readonly publish: Publish = (events, options) => this.#whileOpen(() => this.#publisher.publish(events, options));
+
+  readonly cancel: Cancel = (key, options) => this.#whileOpen(() => this.#publisher.cancel(key, options));
 
   readonly consume = async (given: object, adapter?: unknown): Promise<Consumer> => {
     const options = readConsumeOptions(given as ConsumeOptions, this.#keyStore);

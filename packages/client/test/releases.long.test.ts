@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createOutbox } from '@sendonce/outbox';
 import { startKafka } from '@sendonce/test-services';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { useDatabases } from './databases.testkit.ts';
@@ -89,6 +90,11 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   await upgraded.works();
   await first.works();
   expect(await outboxVersion()).toBeGreaterThan(2);
+  const outbox = createOutbox({ pool, table: 'sendonce.sendonce_outbox' });
+  const transaction = await pool.connect();
+  await transaction.query('BEGIN');
+  await outbox.add(transaction, { topic: `${prefix}-orders`, key: 'early', value: 'ordered', delayMs: 3_600_000 });
+  await transaction.query('COMMIT').finally(() => transaction.release());
   await first.run('close');
   await upgraded.works();
 
@@ -106,6 +112,7 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   await last.works();
   await expectEachOnce(last);
   await last.run('close');
+  expect((await outbox.stats()).delayed, 'no relay has published the delayed event').toBe(1);
   warnings.delete(`${earlier}: SENDONCE_OUTBOX_BACKLOG`);
   expect([...warnings]).toEqual([]);
 }, 600_000);

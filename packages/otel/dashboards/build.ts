@@ -252,9 +252,10 @@ const rows: readonly Row[] = [
       curve(
         'Backlog',
         'short',
-        'Rows that wait to be published, and those of them that failed. A gap means that no relay can read the table.',
+        'Rows that wait to be published, those of them that failed, and delayed events, which are no backlog. A gap means that no relay can read the table.',
         [`max by (${table}) (sendonce_outbox_backlog{${inJob}} >= 0)`, `waiting {{${table}}}`],
         [`max by (${table}) (sendonce_outbox_failed{${inJob}} >= 0)`, `failed {{${table}}}`],
+        [`max by (${table}) (sendonce_outbox_delayed{${inJob}} >= 0)`, `delayed {{${table}}}`],
       ),
       curve('Oldest row', 's', 'How long it has waited since its commit.', [
         `max by (${table}) (sendonce_outbox_oldest_age{${inJob}} >= 0)`,

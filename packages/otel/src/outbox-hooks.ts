@@ -13,6 +13,7 @@ export interface ObservedRelay {
     readonly canPublish: boolean;
     readonly backlog: number | null;
     readonly oldestAgeMs: number | null;
+    readonly delayed?: number | null;
     readonly failedRows: number | null;
     readonly blockedTopics: readonly unknown[];
   };
@@ -70,6 +71,7 @@ export class OutboxObserver {
       // 0 would claim that the table is empty.
       observe('outboxBacklog', measured?.backlog ?? unknownValue, attributes);
       observe('outboxAge', ageMs === null ? unknownValue : ageMs / 1_000, attributes);
+      observe('outboxDelayed', measured?.delayed ?? unknownValue, attributes);
       observe('outboxFailed', measured?.failedRows ?? unknownValue, attributes);
       observe('outboxTopicsBlocked', all.flatMap(({ blockedTopics }) => blockedTopics).length, attributes);
       observe(

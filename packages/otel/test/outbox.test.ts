@@ -104,19 +104,22 @@ test('the gauges show the backlog, its age and failed rows, and -1 while they ar
   await using producer = await createProducer({ transport: cluster.transport(), logger });
   const read = async (): Promise<number[]> => {
     const collected = await collect();
-    return ['backlog', 'oldest.age', 'failed', 'relays.publishing'].map((name) =>
+    return ['backlog', 'oldest.age', 'failed', 'delayed', 'relays.publishing'].map((name) =>
       collected.sum(`sendonce.outbox.${name}`, { 'sendonce.outbox.table': 'public.sendonce_outbox' }),
     );
   };
   await using relay = outbox.startRelay({ producer, logger });
-  expect(await read()).toEqual([-1, -1, -1, 0]);
+  expect(await read()).toEqual([-1, -1, -1, -1, 0]);
 
   await outbox.ensureSchema();
   await pool.query(
     "INSERT INTO sendonce_outbox (topic, key, partition) VALUES ('payments', 'k', 9), ('payments', 'k', 0)",
   );
   await pool.query("UPDATE sendonce_outbox SET created_at = created_at - interval '1 day'");
-  await expect.poll(read, pollOptions).toEqual([2, expect.closeTo(86_400, -3), 1, 1]);
+  await pool.query(
+    "INSERT INTO sendonce_outbox_v4_delayed (digest, due_at, topic, headers) VALUES ('', 'infinity', 'payments', '[]')",
+  );
+  await expect.poll(read, pollOptions).toEqual([2, expect.closeTo(86_400, -3), 1, 1, 1]);
   await relay.close();
-  expect(await read()).toEqual([-1, -1, -1, 0]);
+  expect(await read()).toEqual([-1, -1, -1, -1, 0]);
 });

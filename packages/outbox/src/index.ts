@@ -1,6 +1,7 @@
 /** A transactional outbox for Postgres and Kafka. */
 
 export type { OutboxClient } from '@sendonce/postgres';
+export type { OutboxRecord } from './model/delay.ts';
 export { type AddOptions, deriveIdempotencyKey } from './model/derived-key.ts';
 export type { BlockedTopic, RelayHealth, RelayState } from './model/health.ts';
 export type { OutboxHooks, RelayInfo } from './model/hooks.ts';

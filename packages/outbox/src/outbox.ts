@@ -1,5 +1,5 @@
 import type { HandlerCall, OutboxClient } from '@sendonce/postgres';
-import type { ProducerRecord } from '@sendonce/producer-core';
+import { digestOf, dueOf, type OutboxRecord, readIdempotencyKey } from './model/delay.ts';
 import { type AddOptions, derivedKey, readMessages } from './model/derived-key.ts';
 import { type NewRow, newRow } from './model/record.ts';
 import type { OutboxSchema, OutboxStats, RowSelector } from './model/rows.ts';
@@ -35,7 +35,14 @@ export interface Outbox {
    * A client outside a transaction rejects with `OUTBOX_NO_TRANSACTION`, and a missing table with `OUTBOX_NOT_MIGRATED`. Other errors of
    * the database are passed on unchanged.
    */
-  add(client: OutboxClient, records: ProducerRecord | readonly ProducerRecord[], options?: AddOptions): Promise<void>;
+  add(client: OutboxClient, records: OutboxRecord | readonly OutboxRecord[], options?: AddOptions): Promise<void>;
+  /**
+   * Removes the delayed record with this `idempotency-key`, in the transaction of `client`. Resolves to `true` if it was still pending: if the
+   * transaction commits, it is never published. Rejects as `add` does.
+   */
+  cancel(client: OutboxClient, idempotencyKey: string): Promise<boolean>;
+  /** For tests: makes every delayed record due now, in the order of their times. Resolves to their number, once they are in the backlog. */
+  makeDue(): Promise<number>;
   /**
    * Starts publishing in the background. Call it in every instance of the service: one relay is active, and the others stand by.
    * @throws {ConfigError} naming the invalid option.
@@ -73,15 +80,20 @@ export function createOutbox(options: OutboxOptions): Outbox {
     inspectSchema: () => table.inspect(),
     async add(client, given, addOptions = {}) {
       if (guard?.refusal) throw guard.refusal;
-      const records: readonly ProducerRecord[] = Array.isArray(given) ? [...given] : [given];
+      const records: readonly OutboxRecord[] = Array.isArray(given) ? [...given] : [given];
       const messages = readMessages(addOptions, records.length);
       const rowsFor = (owner: HandlerCall | undefined): NewRow[] =>
         records.map((record, index) =>
-          newRow(record, settings, (checked) => derivedKey(checked, messages[index], owner)),
+          newRow(record, settings, (checked) => derivedKey(checked, messages[index], owner, dueOf(record))),
         );
       await inserts.add(client, rowsFor, Boolean(addOptions.message));
       lastRelay?.expectRows();
     },
+    async cancel(client, idempotencyKey) {
+      if (guard?.refusal) throw guard.refusal;
+      return inserts.cancel(client, digestOf(readIdempotencyKey(idempotencyKey)));
+    },
+    makeDue: async () => changed(await table.makeDue()),
     startRelay(relayOptions) {
       lastRelay = new Relay(table, { ...resolveRelayOptions(relayOptions), hooks: settings.hooks, guard });
       return lastRelay;

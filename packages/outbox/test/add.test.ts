@@ -46,6 +46,7 @@ afterAll(async () => {
 });
 
 const record = (value: string): ProducerRecord => ({ topic: 'a', key: 'k', value });
+const delayed = (value: string) => ({ ...record(value), headers: { 'idempotency-key': value }, delayMs: 3_600_000 });
 const message = (key: string) => ({ offset: '0', key: null, value: 'v', headers: { 'idempotency-key': key } });
 const source = { topic: 'a', partition: 0 };
 
@@ -114,6 +115,7 @@ describe('O1: add', () => {
     const { root, transaction } = libraries[name]!();
     const failing = transaction(async (tx) => {
       await outbox.add(tx, record('rolled back'));
+      await outbox.add(tx, delayed('rolled back'));
       throw new Error('declined');
     });
     await expect(failing).rejects.toThrow('declined');
@@ -122,11 +124,13 @@ describe('O1: add', () => {
     });
     await transaction(async (tx) => {
       await Promise.all([outbox.add(tx, record('1')), outbox.add(tx, [record('2'), record('3')])]);
-      await outbox.add(tx, record('4'));
+      await outbox.add(tx, [record('4'), delayed('5'), delayed('cancelled')]);
+      expect([await outbox.cancel(tx, 'cancelled'), await outbox.cancel(tx, 'unknown')]).toEqual([true, false]);
     });
+    await outbox.makeDue();
     await relay();
     await backlog(0);
-    expect(sent).toEqual(['1', '2', '3', '4']);
+    expect(sent).toEqual(['1', '2', '3', '4', '5']);
   });
 
   it.each(Object.keys(libraries))('says what to do if its table is missing, through %s', async (name) => {
@@ -162,7 +166,7 @@ describe('O1: add', () => {
     await expect(adding).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
     await next;
     await client.query('COMMIT');
-    expect(await outbox.stats()).toEqual({ backlog: 0, oldestAgeMs: 0, failedRows: 0, failed: [] });
+    expect(await outbox.stats()).toEqual({ backlog: 0, oldestAgeMs: 0, delayed: 0, failedRows: 0, failed: [] });
   });
 
   it('follows savepoints', async () => {
@@ -361,6 +365,7 @@ describe('migrations', () => {
       { version: 1 },
       { version: 2 },
       { version: 3 },
+      { version: 4 },
       { version: 99 },
     ]);
   });

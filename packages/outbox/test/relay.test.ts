@@ -162,7 +162,8 @@ describe('a long transaction', () => {
     await backlog(0);
     await eventually(async () => {
       const results = await pool.query(lastRead.replace('SELECT topic', 'EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) $&'));
-      const [{ Plan }] = [results].flat().at(-1)!.rows[0]['QUERY PLAN'];
+      const explained = [results].flat().find(({ command }) => command === 'EXPLAIN')!;
+      const [{ Plan }] = explained.rows[0]['QUERY PLAN'];
       expect(Plan['Shared Hit Blocks'] + Plan['Shared Read Blocks']).toBeLessThan(15);
     });
   });

@@ -26,7 +26,7 @@ async function withOutbox(
 export function outboxStatus(flags: OutboxFlags, session: Session): Promise<Report> {
   return withOutbox(flags, session, async (outbox, table) => {
     const stats = await outbox.stats();
-    const { backlog, oldestAgeMs, failedRows, failed } = stats;
+    const { backlog, oldestAgeMs, delayed, failedRows, failed } = stats;
     const age = backlog === 0 ? '' : `, the oldest for ${durationText(oldestAgeMs)}`;
     const rows = failed.map(({ id, topic, key, heldBackRows, since, code, reason }) =>
       [id, topic, key ?? '-', String(heldBackRows ?? '-'), since, code]
@@ -44,6 +44,9 @@ export function outboxStatus(flags: OutboxFlags, session: Session): Promise<Repo
       json: { table, ...stats },
       lines: [
         `${table}: ${counted(backlog, 'row')} waiting${age}; ${failedRows} failed.`,
+        ...(delayed === 0
+          ? []
+          : [`Delayed events: ${delayed ?? 'unknown, since their table is locked or may not be read'}.`]),
         ...(failedRows > 0 ? details : []),
       ],
       exitCode: exitCodes.done,

@@ -34,11 +34,20 @@ export interface PublishOptions {
  */
 export type Publish = (events: OutgoingEvents, options?: PublishOptions) => Promise<void>;
 
+export type CancelOptions = Pick<PublishOptions, 'transaction'>;
+
+/**
+ * Removes the delayed event with this key. Resolves to `true` if it was still pending, and to `false` if there is none or it is being
+ * published. Needs `postgres`.
+ */
+export type Cancel = (idempotencyKey: string, options?: CancelOptions) => Promise<boolean>;
+
 /** What a transaction's function gets. */
 export interface TransactionContext<Sql = SqlClient> {
   /** Write through this: it commits together with the events. */
   readonly client: Sql;
   readonly publish: Publish;
+  readonly cancel: Cancel;
 }
 
 /** A handler's second argument. */
@@ -55,4 +64,4 @@ export type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> =
   LeaseBatchContext
 >;
 
-type Publishing = Pick<TransactionContext, 'publish'>;
+type Publishing = Pick<TransactionContext, 'publish' | 'cancel'>;

@@ -1,12 +1,13 @@
 import { checkFields, fail } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
-import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
+import type { OutboxRecord } from '@sendonce/outbox';
+import type { RecordBytes } from '@sendonce/producer-core';
 import { checkRecord, withFixedKey, withIdempotencyKey, withoutCopiedHeaders } from '@sendonce/producer-core/transport';
 import { handledHeaders } from './handled-messages.ts';
 import { jsonOf } from './json.ts';
 
 /** An event to publish: a Kafka record whose value may also be an object. */
-export interface OutgoingEvent extends Omit<ProducerRecord, 'value'> {
+export interface OutgoingEvent extends Omit<OutboxRecord, 'value'> {
   /** Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
   readonly value: RecordBytes | object | number | boolean;
   /** The business key by which consumers deduplicate it. Default: derived from the message being handled, or else random. */
@@ -23,22 +24,25 @@ const fields: readonly (keyof OutgoingEvent)[] = [
   'partition',
   'timestamp',
   'idempotencyKey',
+  'delayMs',
+  'at',
 ];
 
 /** @throws {ConfigError} for an invalid event, before any of them is sent. */
-export function recordsOf(events: OutgoingEvents): ProducerRecord[] {
+export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
   return (Array.isArray(events) ? events : [events]).map((event: OutgoingEvent) => {
     checkFields('An event', event, fields);
-    const { idempotencyKey, value, ...rest } = event;
+    const { idempotencyKey, value, delayMs, at, ...rest } = event;
+    const delay = delayMs === undefined && at === undefined ? null : { delayMs, at };
     const given = { ...rest, value: bytesOf(value) };
     checkRecord(given);
     const record = withoutCopiedHeaders(given, handledHeaders());
-    if (idempotencyKey === undefined) return record;
+    if (idempotencyKey === undefined) return delay === null ? record : { ...record, ...delay };
     if (typeof idempotencyKey !== 'string' || idempotencyKey.trim() === '')
       fail('idempotencyKey', 'text that is not blank', idempotencyKey);
     const headers = headerPairs(record.headers).filter(([name]) => name.toLowerCase() !== 'idempotency-key');
     // Fixed, so that the outbox does not take it for a copy if it is that of the message being handled.
-    return withFixedKey(withIdempotencyKey({ ...record, headers }, () => idempotencyKey));
+    return withFixedKey({ ...withIdempotencyKey({ ...record, headers }, () => idempotencyKey), ...delay });
   });
 }
 

@@ -7,7 +7,7 @@ import { sessionOf } from '@sendonce/postgres';
 import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
-import type { Publish, PublishOptions, TransactionContext } from '../model/context.ts';
+import type { Cancel, CancelOptions, Publish, PublishOptions, TransactionContext } from '../model/context.ts';
 import { type OutgoingEvents, recordsOf } from '../model/event.ts';
 import { isValidating, validated } from '../model/validating.ts';
 import { watched } from './watched.ts';
@@ -46,7 +46,7 @@ export class Publisher {
     const outer = this.#scopes.getStore();
     if (isRunning(outer) && outer.session !== undefined) {
       throw new SendonceError(
-        "A handler or transaction is running, and this call would commit even if that rolls back. Use the client and publish that it was given, not the sendonce client's own transaction or publish.",
+        "A handler or transaction is running, and this call would commit even if that rolls back. Use the client and publish that it was given, not the sendonce client's own transaction or publish. The same holds for cancel.",
         { code: 'NESTED_TRANSACTION' },
       );
     }
@@ -55,12 +55,13 @@ export class Publisher {
 
   async publish(events: OutgoingEvents, options: PublishOptions = {}, client?: OutboxClient): Promise<void> {
     checkFields('publish', options, ['transaction', 'message']);
-    // An undefined variable must not silently turn into a transaction of its own.
-    const transaction = 'transaction' in options ? (options.transaction ?? ({} as OutboxClient)) : client;
+    const transaction = transactionOf(options, client);
     const { message } = options;
     const records = recordsOf(isValidating(events) ? await this.#validated(events) : events);
     if (this.#postgres === null) {
       if (transaction !== undefined) throw needsPostgres('publish with a transaction');
+      if (records.some(({ delayMs, at }) => delayMs !== undefined || at !== undefined))
+        throw needsPostgres('An event with delayMs or at');
       const keyed = records.map((record, index) => {
         const source = { message: Array.isArray(message) ? message[index] : message };
         return withIdempotencyKey(
@@ -87,32 +88,47 @@ export class Publisher {
     throw new SendonceError(message, { code: 'TRANSACTION_MISUSED' });
   }
 
+  async cancel(idempotencyKey: string, options: CancelOptions = {}, client?: OutboxClient): Promise<boolean> {
+    checkFields('cancel', options, ['transaction']);
+    if (this.#postgres === null) throw needsPostgres('cancel');
+    const { outbox } = this.#postgres;
+    const transaction = transactionOf(options, client);
+    if (transaction !== undefined) return outbox.cancel(transaction, idempotencyKey);
+    return this.transaction(({ client: own }) => outbox.cancel(own, idempotencyKey));
+  }
+
   /**
-   * Runs a handler or a transaction's function, with `publish` added to its context. It ends only after its events are written, and fails
-   * for one whose error nobody awaited, so a forgotten `await` loses none.
+   * Runs a handler or a transaction's function, with `publish` and `cancel` added to its context. It ends only after its events are written,
+   * and fails for one whose error nobody awaited, so a forgotten `await` loses none.
    */
   async scoped<Context extends object, T>(
     context: Context,
-    work: (context: Context & { readonly publish: Publish }) => T | Promise<T>,
+    work: (context: Context & Pick<TransactionContext, 'publish' | 'cancel'>) => T | Promise<T>,
   ): Promise<T> {
     const { client } = context as { readonly client?: OutboxClient };
     const scope: Scope = { session: sessionOf(client)?.session, isOpen: true };
-    const checks: (() => Promise<void>)[] = [];
-    const publish: Publish = (events, options) => {
-      const publishing = this.publish(events, options, client);
-      if (!scope.isOpen) return publishing;
-      const { promise, check } = watched(publishing);
+    const checks: (() => Promise<unknown>)[] = [];
+    const watch = <Result>(writing: Promise<Result>): Promise<Result> => {
+      if (!scope.isOpen) return writing;
+      const { promise, check } = watched(writing);
       checks.push(check);
       return promise;
     };
+    const publish: Publish = (events, options) => watch(this.publish(events, options, client));
+    const cancel: Cancel = (idempotencyKey, options) => watch(this.cancel(idempotencyKey, options, client));
     try {
-      const result = await this.#scopes.run(scope, work, { ...context, publish });
+      const result = await this.#scopes.run(scope, work, { ...context, publish, cancel });
       for (const check of checks) await check();
       return result;
     } finally {
       scope.isOpen = false;
     }
   }
+}
+
+/** An undefined variable must not silently turn into a transaction of its own. */
+function transactionOf(options: CancelOptions, client: OutboxClient | undefined): OutboxClient | undefined {
+  return 'transaction' in options ? (options.transaction ?? ({} as OutboxClient)) : client;
 }
 
 function needsPostgres(what: string): ConfigError {

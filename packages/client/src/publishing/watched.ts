@@ -2,7 +2,7 @@
  * `promise` behaves like `work`, but its rejection is never unhandled. Instead `check` waits for it, and rejects if the caller has not looked at
  * the result.
  */
-export function watched(work: Promise<void>): { readonly promise: Promise<void>; check(): Promise<void> } {
+export function watched<T>(work: Promise<T>): { readonly promise: Promise<T>; check(): Promise<unknown> } {
   let isObserved = false;
   work.catch(() => {});
   // `await` reads `then` from a proxy, which it skips for a native promise.

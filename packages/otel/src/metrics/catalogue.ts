@@ -405,6 +405,11 @@ export const gauges = {
     unit: 's',
     description: 'How long the oldest row has waited since its commit, or -1 if unknown.',
   },
+  outboxDelayed: {
+    name: 'sendonce.outbox.delayed',
+    unit: '{row}',
+    description: 'Delayed events that are pending, or -1 if unknown. An estimate above 10,000.',
+  },
   outboxFailed: {
     name: 'sendonce.outbox.failed',
     unit: '{row}',

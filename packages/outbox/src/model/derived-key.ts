@@ -3,6 +3,7 @@ import { checkFields, fail } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { type HandlerCall, handlerCalls } from '@sendonce/postgres';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
+import type { Due } from './delay.ts';
 
 // On import, since a handler may be the first to create an outbox.
 handlerCalls.areFollowed = true;
@@ -32,6 +33,7 @@ export function derivedKey(
   record: ProducerRecord,
   message: object | null | undefined,
   owner: HandlerCall | undefined,
+  due: Due | null = null,
 ): string | null {
   if (message === null) return null;
   // That transaction commits all records of a message or none. So a repeat's nth record for a topic is the same event, even with a new
@@ -42,7 +44,7 @@ export function derivedKey(
   if (call === undefined || (call.hasTransaction && message === undefined)) return null;
   // A repeat may skip what the first call committed, and the context may have leaked to other work. A key that two events share loses
   // one of them, so only equal records can share it.
-  return call.nextKey(message, `${record.topic} ${contentDigest(record)}`);
+  return call.nextKey(message, `${record.topic} ${contentDigest(record)}${due === null ? '' : JSON.stringify(due)}`);
 }
 
 function contentDigest({ key = null, value, partition, headers }: ProducerRecord): string {

@@ -22,6 +22,7 @@ export interface RelayHealth {
   readonly reason: string | null;
   readonly backlog: number | null;
   readonly oldestAgeMs: number | null;
+  readonly delayed: number | null;
   readonly failedRows: number | null;
   readonly failed: readonly FailedRow[];
   /** An ISO 8601 time. Measurements are two seconds apart, or more where that would take over 2% of the time. */

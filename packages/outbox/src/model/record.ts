@@ -21,6 +21,7 @@ import {
   withIdempotencyKey,
   withoutCopiedHeaders,
 } from '@sendonce/producer-core/transport';
+import { type Due, digestOf, dueOf, type OutboxRecord } from './delay.ts';
 import type { OutboxHooks } from './hooks.ts';
 
 export interface RecordRules {
@@ -37,9 +38,20 @@ export interface NewRow {
   readonly headers: string;
   readonly partition: number | undefined;
   readonly timestamp: number | undefined;
+  /** Of a delayed row: when it is due, and the digest of its `idempotency-key`. */
+  readonly schedule?: Due & { readonly digest: string };
 }
 
-const recordFields: readonly (keyof ProducerRecord)[] = ['topic', 'key', 'value', 'headers', 'partition', 'timestamp'];
+const recordFields: readonly (keyof OutboxRecord)[] = [
+  'topic',
+  'key',
+  'value',
+  'headers',
+  'partition',
+  'timestamp',
+  'delayMs',
+  'at',
+];
 const maxPartition = 2 ** 31 - 1;
 
 /** The key of a record that has none of its own; `null` for a random one. */
@@ -47,7 +59,7 @@ type DefaultKey = (record: ProducerRecord) => string | null;
 
 /** @throws {ConfigError | RecordTooLargeError} for whatever is known to be unsendable without asking a broker. */
 export function newRow(
-  given: ProducerRecord,
+  given: OutboxRecord,
   { maxRecordBytes, idempotencyKey, hooks }: RecordRules,
   defaultKey?: DefaultKey,
 ): NewRow {
@@ -55,6 +67,7 @@ export function newRow(
   // A misspelt `headers` would otherwise replace the business key with a random one.
   checkFields('A record', given, recordFields);
   const { topic, key = null, value, partition, timestamp } = given;
+  const due = dueOf(given);
   if (!isTopicName(topic)) {
     throw new ConfigError(
       `The record's topic must be at most 249 letters, digits, ".", "_" and "-", not ${describe(topic)}.`,
@@ -74,8 +87,13 @@ export function newRow(
       { deliveryStatus: 'not-stored', attempts: 0, topic, partition: partition ?? -1 },
     );
   }
-  return { topic, key: base64(key), value: base64(value), headers: encodeHeaders(headers), partition, timestamp };
+  const row = { topic, key: base64(key), value: base64(value), headers: encodeHeaders(headers), partition, timestamp };
+  if (due === null) return row;
+  const [, ownKey] = headerPairs(keyed.headers).find(([name]) => isKey(name))!;
+  return { ...row, schedule: { ...due, digest: digestOf(ownKey!) } };
 }
+
+const isKey = (name: string): boolean => name.toLowerCase() === 'idempotency-key';
 
 /** A relay may send a row twice, so every row needs one key that the deduplicator accepts. */
 function withUsableKey(
@@ -83,7 +101,6 @@ function withUsableKey(
   read: IdempotencyKeyReader | undefined,
   defaultKey: DefaultKey | undefined,
 ): ProducerRecord {
-  const isKey = (name: string): boolean => name.toLowerCase() === 'idempotency-key';
   const headers = headerPairs(record.headers).filter(([name, value]) => value !== null || !isKey(name));
   const own = new Set(headers.filter(([name]) => isKey(name)).map(([, value]) => base64(value)));
   if (own.size > 1) {

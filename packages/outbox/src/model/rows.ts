@@ -42,6 +42,8 @@ export interface OutboxStats {
   readonly backlog: number;
   /** How long the oldest of them has waited since its commit; 0 if there is none. */
   readonly oldestAgeMs: number;
+  /** Delayed events that are pending, which are no backlog. An estimate above 10,000; `null` if their table is locked or may not be read. */
+  readonly delayed: number | null;
   /** Rows that were refused permanently. */
   readonly failedRows: number;
   /** The first 100 of those. */

@@ -17,6 +17,15 @@ import {
 } from '@sendonce/postgres';
 import { notMigratedError, unconfirmedError, writeError } from '../model/errors.ts';
 import type { NewRow } from '../model/record.ts';
+import {
+  cancelInSession,
+  cancelSql,
+  recordColumns,
+  scheduleInSession,
+  scheduleSql,
+  splitByDelay,
+  untilSettled,
+} from './delayed-writes.ts';
 import type { TableNames } from './names.ts';
 
 /** `owner` is the handler call whose transaction the rows are written in, if any. */
@@ -46,15 +55,43 @@ export class Inserts {
   add(client: OutboxClient, rowsFor: RowsFor, namesMessage: boolean): Promise<void> {
     const use = sessionOf(client);
     if (use !== undefined) return this.#defer(use, rowsFor(handlerCalls.of(client)));
-    const inserting = this.#insert(client, rowsFor, namesMessage, unfinished.get(client));
-    const ended = Promise.allSettled([unfinished.get(client), inserting]).then(() => {
-      if (unfinished.get(client) === ended) unfinished.delete(client);
-    });
-    unfinished.set(client, ended);
-    return inserting.finally(() => ended);
+    return inTurn(client, this.#insert(client, rowsFor, namesMessage, unfinished.get(client)));
   }
 
-  async #defer({ session, sender }: SessionUse, rows: readonly NewRow[]): Promise<void> {
+  /** Removes a delayed row, and resolves to whether there was one. It takes its turn among the calls of `add`. */
+  async cancel(client: OutboxClient, digest: string): Promise<boolean> {
+    const use = sessionOf(client);
+    const outcome = await (use === undefined
+      ? inTurn(client, this.#cancel(client, digest, unfinished.get(client)))
+      : cancelInSession(this.#names, use, digest));
+    if (outcome === 'cancelled' || outcome === 'absent') return outcome === 'cancelled';
+    throw outcome === 'refused' ? noTransactionError() : unconfirmedError();
+  }
+
+  /** Finds the transaction by a mark, as `#insert` does. */
+  async #cancel(client: OutboxClient, digest: string, earlier: Promise<unknown> | undefined): Promise<unknown> {
+    const query = explainedQueryOf(client);
+    const values = [randomUUID()];
+    let own: Promise<unknown> | undefined;
+    await intercept(
+      values[0]!,
+      () => query(`SELECT ${setMark} AS mark`, [...values]),
+      async (use) => {
+        own = cancelInSession(this.#names, use, digest);
+        await own.catch(() => {});
+      },
+    );
+    if (own !== undefined) return own;
+    await earlier;
+    const sql = cancelSql(this.#names, digest, values, hasMark);
+    return untilSettled(() => query(sql, values));
+  }
+
+  async #defer(use: SessionUse, given: readonly NewRow[]): Promise<void> {
+    const [rows, delayed] = splitByDelay(given);
+    if (delayed.length > 0)
+      return void (await Promise.all([scheduleInSession(this.#names, use, delayed), this.#defer(use, rows)]));
+    const { session, sender } = use;
     let bytes = 0;
     for (const { key, value, headers } of rows) bytes += (key?.length ?? 0) + (value?.length ?? 0) + headers.length;
     if (rows.length > 0)
@@ -71,7 +108,7 @@ export class Inserts {
     const sql = `SELECT '${table}'::pg_catalog.regclass, pg_catalog.has_sequence_privilege('${ids}', 'USAGE') AS may_number`;
     const [found] = await host.query({ sql }).catch((error: unknown) => Promise.reject(explain(error)));
     // The common case. Postgres plans VALUES in half the time of a SELECT.
-    const insertOne = `INSERT INTO ${table} (${columns}, id, created_at)
+    const insertOne = `INSERT INTO ${table} (${recordColumns}, id, created_at)
 VALUES ($1, pg_catalog.decode($2, 'base64'), pg_catalog.decode($3, 'base64'), $4, $5, $6, ${numberingOf(ids)})`;
     const writer: Writer<NewRow> = {
       explain,
@@ -97,9 +134,7 @@ VALUES ($1, pg_catalog.decode($2, 'base64'), pg_catalog.decode($3, 'base64'), $4
     namesMessage: boolean,
     earlier: Promise<unknown> | undefined,
   ): Promise<void> {
-    const send = queryOf(client);
-    const query: ForeignQuery = (sql, parameters) =>
-      send(sql, parameters).catch((error: unknown) => Promise.reject(notMigratedError(error) ?? error));
+    const query = explainedQueryOf(client);
     const owner = handlerCalls.of(client);
     // The keys depend on whether this is the handler's transaction.
     const mustWait = owner === undefined && (handlerCalls.current()?.hasTransaction ?? namesMessage);
@@ -107,9 +142,16 @@ VALUES ($1, pg_catalog.decode($2, 'base64'), pg_catalog.decode($3, 'base64'), $4
     if (rows?.length === 0) return;
     const mark = randomUUID();
     const insertIf = (condition: string, more = ''): Promise<unknown> => {
-      const { sql, values } = insertOf(this.#names, rows!, [mark], false, condition);
+      const [plain, delayed] = splitByDelay(rows!);
+      const values = [mark];
+      const inserts = [
+        ...(plain.length > 0 ? [insertOf(this.#names, plain, values, false, condition).sql] : []),
+        ...(delayed.length > 0 ? [scheduleSql(this.#names, delayed, values, condition)] : []),
+      ];
+      const steps = inserts.map((sql, index) => `added${index} AS (${sql} RETURNING 1)`);
+      const all = inserts.length === 1 ? 'added0' : '(TABLE added0 UNION ALL TABLE added1) added';
       return query(
-        `WITH added AS (${sql} RETURNING 1) SELECT (pg_catalog.count(*) = ${rows!.length})::int::text AS added${more} FROM added`,
+        `WITH ${steps.join()} SELECT (pg_catalog.count(*) = ${plain.length + delayed.length})::int::text AS added${more} FROM ${all}`,
         values,
       );
     };
@@ -140,7 +182,21 @@ VALUES ($1, pg_catalog.decode($2, 'base64'), pg_catalog.decode($3, 'base64'), $4
   }
 }
 
-const columns = 'topic, key, value, headers, partition, timestamp_ms';
+/** Makes `writing` the client's last unfinished write. */
+function inTurn<T>(client: OutboxClient, writing: Promise<T>): Promise<T> {
+  const ended = Promise.allSettled([unfinished.get(client), writing]).then(() => {
+    if (unfinished.get(client) === ended) unfinished.delete(client);
+  });
+  unfinished.set(client, ended);
+  return writing.finally(() => ended);
+}
+
+function explainedQueryOf(client: OutboxClient): ForeignQuery {
+  const send = queryOf(client);
+  return (sql, parameters) =>
+    send(sql, parameters).catch((error: unknown) => Promise.reject(notMigratedError(error) ?? error));
+}
+
 const numberingOf = (ids: string): string => `pg_catalog.nextval('${ids}'), pg_catalog.clock_timestamp()`;
 const fields = 'topic text, key text, value text, headers text, partition integer, "timestamp" bigint';
 
@@ -165,5 +221,8 @@ function insertOf(
     : ` FROM pg_catalog.json_to_recordset($${values.push(JSON.stringify(rows))}::text::json) AS given (${fields})`;
   // A subquery is evaluated once, before the first row is inserted.
   const where = condition === null ? '' : ` WHERE (SELECT ${condition})`;
-  return { sql: `INSERT INTO ${table} (${columns}${more}) SELECT ${selected}${numbering}${source}${where}`, values };
+  return {
+    sql: `INSERT INTO ${table} (${recordColumns}${more}) SELECT ${selected}${numbering}${source}${where}`,
+    values,
+  };
 }

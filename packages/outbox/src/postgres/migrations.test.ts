@@ -8,5 +8,6 @@ it('never changes a released migration: add one instead, and pin it here', () =>
     '6160bbcf0c8833bd50f103fe46cdce63380c28879dacf18fa0ce79a00824c555',
     '67519004593d79e3c67249bc646f04402f531a0f461a43d6b82aea2e81981005',
     '7f627040122f6cc25fe0a8668bdef61ef469072f00e07f249e3b8df85a83c0ef',
+    'e3691c3bdb6421ff8109dca4481af3c28f0c642b91d5b5eea9beb65f680a98f7',
   ]);
 });

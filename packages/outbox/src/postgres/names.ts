@@ -15,6 +15,9 @@ export interface TableNames {
   readonly versions: string;
   /** One row for each live client, with its Kafka cluster. */
   readonly clients: string;
+  /** The rows that are not due yet. Earlier releases do not know it. */
+  readonly delayed: string;
+  readonly dueIndex: string;
   /** The triggers, and their functions. */
   readonly assignId: string;
   readonly release: string;
@@ -37,6 +40,8 @@ export function tableNames(given: unknown = 'sendonce_outbox'): TableNames {
     lease: name('_lease'),
     versions: name('_versions'),
     clients: name('_v3_clients'),
+    delayed: name('_v4_delayed'),
+    dueIndex: name('_v4_due'),
     assignId: name('_assign_id'),
     release: name('_release'),
     failedIndex: name('_failed'),

@@ -134,8 +134,9 @@ export function schemaSql(names: TableNames): string {
   const { schema, versions, lease } = names;
   const isOwner = `pg_has_role(${relation(names.rows, 'relowner')}, 'USAGE')`;
   const steps = migrations.map((sql, index) => {
-    // Migration 3 is also the repair of its table, which needs no lock on the outbox.
-    const isDropped = index + 1 === 3 ? ` OR ${relation(names.clients)} IS NULL` : '';
+    // Migrations 3 and 4 are also the repairs of their tables, which need no lock on the outbox.
+    const table = { 3: names.clients, 4: names.delayed }[index + 1];
+    const isDropped = table === undefined ? '' : ` OR ${relation(table)} IS NULL`;
     const isPending = `(NOT EXISTS (SELECT FROM ${versions} WHERE version = ${index + 1})${isDropped})`;
     const apply = `${sql(names)}\nINSERT INTO ${versions} (version) VALUES (${index + 1}) ON CONFLICT DO NOTHING;`;
     if (index < requiredVersion) return `IF ${isPending} THEN\n${apply}\nEND IF;`;
@@ -171,6 +172,7 @@ export function outboxSetup(table: string): Setup {
       ['TABLE', names.rows, 'SELECT, INSERT, UPDATE, DELETE'],
       ['TABLE', names.lease, 'SELECT, INSERT, UPDATE'],
       ['TABLE', names.clients, 'SELECT, INSERT, UPDATE, DELETE'],
+      ['TABLE', names.delayed, 'SELECT, INSERT, UPDATE, DELETE'],
       ['TABLE', names.versions, 'SELECT'],
       // USAGE lets the client's own transactions number their rows, without the trigger.
       ['SEQUENCE', names.ids, 'SELECT, USAGE'],

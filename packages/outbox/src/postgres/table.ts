@@ -15,6 +15,7 @@ import {
   type TopicKey,
 } from '../model/rows.ts';
 import { type Database, type Results, type Row, textLiteral } from './database.ts';
+import { countOf, countSql, type Moved, type MoveLimits, moveAllSql, moveDueSql, movedOf } from './delayed-rows.ts';
 import { migrations, requiredVersion } from './migrations.ts';
 import type { TableNames } from './names.ts';
 import { missingPartsSql, schemaSql } from './schema.ts';
@@ -25,6 +26,8 @@ export interface ReadResult {
   /** Changes when rows that were skipped may be due: the lease changed hands, rows were retried or discarded, or commits were lost. */
   readonly revision: string;
   readonly rows: readonly StoredRow[];
+  /** The due rows that the next read will find; `null` if none were asked for. */
+  readonly moved: Moved | null;
 }
 
 /** A relay's lease, and the revision at which it read its rows. */
@@ -113,8 +116,11 @@ export class OutboxTable {
     return { lastId: Number(last![0]!.id), transactions: holders!.map(({ xid }) => xid!), revision };
   }
 
-  /** Reads the rows and the revision in one snapshot. `null` if `holder` has lost the lease. */
-  async read(holder: string, request: ReadRequest): Promise<ReadResult | null> {
+  /**
+   * Reads the rows and the revision in one snapshot. `null` if `holder` has lost the lease. With `move` it then moves due rows into the
+   * outbox: not before the read, since they may get their ids only at the commit.
+   */
+  async read(holder: string, request: ReadRequest, move: MoveLimits | null): Promise<ReadResult | null> {
     const { afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey, onlyQuietKeys } = request;
     const conditions = [
       `r.id > ${afterId}`,
@@ -125,6 +131,7 @@ export class OutboxTable {
       ...(onlyQuietKeys ? [this.#hasQuietKey(afterId)] : []),
       this.#isDue,
     ];
+    const moving = move === null ? [] : moveDueSql(this.names, move);
     const results = await this.#runOnBothTables(
       onlyQuietKeys ? 'scan' : 'read',
       ...(onlyQuietKeys ? ['SET LOCAL enable_sort = off'] : []),
@@ -135,13 +142,18 @@ export class OutboxTable {
         ) due
       ) next WHERE before < ${maxBytes}
       UNION ALL SELECT NULL, revision::text FROM ${this.names.lease} WHERE holder = '${holder}'`,
+      ...moving,
     );
-    const rows = results.at(-1)!;
+    const rows = results.at(-1 - moving.length)!;
     // Only the lease's row has no topic.
     const lease = rows.find(({ topic }) => topic === null);
     if (lease === undefined) return null;
     const stored = rows.filter((row) => row !== lease).map(storedRow);
-    return { revision: lease.packed!, rows: stored.sort((a, b) => a.id - b.id) };
+    return { revision: lease.packed!, rows: stored.sort((a, b) => a.id - b.id), moved: move && movedOf(results) };
+  }
+
+  async makeDue(): Promise<number> {
+    return movedOf(await this.#run(null, 'SET LOCAL enable_seqscan = on', ...moveAllSql(this.names))).rows;
   }
 
   /** Any relay may remove a row that Kafka has acknowledged. */
@@ -172,7 +184,7 @@ export class OutboxTable {
     const heldBack = `LEFT JOIN (SELECT topic, key, count(*) AS held_back FROM ${rows}
       WHERE failed_at IS NULL AND (topic, key) IN (SELECT topic, key FROM failed) GROUP BY 1, 2) behind USING (topic, key)`;
     const isDetailed = use === 'operator';
-    const [, totals, failed] = await this.#run(
+    const [, totals, failed, ...delayed] = await this.#run(
       isDetailed ? null : 'stats',
       'SET LOCAL enable_seqscan = on',
       `SELECT count(*)::text AS backlog, count(failed_at)::text AS failed,
@@ -180,11 +192,14 @@ export class OutboxTable {
       `WITH failed AS (SELECT * FROM (SELECT * FROM ${rows} WHERE failed_at IS NOT NULL OFFSET 0) f ORDER BY id LIMIT ${failedShown})
       SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since
         ${isDetailed ? `${details} FROM failed ${heldBack}` : 'FROM failed'} ORDER BY failed.id`,
+      'SET LOCAL enable_seqscan = off',
+      ...countSql(this.names),
     );
     const { backlog, failed: failedRows, age } = totals![0]!;
     return {
       backlog: Number(backlog),
       oldestAgeMs: Number(age),
+      delayed: countOf(delayed),
       failedRows: Number(failedRows),
       failed: failed!.map(failedRow),
     };

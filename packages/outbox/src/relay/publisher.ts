@@ -5,6 +5,7 @@ import { RecordRun, withFixedKey } from '@sendonce/producer-core/transport';
 import type { OutboxHooks } from '../model/hooks.ts';
 import type { ReadRequest, StoredRow } from '../model/rows.ts';
 import type { OutboxTable, Position } from '../postgres/table.ts';
+import { DueMoves } from './due-moves.ts';
 import type { Lease } from './lease.ts';
 import { Pace } from './pace.ts';
 import { type BufferLimits, type ReadTarget, RowBuffer } from './row-buffer.ts';
@@ -41,6 +42,7 @@ const pausePerScannedMs = 4;
 /** Moves rows from the table through the buffer to the producer. Its statements run one at a time, while sends continue. */
 export class Publisher {
   readonly buffer: RowBuffer;
+  readonly dueMoves: DueMoves = new DueMoves();
   published = 0;
   readonly #table: OutboxTable;
   readonly #lease: Lease;
@@ -173,8 +175,12 @@ export class Publisher {
 
   async #read(target: ReadTarget): Promise<ReadOutcome> {
     const request = this.#revision === null ? null : this.buffer.request(target);
+    const move =
+      target === 'oldest' && request !== null
+        ? this.dueMoves.limitsFor(request, this.#options.runtime.monotonicMs())
+        : null;
     // Without a request it reads only the revision: a full buffer must learn of a discard, which may be what makes room.
-    const result = await this.#table.read(this.#lease.holder, request ?? noRows);
+    const result = await this.#table.read(this.#lease.holder, request ?? noRows, move);
     if (result === null) {
       this.#lease.lost();
       this.#listener.lostLease();
@@ -186,10 +192,12 @@ export class Publisher {
       return 'outdated';
     }
     const nowMs = this.#options.runtime.monotonicMs();
-    this.#pace.noteRead(result.rows.length, nowMs);
+    const { moved } = result;
+    if (moved !== null) this.dueMoves.note(moved, nowMs);
+    this.#pace.noteRead(result.rows.length + (moved?.rows ?? 0), nowMs);
     const hasMore = request === null || this.buffer.received(target, request, result.rows, this.#settled.upTo, nowMs);
     for (const topic of this.buffer.topics.values()) this.#dispatch(topic, nowMs);
-    return hasMore ? 'more' : 'all';
+    return hasMore || moved?.hasMore ? 'more' : 'all';
   }
 
   #dispatch(topic: TopicQueue, nowMs: number): void {

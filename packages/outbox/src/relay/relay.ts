@@ -123,6 +123,7 @@ export class Relay implements OutboxRelay {
     const [holdUp = null] = [
       ...blockedTopics.map(({ topic, reason }) => `Topic ${topic} is blocked: ${reason}`),
       ...failed.map(({ id, topic, reason }) => `Row ${id} for topic ${topic} has failed: ${reason}`),
+      state === 'active' ? this.#publisher.dueMoves.problem : null,
     ];
     return {
       state,
@@ -130,6 +131,7 @@ export class Relay implements OutboxRelay {
       reason: problem ?? (isRunning ? holdUp : `The relay is ${state}.`),
       backlog: measured?.stats.backlog ?? null,
       oldestAgeMs: measured?.stats.oldestAgeMs ?? null,
+      delayed: measured?.stats.delayed ?? null,
       failedRows: measured?.stats.failedRows ?? null,
       failed,
       measuredAt: measured?.at ?? null,
@@ -299,6 +301,8 @@ export class Relay implements OutboxRelay {
       const err = this.#publisher.buffer.topics.get(topic)!.error ?? undefined;
       report(`topic ${topic}`, `keeps retrying topic ${topic}: ${reason}`, { topic, err });
     }
+    const { problem } = this.#publisher.dueMoves;
+    if (problem !== null) report('delayed', `publishes only events without a delay. ${problem}`, {});
     if (this.#isDatabaseFailing && this.#databaseProblem() === null) {
       this.#isDatabaseFailing = false;
       this.#log('info', 'can use the database again.', {});

@@ -6,7 +6,7 @@ import { createProducer, type Producer, type ProducerOptions, type ProducerRecor
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { createOutbox, type RelayOptions } from '../index.ts';
+import { createOutbox, type OutboxRecord, type RelayOptions } from '../index.ts';
 
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
 
@@ -63,7 +63,7 @@ async function setUp(seed = 1) {
     producer,
     relay: (options: RelayOptions) => outbox.startRelay({ runtime, logger: quiet, ...options }),
     /** As another instance would, without a hint to the relay. */
-    commit: (records: ProducerRecord[]) => db.transaction((tx) => createOutbox({ db, table }).add(tx, records)),
+    commit: (records: OutboxRecord[]) => db.transaction((tx) => createOutbox({ db, table }).add(tx, records)),
     async timeUntil(condition: () => boolean): Promise<number> {
       const startedAtMs = runtime.monotonicMs();
       await runtime.run({ until: condition, untilMs: startedAtMs + 60_000 });
@@ -205,6 +205,18 @@ describe('an idle relay', () => {
     counts.transactions = 0;
     await runtime.advance(20_000);
     expect(counts.transactions / 20).toBeLessThanOrEqual(perSecond);
+  });
+
+  it('O6: publishes a delayed record within 400 ms of its time', async () => {
+    const { runtime, table, producer, relay, commit, timeUntil } = await setUp();
+    const running = relay({ producer: await producer() });
+    for (const [index, pauseMs] of [3_000, 3_100, 3_200, 20].entries()) {
+      await commit([{ topic: 'b', value: 'v', delayMs: 3_600_000 }]);
+      await runtime.advance(pauseMs);
+      expect(running.health().published).toBe(index);
+      await db.exec(`UPDATE ${table}_v4_delayed SET due_at = now()`);
+      expect(await timeUntil(() => running.health().published > index)).toBeLessThan(400);
+    }
   });
 
   it('publishes within 300 ms, within 20 ms at ten commits a second, and at once what its own outbox adds', async () => {

@@ -202,13 +202,20 @@ export class HandlerSession {
     items: readonly Item[],
     bytes: number,
   ): Promise<void> {
+    return this.runOwn(sender, async () => {
+      this.#host.writes.add(await writerFor(this.#host), items, bytes);
+      if (this.#host.writes.isFull) await this.#writePending();
+    });
+  }
+
+  /** Runs statements of ours in their turn among the handler's, so a savepoint covers them. Rejects with the driver's error. */
+  runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result> {
     if (this.#closed) return Promise.reject(this.#lateStatement());
     const attributed = this.#attribute(sender);
     return this.#enqueue(false, async () => {
       this.#throwIfFailed();
       this.#inner.noteStatement(attributed);
-      this.#host.writes.add(await writerFor(this.#host), items, bytes);
-      if (this.#host.writes.isFull) await this.#writePending();
+      return work(this.#host);
     });
   }
 
