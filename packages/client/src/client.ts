@@ -41,6 +41,10 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(
     options: ConsumeOptions<Value, Sql, 'redis', Subscribed> & { readonly dedup: { readonly store: LeaseStore } },
   ): Promise<Consumer>;
+  /** Without deduplication: each message is handled at least once, outside any transaction. */
+  consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(
+    options: Omit<ConsumeOptions<Value, Sql, 'none', Subscribed>, 'dedup'> & { readonly dedup: false },
+  ): Promise<Consumer>;
   /** Creates the topics that are missing. Existing ones are not changed. */
   ensureTopics(topics: Topics): Promise<void>;
   /**

@@ -7,7 +7,7 @@ import type { ClusterGuard } from '@sendonce/outbox/internal';
 import type { Producer } from '@sendonce/producer-core';
 import type { Client, ClientCloseOptions, IdleOptions } from './client.ts';
 import { type ConsumeParts, consumingGuarantees, type RunningConsumer, startConsumer } from './consuming/consume.ts';
-import { type ConsumeOptions, readConsumeOptions } from './consuming/options.ts';
+import { type ConsumeOptions, isPlain, readConsumeOptions } from './consuming/options.ts';
 import { RetryTopicReaders } from './consuming/retry-topic-readers.ts';
 import type { Databases } from './database/open.ts';
 import { type ClientHealth, type ClientState, healthOf } from './health.ts';
@@ -79,7 +79,8 @@ export class RunningClient implements Client {
     const options = readConsumeOptions(given as ConsumeOptions, this.#keyStore);
     // `list.map(client.consume)` passes an index.
     const adapt = (typeof adapter === 'function' ? adapter : (same: object) => same) as ConsumeParts['adapt'];
-    const parts = { ...this.#parts, publisher: this.#publisher, ensureTopics: this.#ensureRetryTopics, adapt };
+    const store = isPlain(given) ? null : this.#parts.store;
+    const parts = { ...this.#parts, store, publisher: this.#publisher, ensureTopics: this.#ensureRetryTopics, adapt };
     const running = await this.#retryTopicReaders.admit(options, () =>
       this.#withTransport((transport) => startConsumer(options, { ...parts, transport })),
     );

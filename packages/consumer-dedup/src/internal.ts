@@ -1,4 +1,5 @@
-/** For the command. Internal: any release may change it. */
+/** For the command and the client. Internal: any release may change it. */
 
 export { storedKeysOf } from './key/stored-keys.ts';
 export { keyTablesSetup } from './postgres/inspection.ts';
+export { callKeyReader } from './run/call-keys.ts';

@@ -50,6 +50,13 @@ export type SendonceStrategyClientOptions<Client extends SendonceClient> = { rea
   SendonceStrategyOptions,
   'parser' | 'deserializer' | 'serializer' | 'producer'
 > &
-  (Client extends { consume(options: infer Plain): unknown; consume(options: infer WithStore): unknown }
-    ? Omit<Plain, 'topics' | 'handle' | 'handleBatch'> | Omit<WithStore, 'topics' | 'handle' | 'handleBatch'>
+  (Client extends {
+    consume(options: infer Plain): unknown;
+    consume(options: infer WithStore): unknown;
+    consume(options: infer WithoutKeys): unknown;
+  }
+    ?
+        | Omit<Plain, 'topics' | 'handle' | 'handleBatch'>
+        | Omit<WithStore, 'topics' | 'handle' | 'handleBatch'>
+        | Omit<WithoutKeys, 'topics' | 'handle' | 'handleBatch'>
     : never);

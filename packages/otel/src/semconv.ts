@@ -54,6 +54,8 @@ export const own = {
   link: 'sendonce.link',
   assignmentChange: 'sendonce.assignment.change',
   outboxTable: 'sendonce.outbox.table',
+  callName: 'sendonce.call.name',
+  callRecorded: 'sendonce.call.recorded',
   dedupOutcome: 'sendonce.dedup.outcome',
   dedupFailure: 'sendonce.dedup.failure',
   dedupStore: 'sendonce.dedup.store',

@@ -5,6 +5,7 @@ import { warnOfApiCopies } from './api-copies.ts';
 import { attributeNaming } from './attributes.ts';
 import { Clock } from './clock.ts';
 import { AttemptTracer } from './consumer/attempt-tracer.ts';
+import { traceCall } from './consumer/call-spans.ts';
 import type { ConsumerTelemetry } from './consumer/consumer-contract.ts';
 import { createConsumerHooks } from './consumer/consumer-hooks.ts';
 import { ConsumerMetrics } from './consumer/consumer-metrics.ts';
@@ -46,6 +47,8 @@ export interface Telemetry {
   readonly dedupHooks: DedupHooks;
   /** For `createOutbox({ hooks })`. */
   readonly outboxHooks: OutboxTelemetry;
+  /** Runs a handler's external call in a span. The client uses it. */
+  readonly traceCall?: <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;
   /** Runs background work, such as a health probe, so that instrumentations start no trace for it. */
   readonly untraced?: <T>(work: () => T) => T;
   /** Spans that were started and not ended yet. */
@@ -151,6 +154,8 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
       isEnabled: () => isEnabled,
     }),
     outboxHooks: outboxes.hooks,
+    traceCall: (name, work, wasRecorded) =>
+      isEnabled ? traceCall({ providers, named, clock }, name, work, wasRecorded) : work(),
     untraced: (work) => context.with(withoutTracing(ROOT_CONTEXT), work),
     get openSpans() {
       return producerSpans.open + transactions.open + processSpans.open;

@@ -17,6 +17,8 @@ import {
 } from '@sendonce/consumer-dedup';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
+import { Caller } from '../calls/caller.ts';
+import { type CallHost, takingCallHost } from '../calls/host.ts';
 import { ignoreOutageAtStart } from '../kafka/outage.ts';
 import type { TopicPlan } from '../kafka/topics.ts';
 import type { KeyStore } from '../model/context.ts';
@@ -62,13 +64,24 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
       ? retryTopicsThenDeadLetter({ producer, topic, delays: retryTopics })
       : retryThenDeadLetter({ producer, topic, attempts });
   const onFailure = deadLetterTopic === undefined ? options.onFailure : policyFor(deadLetterTopic);
+  const caller = new Caller({
+    groupId: options.groupId,
+    isDeduplicated: store !== null,
+    trace: telemetry?.traceCall,
+    log,
+  });
   // What the consumer would refuse, such as a generator, reaches it unwrapped.
   const withPublish = <Given extends ConsumerMessage | readonly ConsumerMessage[]>(
     handler: ((given: Given, context: never) => unknown) | undefined,
   ) =>
     /^\[object (Async)?Function\]$/.test(Object.prototype.toString.call(handler))
-      ? (given: Given, context: object) =>
-          whileHandling(given, () => publisher.scoped(context, (own) => handler!(given, own as never)))
+      ? takingCallHost((given: Given, context: object, host?: CallHost) =>
+          whileHandling(given, () =>
+            publisher.scoped(context, (own) =>
+              caller.run(host, (call) => handler!(given, Object.assign(own, { call }) as never)),
+            ),
+          ),
+        )
       : (handler as undefined);
 
   const dedup = store === null ? undefined : deduplicatorFor(options, store, parts);

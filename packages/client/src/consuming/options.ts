@@ -49,11 +49,17 @@ export interface ConsumeOptions<
   /**
    * Options of the deduplicator. Unlike there, `namespace` defaults to `groupId`, `onMissingKey` to `'use-position'`, and with Postgres
    * `commitOffsets` is on unless `concurrency` is set. A `store` such as `redisStore(…)` replaces the client's for this consumer.
+   * With `false` it handles each message at least once, without keys or a `client`.
    * @defaultValue `{}`
    */
   readonly dedup?:
     | Partial<DeduplicatorOptions<Store extends 'redis' ? LeaseStore : never, ConsumerMessage>>
     | undefined;
+}
+
+/** Whether the options turn deduplication off. */
+export function isPlain(given: object): boolean {
+  return 'dedup' in given && given.dedup === false;
 }
 
 /** Validates the client's own options; the consumer and the deduplicator validate the rest. @throws {ConfigError} */
@@ -69,7 +75,7 @@ export function readConsumeOptions(given: ConsumeOptions, store: KeyStore): Cons
       given.retryDelaysMs,
       'retryDelaysMs',
     ),
-    dedup: partOptions<ConsumeOptions['dedup']>()(given.dedup, 'dedup'),
+    dedup: isPlain(given) ? undefined : partOptions<ConsumeOptions['dedup']>()(given.dedup, 'dedup'),
   };
   const has = (name: keyof ConsumeOptions): boolean => options[name] !== undefined;
   for (const [one, other] of [

@@ -1,6 +1,7 @@
 import type { MessageContext } from '@sendonce/consumer';
 import type { LeaseBatchContext, LeaseContext } from '@sendonce/consumer-dedup';
 import type { AddOptions, OutboxClient } from '@sendonce/outbox';
+import type { Call } from './call.ts';
 import type { OutgoingEvents } from './event.ts';
 
 /** Where a client's consumers keep their deduplication keys. */
@@ -51,17 +52,20 @@ export interface TransactionContext<Sql = SqlClient> {
 }
 
 /** A handler's second argument. */
-export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres', Lease = LeaseContext> = Omit<
-  MessageContext,
-  'group'
-> &
-  { postgres: TransactionContext<Sql>; redis: Lease & Publishing; none: Publishing }[Store];
+export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres', Lease = LeaseContext> = CommonContext<
+  Sql,
+  Store,
+  Lease
+> & { readonly call: Call };
 
 /** The second argument of `handleBatch`, without `markDone`. */
-export type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = HandlerContext<
+export type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = CommonContext<
   Sql,
   Store,
   LeaseBatchContext
 >;
+
+type CommonContext<Sql, Store extends KeyStore, Lease> = Omit<MessageContext, 'group'> &
+  { postgres: TransactionContext<Sql>; redis: Lease & Publishing; none: Publishing }[Store];
 
 type Publishing = Pick<TransactionContext, 'publish' | 'cancel'>;

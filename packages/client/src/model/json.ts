@@ -18,7 +18,7 @@ export function jsonOf(value: unknown): string | null {
 }
 
 /** JSON.stringify would silently write these as `{}` or `null`. */
-function refuseLossy(name: string, value: unknown): unknown {
+export function refuseLossy(name: string, value: unknown): unknown {
   const kind = lossyKindOf(value);
   if (kind === undefined) return value;
   throw new TypeError(`${name === '' ? 'it' : JSON.stringify(name)} is ${kind}, which JSON cannot hold`);

@@ -22,6 +22,7 @@ import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/tran
 import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
 import { type Postgres, readPostgres } from '../database/postgres.ts';
 import { readSchema } from '../database/tables.ts';
+import type { TraceCall } from '../model/call.ts';
 
 /** Opens a connection for each part. The in-memory cluster is one. */
 export interface TransportSource {
@@ -34,6 +35,7 @@ export interface ClientTelemetry {
   readonly consumerHooks: ConsumerHooks;
   readonly dedupHooks: DedupHooks;
   readonly outboxHooks: OutboxHooks;
+  readonly traceCall?: TraceCall | undefined;
   readonly untraced?: (<T>(work: () => T) => T) | undefined;
 }
 

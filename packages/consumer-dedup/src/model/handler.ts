@@ -59,10 +59,10 @@ export type BatchHandler<M, Context, R> =
   | ((fresh: readonly M[], context: Context) => void);
 
 /**
- * Why handlers should not share transactions: one used the store's `pool`, changed its role or other `settings`, or `blocked`, or the
+ * Why handlers should not share transactions: one used the store's `pool`, changed its role or other `settings`, made an external `call`, or `blocked`, or the
  * transaction ended in a `deadlock`.
  */
-export type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock';
+export type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock' | 'call';
 
 /** A transaction that has claimed several messages: see `shareTransaction`. */
 export interface SharedTransaction<M, Context> {

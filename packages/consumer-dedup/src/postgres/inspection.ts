@@ -46,6 +46,7 @@ function tablesOf(names: TableNames): readonly Table[] {
     table(names.versions, 3, '', 'version', 'applied_at'),
     table(names.surveys, 3, 'INSERT UPDATE', 'namespace', 'has_legacy_keys surveyed_at'),
     table(names.groups, 4, 'INSERT UPDATE DELETE', 'namespace digest', 'entry announced_at'),
+    table(names.calls, 7, 'INSERT UPDATE DELETE', 'key namespace name', 'result recorded_at'),
   ];
 }
 

@@ -29,6 +29,8 @@ export interface TableNames {
   readonly surveys: string;
   /** What consumer groups have announced lately. */
   readonly groups: string;
+  /** The results of external calls whose handlers have not committed. */
+  readonly calls: string;
   readonly schema: string;
   /** `state` as a search_path would find it; `null` where the caller named the schema. */
   readonly unqualifiedState: string | null;
@@ -67,6 +69,7 @@ export function tableNames(configured: string = defaultTable): TableNames {
     versions: name('_versions'),
     surveys: name('_surveys'),
     groups: name('_v4_groups'),
+    calls: name('_v7_calls'),
     schema,
     unqualifiedState: configured.includes('.') ? null : unqualified(name('_state')),
   };

@@ -5,6 +5,7 @@ import { migration3, versionsTable } from './migration-3.ts';
 import { migration4 } from './migration-4.ts';
 import { migration5 } from './migration-5.ts';
 import { migration6 } from './migration-6.ts';
+import { migration7 } from './migration-7.ts';
 import { trustedOnly } from './migration-sql.ts';
 import type { TableNames } from './names.ts';
 
@@ -23,6 +24,7 @@ export const migrations: readonly Migration[] = [
   recorded(4, migration4),
   recorded(5, migration5),
   recorded(6, migration6),
+  recorded(7, migration7),
 ];
 
 /** The oldest version that this release works with, although more slowly and without announcements. */

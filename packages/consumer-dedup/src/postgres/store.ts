@@ -11,6 +11,7 @@ import {
 } from '@sendonce/postgres';
 import { checkOptions } from '../call-checks.ts';
 import { findLegacyKeys } from '../legacy/postgres-search.ts';
+import { KeyTaken } from '../model/calls.ts';
 import { StoreSetupError, StoreUnavailableError } from '../model/errors.ts';
 import { reasonOf, warn } from '../model/logger.ts';
 import { choice, given, wholeNumber } from '../model/option-values.ts';
@@ -25,6 +26,7 @@ import type {
   TransactionStore,
 } from '../model/store.ts';
 import { announce } from './announcements.ts';
+import { type CallTable, expireCallRecords } from './call-records.ts';
 import { explain, rethrowExplained } from './errors.ts';
 import { type Inspection, inspect, installSql, refuseLosses, trustSql } from './inspection.ts';
 import { maintain } from './maintenance.ts';
@@ -114,6 +116,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly transactions: Transactions<Client>;
   readonly #database: SqlDatabase<Client>;
   readonly #names: TableNames;
+  readonly #calls: CallTable;
   readonly #warnings: readonly string[];
   /** The longest retention requested in this process; `null` before the first `open`. */
   #retentionMs: number | null = null;
@@ -130,6 +133,12 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     const { isolationLevel, maxAttempts, maxTransactionMs } = options;
     this.#database = database;
     this.#names = tableNames((given(options.table) ?? options.table) as string | undefined);
+    this.#calls = {
+      database,
+      names: this.#names,
+      knownVersion: () => this.#found?.version ?? 0,
+      inspectVersion: async () => (await this.#inspect()).version,
+    };
     this.#warnings = warnings;
     this.#isolationLevel =
       (given(isolationLevel) ?? null) === null ? null : choice('isolationLevel', isolationLevel, isolationLevels);
@@ -271,11 +280,21 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
         return await this.transactions.run(
           { timeoutMs, waitMs, leaseMs, onRetry, takesPoolSlot: true },
           (transaction) =>
-            work(new PostgresTransaction(transaction, settings, this.#statements, this.#found, this.#isolationLevel)),
+            work(
+              new PostgresTransaction(
+                transaction,
+                settings,
+                this.#calls,
+                this.#statements,
+                this.#found,
+                this.#isolationLevel,
+              ),
+            ),
         );
       } catch (error) {
         // Perhaps an older backup was restored. Until the next inspection, only the required version is relied on.
         if (error instanceof StoreSetupError) this.#found = null;
+        if (error instanceof KeyTaken) continue;
         if (!(error instanceof StaleEpoch)) throw error;
         this.#moveTo(error.epoch);
       }
@@ -311,8 +330,10 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
     });
   }
 
-  maintain(): Promise<MaintenanceStep> {
-    return maintain(this.#database, this.#names, this.#retentionMs);
+  async maintain(): Promise<MaintenanceStep> {
+    const step = await maintain(this.#database, this.#names, this.#retentionMs);
+    if (step === 'cleared') await expireCallRecords(this.#calls);
+    return step;
   }
 
   #own<T>(preamble: string, work: (query: Query, rows: readonly Row[]) => Promise<T>): Promise<T> {

@@ -1,5 +1,6 @@
 import {
   ArrayParameter,
+  type CallRecords,
   columnsOf,
   type IsolationLevel,
   type Opening,
@@ -19,6 +20,7 @@ import type {
   StoredRecord,
   TransactionSettings,
 } from '../model/store.ts';
+import { type CallTable, PostgresCallRecords } from './call-records.ts';
 import type { ClaimResult, StoredKey } from './claim-function.ts';
 import { explain, rethrowExplained } from './errors.ts';
 import type { Inspection } from './inspection.ts';
@@ -46,6 +48,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   hasExpectedKey = false;
   readonly #transaction: Transaction<Client>;
   readonly #settings: TransactionSettings;
+  readonly #calls: CallTable;
   readonly #statements: Statements;
   /** Whether the functions of migration 5 can be called. */
   readonly #hasScalarFunctions: boolean;
@@ -55,12 +58,14 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   constructor(
     transaction: Transaction<Client>,
     settings: TransactionSettings,
+    calls: CallTable,
     statements: Statements,
     found: Inspection | null,
     isolationLevel: IsolationLevel | null,
   ) {
     this.#transaction = transaction;
     this.#settings = settings;
+    this.#calls = calls;
     this.#statements = statements;
     this.#hasScalarFunctions = found?.hasScalarFunctions === true;
     this.#hasKeyFunction = found?.findsKeys === true;
@@ -168,6 +173,10 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
       ...tail,
     ];
     return { statements: [lock, { sql: claim + andKey, values }], id: null };
+  }
+
+  callRecords(key: Buffer, claimAgain: () => Promise<void>): CallRecords {
+    return new PostgresCallRecords(this.#calls, this.#transaction, this.#settings.namespace, key, claimAgain);
   }
 
   async forget(keys: readonly Buffer[]): Promise<void> {

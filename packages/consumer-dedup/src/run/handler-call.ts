@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { handlerCalls } from '@sendonce/postgres';
+import { type CallRecords, handlerCalls } from '@sendonce/postgres';
 import { warn } from '../model/logger.ts';
 import { type ConsumedMessage, headerPairsOf } from '../model/message.ts';
 import type { Settings } from '../options.ts';
@@ -13,18 +13,21 @@ export function callHandler<M, R, Context>(
   context: Context,
   client: unknown,
   settings: Settings,
+  callRecords: () => CallRecords | null = noRecords,
 ): Promise<readonly R[]> {
   if (!handlerCalls.areFollowed) return job.invoke(groups, context);
-  const call = new HandlerCall(groups, job.isBatch, client !== null, settings);
+  const call = new HandlerCall(groups, job.isBatch, client !== null, settings, callRecords);
   return handlerCalls.run(call, client, () => job.invoke(groups, context)).finally(() => call.end());
 }
 
+const noRecords = (): null => null;
 const warned = new WeakSet<Settings>();
 
 /** One call of a handler, as the source of idempotency keys. A repeated call gives the same keys in the same order. */
 class HandlerCall {
   readonly hasTransaction: boolean;
   readonly headers = (): unknown => this.#groups.map(({ message }) => headerPairsOf(message));
+  readonly callRecords: () => CallRecords | null;
   readonly #isBatch: boolean;
   readonly #settings: Settings;
   /** Empty after the call, so that work which outlives it gets no key and retains no message. */
@@ -32,7 +35,14 @@ class HandlerCall {
   #byMessage: Map<ConsumedMessage | string, KeyGroup<unknown> | null> | undefined;
   #counts: Map<string, number> | undefined;
 
-  constructor(groups: readonly KeyGroup<unknown>[], isBatch: boolean, hasTransaction: boolean, settings: Settings) {
+  constructor(
+    groups: readonly KeyGroup<unknown>[],
+    isBatch: boolean,
+    hasTransaction: boolean,
+    settings: Settings,
+    callRecords: () => CallRecords | null,
+  ) {
+    this.callRecords = callRecords;
     this.#groups = groups;
     this.#isBatch = isBatch;
     this.hasTransaction = hasTransaction;
@@ -51,6 +61,10 @@ class HandlerCall {
     const count = this.#counts.get(series) ?? 0;
     this.#counts.set(series, count + 1);
     return uuidOf(series + count);
+  }
+
+  callKey(name: string): string {
+    return callKeyOf(this.#settings.namespace, this.#groups[0]!.key, name);
   }
 
   end(): void {
@@ -84,6 +98,11 @@ class HandlerCall {
     );
     return null;
   }
+}
+
+/** Providers keep these keys, so the derivation must never change. `key` is the event's, with its scope. */
+export function callKeyOf(namespace: string, key: Buffer, name: string): string {
+  return uuidOf(JSON.stringify(['call', namespace, key.toString('base64'), name]));
 }
 
 function positionOf({ topic, partition, offset }: ConsumedMessage): string {

@@ -1,3 +1,4 @@
+import type { CallRecords } from '@sendonce/postgres';
 import { DedupError } from '../model/errors.ts';
 import type { SharingHazard } from '../model/handler.ts';
 import type { DedupTransaction } from '../model/store.ts';
@@ -55,6 +56,13 @@ export class HazardWatch {
     if (transaction.changesSettings) this.hazard ??= 'settings';
     return this.hazard === null || this.#calls === 1 ? null : interrupted('cannot share a transaction');
   }
+
+  /** For a handler that is about to make an external call. The transaction holds other messages' keys, so even the first is interrupted. */
+  readonly callRecords = (): CallRecords => {
+    this.hazard ??= 'call';
+    const refuse = (): Promise<never> => Promise.reject(interrupted('made a call'));
+    return { isTooLate: false, during: (work) => work(refuse()), record: refuse };
+  };
 
   noteError(error: unknown): void {
     let at = error;

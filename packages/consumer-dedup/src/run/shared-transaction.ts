@@ -145,7 +145,7 @@ export class TransactionSharing<M extends ConsumedMessage> {
     try {
       if (this.#failure === null && !keys.found.has(group)) {
         if (own !== null) this.#noted.push(Object.assign(group, { note: note! }));
-        const job = { invoke: watched, isBatch: false };
+        const job = { invoke: watched, isBatch: false, callRecords: hazards.callRecords };
         const failure = await runWatched(watch, () => keys.invoke(job, [group], 'shared'));
         const unsafe = hazards.afterCall(keys.transaction);
         if (failure !== null || unsafe !== null)

@@ -7,6 +7,7 @@ import type { BatchMarks, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, decodedCopyOf, deepCopyOf, shallowCopyOf } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { ResolvedOptions } from '../options.ts';
+import { CallHost, type CallHostParts, wantsCallHost } from './call-host.ts';
 import { withContext } from './context.ts';
 import type { AttemptFailure, Delivery, MiddlewareParts, Step } from './delivery.ts';
 import type { HandlerTrace } from './handler-trace.ts';
@@ -25,9 +26,14 @@ export function callDirectly(options: ResolvedOptions): (message: ConsumerMessag
 }
 
 /** The last step. */
-export function callHandler(options: ResolvedOptions): Step {
+export function callHandler(parts: CallHostParts): Step {
+  const { options } = parts;
   const { handle, handleBatch } = options;
   const copyOf = copierOf(options);
+  if (wantsCallHost(handle)) {
+    const withHost: (message: ConsumerMessage, context: MessageContext, host: CallHost) => unknown = handle!;
+    return (delivery) => withHost(copyOf(delivery.messages[0]!), delivery.context, new CallHost(delivery, parts));
+  }
   if (handle !== undefined) return ({ messages, context }) => handle(copyOf(messages[0]!), context);
   return async (delivery) => {
     const { messages, context } = delivery;

@@ -40,7 +40,7 @@ export class DedupCalls {
   }
 
   #positionOf({ partition: assigned, messages, following }: Delivery): ReadPosition {
-    const { options, cluster } = this.#parts;
+    const { options } = this.#parts;
     const { topic, partition, topicId, commits, fetching } = assigned;
     const { reading, checkpoint } = commits;
     // If the offset stops at an earlier message, a later epoch of the same log verifies it too.
@@ -56,10 +56,18 @@ export class DedupCalls {
       // The original gets its decoded value later, and a deduplicator must not think that it has read that.
       at.next = following && options.decode ? shallowCopyOf(following) : following;
     }
-    if (options.delays.some((delay) => delay.topic === topic)) {
-      at.originalTopic = { header: `${retryPrefix}topic` };
-      at.originalPosition = (message) => positionIn(message, retryPrefix, (name) => cluster.topicIdOf(name));
-    }
-    return at;
+    return withOrigin(at, this.#parts);
   }
+}
+
+/** In a retry topic, adds how to find where a message came from. */
+export function withOrigin(
+  at: Mutable<ReadPosition>,
+  { options, cluster }: Pick<DedupParts, 'options' | 'cluster'>,
+): ReadPosition {
+  if (options.delays.some((delay) => delay.topic === at.topic)) {
+    at.originalTopic = { header: `${retryPrefix}topic` };
+    at.originalPosition = (message) => positionIn(message, retryPrefix, (name) => cluster.topicIdOf(name));
+  }
+  return at;
 }

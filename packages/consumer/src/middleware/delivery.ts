@@ -31,6 +31,13 @@ export interface MiddlewareParts {
   readonly observer: Observer;
 }
 
+const outages = new WeakSet<object>();
+
+/** A handler that fails with this error has met an outage. */
+export function markAsOutage(error: object): void {
+  outages.add(error);
+}
+
 /** Thrown by a step that knows more about a failure than its error. It never reaches application code. */
 export class AttemptFailure {
   readonly #error: unknown;
@@ -44,7 +51,7 @@ export class AttemptFailure {
   constructor(error: unknown, message: ConsumerMessage | null = null, isOutage = false) {
     this.#error = error;
     this.message = message;
-    this.isOutage = isOutage;
+    this.isOutage = isOutage || outages.has(error as object);
   }
 
   static outage(error: unknown, message: ConsumerMessage): AttemptFailure {

@@ -1,6 +1,7 @@
 import type { ConsumerMessage } from '../model/message.ts';
 import { callDirectly, callHandler, callPolicy, type PolicyCall } from './application.ts';
 import { attemptHooks } from './attempt-hooks.ts';
+import { wantsCallHost } from './call-host.ts';
 import { decoding, renewedValues } from './decoding.ts';
 import type { DedupParts } from './dedup-calls.ts';
 import { deduplication } from './deduplication.ts';
@@ -59,10 +60,10 @@ export function createPipeline(given: PipelineParts): Pipeline {
   const { options } = given;
   const transactionQueue = options.transactions && new TransactionQueue(options.transactions, given);
   const parts = { ...given, transactionQueue, limit: new HandlerLimit(options.maxConcurrentHandlers) };
-  const last = callHandler(options);
+  const last = callHandler(parts);
   const run = middleware.reduceRight((next, wrap) => wrap(next, parts), last);
   const runOne: Pipeline['runOne'] =
-    run === last
+    run === last && !wantsCallHost(options.handle)
       ? callDirectly(options)
       : (message, template, following) => run({ ...template, messages: [message], following });
   const sharing = options.messagesPerTransaction > 1 ? new TransactionSharing(run, parts) : undefined;

@@ -31,6 +31,7 @@ const reasons: Readonly<Record<SharingHazard, string>> = {
   pool: 'a handler used the pool, whose other connections cannot see the earlier messages of a shared transaction. Use only the client that the handler is given',
   settings:
     "a handler changed its role or a setting, which would apply to the transaction's other messages too. Set it for the whole pool",
+  call: 'a handler used call, during which no transaction may be open. Make calls in a consumer of their own',
   blocked:
     'a handler ran for five seconds, perhaps waiting on another connection for an earlier message of its own transaction. Use only the client that the handler is given',
   deadlock: `${maxDeadlocks} shared transactions deadlocked within ten minutes, because each holds the locks of all its messages. Key the messages so that one partition updates each row`,

@@ -87,7 +87,7 @@ export interface DedupGroupWatch {
 }
 
 /** Why handlers should not share transactions: one used the `pool`, changed its `settings` or `blocked`, or there was a `deadlock`. */
-export type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock';
+export type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock' | 'call';
 
 /** A transaction that holds the keys of several messages. */
 export interface SharedDedupTransaction<Claim> {

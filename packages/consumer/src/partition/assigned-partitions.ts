@@ -123,6 +123,7 @@ export class AssignedPartitions {
     const waitedMs = runtime.monotonicMs() - startMs;
     if (!isDrained && isAwaited) this.#reportUndrained(released, waitedMs);
     if (!isDrained) for (const partition of released) partition.handling.worker?.strategy.countMarked?.();
+    for (const partition of released) partition.abandon();
     // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
     const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
     await commit.wait(this.#commitAll(released, runtime.monotonicMs() + leftMs), leftMs);

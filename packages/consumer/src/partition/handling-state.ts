@@ -29,6 +29,8 @@ export type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler';
 
 /** How far a partition's messages have been decoded and handled, and what its running calls wait for. */
 export class HandlingState {
+  /** Those that handlers are making through the client's `call`. */
+  readonly externalCalls: Set<{ readonly description: string }> = new Set();
   readonly #buffer: BatchBuffer;
   readonly #calls: Record<CallStage, number> = { awaitingSlot: 0, holdingSlot: 0, dedup: 0, handler: 0 };
   #worker: PartitionWorker | null = null;

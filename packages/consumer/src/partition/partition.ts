@@ -59,6 +59,7 @@ export class Partition implements TopicPartition {
   readonly #parts: PartitionParts;
   readonly #changed: Condition;
   readonly #revocation = new AbortController();
+  readonly #abandonment = new AbortController();
   #group: GroupMetadata;
   #incarnation: Incarnation | undefined;
   #topicConfirmedAtMs = Number.NEGATIVE_INFINITY;
@@ -106,6 +107,11 @@ export class Partition implements TopicPartition {
   /** Aborted when the partition is revoked. */
   get signal(): AbortSignal {
     return this.#revocation.signal;
+  }
+
+  /** Aborted when its handlers are no longer waited for: the drain time is over, or the partition is lost. */
+  get abandoned(): AbortSignal {
+    return this.#abandonment.signal;
   }
 
   /** Paused by the application, or held because its ownership is in doubt. */
@@ -248,9 +254,15 @@ export class Partition implements TopicPartition {
     this.#revocation.abort(new SendonceError(`Partition ${this.name} was revoked.`, { code: 'PARTITION_REVOKED' }));
   }
 
+  abandon(): void {
+    const message = `Partition ${this.name} was revoked, and its handlers are no longer waited for.`;
+    if (!this.abandoned.aborted) this.#abandonment.abort(new SendonceError(message, { code: 'PARTITION_REVOKED' }));
+  }
+
   /** Completes the revocation: nothing more is committed. */
   leave(): void {
     this.end();
+    this.abandon();
     if (this.#state === 'ending') this.#become('gone');
     this.#draining?.cancel();
     this.buffer.budget.close(this.buffer.account);

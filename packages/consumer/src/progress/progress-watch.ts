@@ -140,7 +140,7 @@ export class ProgressWatch {
     progress.noteFetched(partition.fetching.ends, partition.fetching.endsAtMs);
     const { state, buffer, commits, handling } = partition;
     const { handledTo: position } = handling;
-    const { transaction, isWaitingForSlot, isWaitingForStore } = handling.current;
+    const { transaction, isWaitingForSlot, isWaitingForStore, externalCalls } = handling.current;
     const [source, fetchSource] = [sourceOf(partition), fetchSourceOf(partition)];
     const isWaitingForCommit = commits.holdsMessages || (commits.isInTransactions && commits.committedTo < 0);
     const facts: PartitionFacts = {
@@ -154,6 +154,7 @@ export class ProgressWatch {
       startError: errors.find(startSource)?.reason,
       isInHandler: handling.isBusy || (state === 'running' && handling.readTo > position),
       isWaitingForStore,
+      externalCall: externalCalls.values().next().value?.description,
       transactionPhase: transaction?.phase,
       producerError: transaction?.phase === 'queued' ? undefined : transaction?.producerError(),
       isWaitingForSlot,

@@ -76,6 +76,8 @@ export interface PartitionFacts extends FetchFacts {
   /** Messages were passed on to be handled, and have no outcome yet. */
   readonly isInHandler: boolean;
   readonly isWaitingForStore: boolean;
+  /** What the oldest of its handlers' external calls is doing. */
+  readonly externalCall?: string | undefined;
   readonly transactionPhase: RunningTransaction['phase'] | undefined;
   /** Why the producer of its transaction cannot write. */
   readonly producerError: string | undefined;
@@ -133,8 +135,8 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
     );
   if (facts.isWaitingForPredecessor)
     return because('handler', 'A handler has not returned since before the partition was assigned again.');
-  if (facts.isInHandler)
-    return because('handler', `A handler has not returned, blocking the partition at offset ${position}.`);
+  const running = facts.externalCall ?? 'A handler has not returned';
+  if (facts.isInHandler) return because('handler', `${running}, blocking the partition at offset ${position}.`);
   if (dueInMs > 0) return because('retry-delay', `The next retry is due in ${Math.ceil(dueInMs / 1_000)} s.`);
   if (facts.isWaitingForCommit)
     return because('commit', 'An offset commit has to finish before the next message is handled.');

@@ -146,7 +146,9 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   }
 
   clientFor(session: HandlerSession): Client {
-    return pgHandlerClient(this.#client, session, (query, values) => this.#track(this.#query(query, values)));
+    session.link.attach(this.#client);
+    session.link.send = (query, values) => this.#track(this.#query(query, values));
+    return pgHandlerClient(session);
   }
 
   /** The application's statement. */

@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { withTimeout } from '../model/timeout.ts';
-import type { Results, SqlDatabase } from '../session/connection.ts';
+import type { PoolSlot, Results, SqlDatabase } from '../session/connection.ts';
 import { type Checkouts, PgConnection, type PostgresClient } from './pg-connection.ts';
 import { PoolLimiter } from './pool-limiter.ts';
 import { watchPool } from './pool-watch.ts';
@@ -58,7 +58,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
     ignoreErrorEvents(pool);
   }
 
-  withPoolSlot<T>(work: () => Promise<T>): Promise<T> {
+  withPoolSlot<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T> {
     return this.limiter.run(work);
   }
 

@@ -1,8 +1,6 @@
+import type { Send } from '../session/client-link.ts';
 import { connectKey, type HandlerSession, sessionKey } from '../session/handler-session.ts';
 import type { Sender } from '../session/inner-transactions.ts';
-
-/** The forms of `query` that `pg` has beyond text and values. */
-type Send = (query: unknown, values?: unknown) => Promise<unknown>;
 
 interface QueryConfig {
   readonly text?: unknown;
@@ -18,22 +16,24 @@ interface Submittable extends QueryConfig {
 }
 
 /** What the handler gets: the pool's client, with every query passing through the session, and no way to give up the connection. */
-export function pgHandlerClient<Client extends object>(client: Client, session: HandlerSession, send: Send): Client {
+export function pgHandlerClient<Client extends object>(session: HandlerSession): Client {
+  const { link } = session;
+  const send: Send = (given, values) => link.send(given, values);
   const ownQuery = (...args: unknown[]): unknown => query(send, session, proxy, args);
-  const proxy: Client = new Proxy(client, {
-    get(target, name) {
+  const proxy: Client = new Proxy(link.client as Client, {
+    get(_, name) {
       if (name === 'query') return ownQuery;
       if (name === sessionKey) return { session, sender: proxy };
       // Drizzle 1 reads its argument as options, and would open a connection of its own with `connection`.
       if (name === 'client') return proxy;
-      if (name === connectKey) return (): Client => pgHandlerClient(client, session, send);
+      if (name === connectKey) return (): Client => pgHandlerClient(session);
       if (name === 'release') return release;
       if (name === 'end') return end;
-      const value: unknown = Reflect.get(target, name, target);
+      const value: unknown = Reflect.get(link.client, name);
       if (name === 'constructor' || typeof value !== 'function') return value;
       return (...args: unknown[]): unknown => {
-        const result: unknown = value.apply(target, args);
-        return result === target ? proxy : result;
+        const result = link.invoke(name, args);
+        return result === link.client ? proxy : result;
       };
     },
   });

@@ -110,7 +110,8 @@ class PGliteConnection<Transaction extends PGliteTransaction> implements Connect
   keepAlive(): void {}
 
   clientFor(session: HandlerSession): Transaction {
-    return pgliteHandlerClient<Transaction>(this.#client, session);
+    session.link.attach(this.#client);
+    return pgliteHandlerClient(session);
   }
 
   async verify(): Promise<void> {

@@ -9,39 +9,39 @@ interface Transaction {
 }
 
 /** What the handler gets: PGlite's transaction, with every query passing through the session. */
-export function pgliteHandlerClient<Client extends object>(client: Client, session: HandlerSession): Client {
-  const raw = client as Transaction;
+export function pgliteHandlerClient<Client extends object>(session: HandlerSession): Client {
+  const raw = (): Transaction => session.link.client as Transaction;
   const query = (sql: string, parameters?: unknown, options?: unknown): Promise<unknown> =>
     session.run(handle, {
       sql,
       values: parameters,
-      send: (statement) => raw.query(statement ?? sql, parameters, options),
+      send: (statement) => raw().query(statement ?? sql, parameters, options),
       emulate,
       combine: (results) => results.at(-1),
     });
   const handle: Client = {
-    ...client,
+    ...(session.link.client as Client),
     get [sessionKey](): object {
       return { session, sender: handle };
     },
-    [connectKey]: () => new PGliteAsPg(pgliteHandlerClient(client, session) as PGliteClient),
+    [connectKey]: () => new PGliteAsPg(pgliteHandlerClient<PGliteClient>(session)),
     query,
     exec: (sql: string, options?: unknown): Promise<readonly unknown[]> =>
       session.run<readonly unknown[]>(handle, {
         sql,
-        send: (statement) => raw.exec(statement ?? sql, options),
+        send: (statement) => raw().exec(statement ?? sql, options),
         emulate: (command) => [emulate(command)],
         combine: (results) => results.flat(),
       }),
     async sql(parts: readonly string[], ...values: unknown[]): Promise<unknown> {
       // A value may be raw SQL, so the text is not fully known.
       if (values.length === 0) return query(parts[0]!);
-      return session.runOpaque(handle, parts.join('?'), () => raw.sql(parts, ...values));
+      return session.runOpaque(handle, parts.join('?'), () => raw().sql(parts, ...values));
     },
     rollback: async (): Promise<void> => void (await query('ROLLBACK')),
     /** As on PGlite itself, where ORMs look for it. */
     async transaction<T>(work: (inner: Client) => Promise<T>): Promise<T> {
-      const inner = pgliteHandlerClient(client, session) as Client & Transaction;
+      const inner = pgliteHandlerClient<Client & Transaction>(session);
       await inner.exec('BEGIN');
       try {
         const result = await work(inner);

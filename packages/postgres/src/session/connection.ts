@@ -16,9 +16,15 @@ export interface SqlDatabase<Client> {
    */
   script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
   /** Runs `work`, which holds a connection while a handler runs, once it may take one. */
-  withPoolSlot?<T>(work: () => Promise<T>): Promise<T>;
+  withPoolSlot?<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T>;
   /** Runs `work`, and calls `onUse` whenever it asks the pool for a connection. An error from `onUse` fails that request. */
   watchPool?<T>(onUse: () => Error | null, work: () => T): T;
+}
+
+/** The right to hold a connection while a handler runs. */
+export interface PoolSlot {
+  leave(): void;
+  retake(): Promise<void>;
 }
 
 export type Results = readonly (readonly Row[])[];
@@ -41,7 +47,7 @@ export interface Connection<Client> {
   keepAlive(leaseMs: number, isBusy: () => boolean): void;
   /** Waits for everything that was sent, and brings the fields up to date. Never rejects. */
   verify(): Promise<void>;
-  /** The driver's own kind of client, whose statements all pass through the session. */
+  /** The driver's own kind of client, whose statements all pass through the session. The session's earlier clients move to this connection. */
   clientFor(session: HandlerSession): Client;
   /** Rolls back whatever is open, and releases the connection. Never rejects. */
   rollback(): Promise<void>;

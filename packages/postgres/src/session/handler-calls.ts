@@ -10,6 +10,20 @@ export interface HandlerCall {
   readonly headers: () => unknown;
   /** The key of the next record with this subject that results from `message`; `null` if the call has ended or the message is not known. */
   nextKey(message: object | undefined, subject: string): string | null;
+  /** For a single message: the idempotency key of its external call of this name. */
+  callKey(name: string): string;
+  /** For a single message: where the results of its external calls are kept; `null` if the store keeps none. Call it once. */
+  callRecords(): CallRecords | null;
+}
+
+/** The results of one event's external calls, as JSON or `null`. They are removed when its handler commits. */
+export interface CallRecords {
+  /** Whether the handler has used its transaction, which then cannot be given up. */
+  readonly isTooLate: boolean;
+  /** Runs `work` while the handler's statements wait. `found` resolves to the earlier results, by name, once no connection is held. */
+  during<T>(work: (found: Promise<ReadonlyMap<string, string | null>>) => Promise<T>): Promise<T>;
+  /** Commits a result. Resolves to the first that was recorded, which may be another consumer's. */
+  record(name: string, result: string | null): Promise<string | null>;
 }
 
 const current = new AsyncLocalStorage<HandlerCall>();

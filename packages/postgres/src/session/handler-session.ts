@@ -3,6 +3,7 @@ import { DedupError, misuse } from '../model/errors.ts';
 import { wantsRetry } from '../model/sql-state.ts';
 import type { Statement as OwnStatement, Row } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
+import { ClientLink } from './client-link.ts';
 import {
   InnerTransactions,
   IsolationLevelRequired,
@@ -66,6 +67,8 @@ export interface SessionHost {
   /** Why nothing more may be sent: the connection is dead, or the transaction is over. */
   readonly fault: DedupError | null;
   isolationLevel(): Promise<IsolationLevel>;
+  /** What a statement must wait for if the transaction was suspended. Never rejects. */
+  resume(): Promise<void> | undefined;
   /** Called before each statement of the handler. */
   noteStatement(changes: SettingChanges): void;
   /** Runs statements on the handler's behalf, so without a timeout. Resolves to the rows of the last one. */
@@ -110,6 +113,9 @@ export class HandlerSession {
   rollbacks = 0;
   /** Whether the transaction has stopped waiting for the handler's statements. */
   isOver = false;
+  /** Whether the handler has sent a statement or an event. */
+  isUsed = false;
+  readonly link: ClientLink = new ClientLink();
   readonly #host: SessionHost;
   readonly #inner = new InnerTransactions();
   #idleSinceMs = performance.now();
@@ -253,7 +259,10 @@ export class HandlerSession {
 
   #enqueue<Result>(alwaysVerify: boolean, task: () => Promise<Result>): Promise<Result> {
     const { promise, resolve, reject } = Promise.withResolvers<Result>();
+    const resuming = this.#host.resume();
+    this.isUsed = true;
     const turn = async (): Promise<void> => {
+      if (resuming !== undefined) await resuming;
       let verify = alwaysVerify;
       try {
         resolve(await task());

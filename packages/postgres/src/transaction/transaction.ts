@@ -3,12 +3,13 @@ import { DedupError, misuse, StoreUnavailableError, transactionEnded } from '../
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
 import { commit, constant, type Response, type Row, type Statement } from '../model/statement.ts';
 import { closeGuard, declareGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
-import type { Connection, Results, SqlDatabase } from '../session/connection.ts';
+import type { Connection, PoolSlot, Results, SqlDatabase } from '../session/connection.ts';
 import { HandlerSession, type SessionHost, type SettingChanges } from '../session/handler-session.ts';
 import { type Explained, PendingWrites } from '../session/pending-writes.ts';
 import type { IsolationLevel, SavepointAction } from '../session/transaction-control.ts';
 import type { Handovers } from './handovers.ts';
 import { aroundOwn, restoreRole, showRole } from './roles.ts';
+import { Suspension } from './suspension.ts';
 
 export interface Timeouts {
   /** For getting a connection, and for each response to a statement of ours. */
@@ -64,6 +65,9 @@ export class Transaction<Client> implements SessionHost {
   readonly #closings: Explained[] = [];
   #next: Opening | null = null;
   #limit: NodeJS.Timeout | undefined;
+  #expire: ((error: unknown) => void) | undefined;
+  #slot: PoolSlot | undefined;
+  #suspension: Suspension | null = null;
 
   constructor(plan: Attempt<Client>) {
     this.attempt = plan.attempt;
@@ -71,7 +75,8 @@ export class Transaction<Client> implements SessionHost {
   }
 
   /** Runs `work` and commits, or rolls back. */
-  async run<T>(work: (transaction: this) => Promise<T>): Promise<T> {
+  async run<T>(work: (transaction: this) => Promise<T>, slot?: PoolSlot): Promise<T> {
+    this.#slot = slot;
     try {
       const result = await work(this);
       if (this.#loan !== null) await this.endHandler();
@@ -79,6 +84,7 @@ export class Transaction<Client> implements SessionHost {
       if (this.#connection !== null) await this.#commit(this.#connection);
       return result;
     } catch (error) {
+      if (this.#suspension !== null) await this.#suspension.end();
       clearTimeout(this.#limit);
       await this.#endLoan();
       await this.#connection?.rollback();
@@ -122,13 +128,14 @@ export class Transaction<Client> implements SessionHost {
   }
 
   #startLimit(maxTransactionMs: number): void {
-    const { promise, reject } = Promise.withResolvers<never>();
-    promise.catch(() => {});
-    this.expiry = promise;
+    this.expiry ??= new Promise((_, reject) => {
+      this.#expire = reject;
+    });
+    this.expiry.catch(() => {});
     this.#limit = setTimeout(() => {
       const message = `the transaction took longer than maxTransactionMs (${maxTransactionMs}), and was rolled back. Give slow calls a timeout, or make them outside the transaction`;
       this.abandon(new DedupError(message, { code: 'TRANSACTION_TIMEOUT' }));
-      reject(this.#ended);
+      this.#expire!(this.#ended);
     }, maxTransactionMs);
   }
 
@@ -141,13 +148,50 @@ export class Transaction<Client> implements SessionHost {
     return this.#loan.client;
   }
 
+  /** Whether the application has sent a statement or an event, or its client has ended. */
+  get isUsed(): boolean {
+    return this.#loan?.session.isUsed !== false;
+  }
+
+  /**
+   * Lets a transaction that is not {@link isUsed} do without its connection. The application's first statement, or `endHandler`, has
+   * `beginAgain` call `begin`. `maxTransactionMs` counts from then.
+   */
+  suspend(beginAgain: () => Promise<void>): Suspension {
+    const { link } = this.#loan!.session;
+    clearTimeout(this.#limit);
+    this.#suspension = new Suspension({
+      leave: async () => {
+        const connection = this.#opened();
+        this.#connection = null;
+        link.detach();
+        await connection.rollback();
+        this.#slot?.leave();
+      },
+      enter: async () => {
+        await this.#slot?.retake();
+        await beginAgain();
+        if (this.#loan !== null) this.#opened().clientFor(this.#loan.session);
+      },
+      fail: (fault) => {
+        this.#ended ??= fault;
+      },
+    });
+    return this.#suspension;
+  }
+
+  resume(): Promise<void> | undefined {
+    return this.#suspension?.resume();
+  }
+
   /** How long the application has left the transaction idle. */
   get idleMs(): number {
-    return this.#loan?.session.idleMs ?? 0;
+    return this.#connection === null ? 0 : (this.#loan?.session.idleMs ?? 0);
   }
 
   /** Ends the use of the client, and rejects if its work must not commit. With `isShared`, also if earlier work may have been undone. */
   async endHandler(isShared = false): Promise<void> {
+    if (this.#suspension !== null) await this.#suspension.resume();
     const session = this.#loan?.session;
     const failure = await this.#endLoan();
     if (failure !== null) throw failure;
@@ -221,7 +265,7 @@ export class Transaction<Client> implements SessionHost {
     const own = [...this.#closings, ...this.writes.take(true)];
     const changes = own.length > 0 || this.#changes?.mayOutlast ? this.#changes : null;
     const before = changes === null ? [] : [runDeferred, ...restoreRole(this.#role, changes)];
-    const next = this.#next !== null && connection.mayBeKept ? this.#next : null;
+    const next = this.#next !== null && this.#suspension === null && connection.mayBeKept ? this.#next : null;
     const closing = [...before, ...own, closeGuard, commit];
     const statements = next === null ? closing : [...closing, ...this.#beginning(next)];
     const { results, error } = await connection.send(statements, this.#plan.timeouts.timeoutMs);
@@ -250,6 +294,7 @@ export class Transaction<Client> implements SessionHost {
   /** What the application or its ORM threw may only be a consequence of what happened to the connection. */
   #rootCauseOf(error: unknown): unknown {
     if (this.#ended?.code === 'TRANSACTION_TIMEOUT') return this.#ended;
+    if (this.#suspension?.failure) return this.#suspension.failure;
     if (this.#connection?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
     if (error instanceof StoreUnavailableError) return error;
     return this.#connection?.outage ?? this.#retryCause ?? error;

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { explain } from '../model/classification.ts';
 import { wantsRetry } from '../model/sql-state.ts';
-import type { SqlDatabase } from '../session/connection.ts';
+import type { PoolSlot, SqlDatabase } from '../session/connection.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
 import { type IsolationLevel, isStricter } from '../session/transaction-control.ts';
 import { Handovers } from './handovers.ts';
@@ -63,7 +63,7 @@ export class Transactions<Client> {
     for (let attempt = 1; ; attempt++) {
       const plan = { database, handovers: this.#handovers, timeouts, attempt, isolationLevel, maxTransactionMs };
       const transaction = new Transaction(plan);
-      const run = (): Promise<T> => transaction.run(work);
+      const run = (slot?: PoolSlot): Promise<T> => transaction.run(work, slot);
       this.#open.add(transaction);
       try {
         return await (timeouts.takesPoolSlot && database.withPoolSlot ? database.withPoolSlot(run) : run());

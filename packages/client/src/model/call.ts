@@ -1,0 +1,41 @@
+/** What the function of a `call` gets. */
+export interface CallContext {
+  /** For the provider. A UUID that is the same whenever this group makes the call of this name for this event, and different otherwise. */
+  readonly idempotencyKey: string;
+  /** Aborted when the call's timeout or the consumer's drain time ends, and not when a rebalance or `close()` begins. */
+  readonly signal: AbortSignal;
+}
+
+export interface CallOptions {
+  /**
+   * When the call's `signal` aborts. The call is then tried again, as after an error with `retriable: true`.
+   * @defaultValue `30_000`
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** A value after it has been through JSON. */
+export type Recorded<T> = unknown extends T
+  ? T
+  : T extends { toJSON(): infer Json }
+    ? Json
+    : T extends (...args: never[]) => unknown
+      ? undefined
+      : T extends string | number | boolean
+        ? T
+        : T extends object
+          ? { [Field in keyof T]: Recorded<T[Field]> }
+          : T;
+
+/**
+ * Calls an external service, before the handler's first statement. With Postgres the result, JSON of at most 64 KiB, is recorded at once:
+ * when the handler runs again for the same event, it gets that result and `work` does not run.
+ */
+export type Call = <T>(
+  name: string,
+  work: (context: CallContext) => T | PromiseLike<T>,
+  options?: CallOptions,
+) => Promise<Recorded<T>>;
+
+/** Runs a call in a span. `wasRecorded` says afterwards whether an earlier result was used. */
+export type TraceCall = <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;

@@ -1,0 +1,214 @@
+/** `call` on a real server: connections, concurrent consumers, isolation levels, roles and outages. */
+import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { sql } from 'drizzle-orm';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { Pool } from 'pg';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
+import { transactionPool } from '../src/index.ts';
+import { billing, idsIn, order, start, tables } from '../src/testkit/service.testkit.ts';
+
+let postgres: PostgresService;
+beforeAll(async () => {
+  postgres = await startPostgres({ own: true });
+});
+afterAll(() => postgres.close());
+
+const until = (check) => vi.waitFor(check, { timeout: 20_000, interval: 20 });
+const invoice = (client, id) => client.query('INSERT INTO invoices VALUES ($1)', [id]);
+const calls = 'sendonce.sendonce_dedup_v7_calls';
+const orders = (count) => Array.from({ length: count }, (_, index) => order(`o${index}`));
+
+function connect(config = {}) {
+  const pool = new Pool({ connectionString: postgres.url, ...config }).on('error', () => {});
+  onTestFinished(() => pool.end());
+  return pool;
+}
+
+async function setUp({ config = {}, ...options } = {}) {
+  const admin = connect();
+  await admin.query(`DROP TABLE IF EXISTS orders, invoices; DROP SCHEMA IF EXISTS sendonce CASCADE; ${tables}`);
+  const one = async (text) => Object.values((await admin.query(text)).rows[0])[0];
+  const pool = connect(config);
+  return { ...(await start({ postgres: pool, ...options })), admin, pool, one };
+}
+
+describe('call', () => {
+  it('runs 200 at once on a pool of 5, with no transaction open', async () => {
+    const { sendonce, admin, one } = await setUp({ config: { max: 5 } });
+    const provider = Promise.withResolvers<void>();
+    const work = vi.fn(({ idempotencyKey }) => provider.promise.then(() => idempotencyKey));
+    await sendonce.consume({
+      ...billing,
+      concurrency: 200,
+      async handle(_, { call, client }) {
+        // Before the call, so that it has to follow the connection.
+        const db = drizzle({ client: transactionPool(client) });
+        const id = await call('charge', work);
+        await db.transaction((tx) => tx.execute(sql`INSERT INTO invoices VALUES (${id})`));
+      },
+    });
+    await sendonce.publish(orders(200));
+    await until(() => expect(work).toHaveBeenCalledTimes(200));
+    expect(await one("SELECT count(*)::int FROM pg_locks WHERE relation::regclass::text LIKE '%dedup_keys%'")).toBe(0);
+    provider.resolve();
+    await sendonce.idle();
+    expect(new Set(await idsIn(admin, 'invoices')).size).toBe(200);
+    expect(work).toHaveBeenCalledTimes(200);
+    expect(await one(`SELECT count(*)::int FROM ${calls}`)).toBe(0);
+  });
+
+  it('counts maxTransactionMs from the first statement', async () => {
+    const { sendonce, admin } = await setUp({ maxTransactionMs: 500 });
+    const work = vi.fn(() => admin.query('SELECT pg_sleep(0.6)').then(() => 'ch_1'));
+    const errors = [];
+    await sendonce.consume({
+      ...billing,
+      hooks: { onEvent: ({ type, error }) => type === 'message-failed' && errors.push(error.code) },
+      async handle(_, { call, client, attempt }) {
+        await invoice(client, await call('charge', work));
+        if (attempt === 1) await new Promise(() => {});
+      },
+    });
+    await sendonce.publish(order('a'));
+    await sendonce.idle();
+    expect(errors[0]).toBe('TRANSACTION_TIMEOUT');
+    expect(work).toHaveBeenCalledOnce();
+    expect(await idsIn(admin, 'invoices')).toEqual(['ch_1']);
+  });
+
+  it('moves the client and its listeners to the new connection', async () => {
+    const { sendonce, pool } = await setUp();
+    const notices = [];
+    const onNotice = ({ message }) => notices.push(message);
+    const seen = Promise.withResolvers<unknown[]>();
+    await sendonce.consume({
+      ...billing,
+      async handle(_, { call, client }) {
+        client.on('notice', onNotice);
+        const first = client.processID;
+        const taken = [];
+        await call('charge', async () => {
+          while (taken.at(-1)?.processID !== first) taken.push(await pool.connect());
+        });
+        await client.query("DO $$ BEGIN RAISE NOTICE 'mine'; END $$");
+        const { rows } = await client.query('SELECT pg_backend_pid() AS pid');
+        client.off('notice', onNotice);
+        seen.resolve([
+          client.processID === rows[0].pid,
+          taken.at(-1).listenerCount('notice'),
+          client.listenerCount('notice'),
+        ]);
+        for (const each of taken) each.release();
+      },
+    });
+    await sendonce.publish(order('a'));
+    expect(await seen.promise).toEqual([true, 0, 0]);
+    expect(notices).toEqual(['mine']);
+  });
+
+  it.each([
+    ['with a statement', true],
+    ['without one', false],
+  ])('ends as a duplicate if another consumer commits the key meanwhile, %s', async (_, writes) => {
+    const { sendonce, admin } = await setUp();
+    const slow = Promise.withResolvers<string>();
+    const outcomes = [];
+    const work = vi.fn().mockReturnValueOnce(slow.promise).mockReturnValue('quick');
+    await sendonce.consume({
+      ...billing,
+      dedup: { hooks: { onOutcome: ({ status }) => outcomes.push(status) } },
+      async handle(_, { call, client }) {
+        const id = await call('charge', work);
+        if (writes) await invoice(client, id);
+      },
+    });
+    const copy = (partition) => ({ ...order('a'), partition, headers: { 'idempotency-key': 'a' } });
+    await sendonce.publish(copy(0));
+    await until(() => expect(work).toHaveBeenCalled());
+    await sendonce.publish(copy(1));
+    await until(() => expect(outcomes).toEqual(['processed']));
+    slow.resolve('slow');
+    await sendonce.idle();
+    expect(outcomes).toEqual(['processed', 'duplicate']);
+    expect(await idsIn(admin, 'invoices')).toEqual(writes ? ['quick'] : []);
+    expect(work.mock.calls[1][0].idempotencyKey).toBe(work.mock.calls[0][0].idempotencyKey);
+  });
+
+  it('is not repeated after serialization failures', async () => {
+    const { sendonce, admin, one } = await setUp({ store: { isolationLevel: 'serializable' } });
+    await admin.query("INSERT INTO orders VALUES ('sum', 0)");
+    const work = vi.fn();
+    let conflicts = 0;
+    await sendonce.consume({
+      ...billing,
+      async handle(_, { call, client }) {
+        await call('charge', work);
+        await client.query('SELECT FROM orders');
+        if (conflicts++ < 2) await admin.query('UPDATE orders SET total = total');
+        await client.query('UPDATE orders SET total = total + 1');
+      },
+    });
+    await sendonce.publish(orders(12));
+    await sendonce.idle();
+    expect(conflicts).toBeGreaterThan(12);
+    expect(work).toHaveBeenCalledTimes(12);
+    expect(await one('SELECT total FROM orders')).toBe(12);
+  });
+
+  it('keeps a result until Postgres is back', async () => {
+    const { sendonce, admin } = await setUp();
+    const work = vi.fn(() => postgres.stop().then(() => 'ch_1'));
+    const consumer = await sendonce.consume({
+      ...billing,
+      handle: async (_, { call, client }) => invoice(client, await call('charge', work)),
+    });
+    await sendonce.publish(order('a'));
+    await until(() =>
+      expect(JSON.stringify(consumer.health())).toMatch(/charge.. waits for Postgres to record its result \(/),
+    );
+    await postgres.start();
+    await until(async () => expect(await idsIn(admin, 'invoices')).toEqual(['ch_1']));
+    expect(work).toHaveBeenCalledOnce();
+  });
+
+  it('waits for the migration under a restricted role, which then needs no new grants', async () => {
+    const { admin, kafka, sendonce: owner } = await setUp();
+    await owner.close();
+    await admin.query(`DROP TABLE ${calls}; DELETE FROM sendonce.sendonce_dedup_versions WHERE version >= 7;
+      CREATE ROLE service LOGIN; GRANT USAGE ON SCHEMA sendonce TO service; GRANT INSERT ON invoices TO service;
+      GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON ALL TABLES IN SCHEMA sendonce TO service;
+      GRANT ALL ON ALL SEQUENCES IN SCHEMA sendonce TO service;
+      REVOKE INSERT, DELETE, TRUNCATE ON sendonce.sendonce_dedup_state FROM service`);
+    const connectionString = Object.assign(new URL(postgres.url), { username: 'service' }).href;
+    const { sendonce } = await start({ kafka, postgres: connect({ connectionString }), migrate: false });
+    const work = vi.fn(({ idempotencyKey }) => idempotencyKey);
+    const consumer = await sendonce.consume({
+      ...billing,
+      handle: async (_, { call, client }) => invoice(client, await call('charge', work)),
+    });
+    const waitsFor = (text) => until(() => expect(JSON.stringify(consumer.health())).toContain(text));
+    await sendonce.publish(order('a'));
+    await sendonce.relay.flush();
+    await waitsFor('does not exist yet; run \\"sendonce migrate');
+    expect(work).not.toHaveBeenCalled();
+    await postgresStore({ pool: admin, table: 'sendonce.sendonce_dedup' }).ensureSchema();
+    await sendonce.idle();
+    expect(await idsIn(admin, 'invoices')).toHaveLength(1);
+
+    await admin.query(`REVOKE INSERT ON ${calls} FROM service`);
+    await sendonce.publish(order('b'));
+    await waitsFor('lacks INSERT, UPDATE or DELETE');
+    expect(work).toHaveBeenCalledOnce();
+  });
+
+  it('expires records with the keys', async () => {
+    const { admin, one } = await setUp();
+    const store = postgresStore({ pool: admin, table: 'sendonce.sendonce_dedup' });
+    await store.open(3_600_000);
+    await admin.query(`UPDATE sendonce.sendonce_dedup_state SET spare_dirty = true;
+      INSERT INTO ${calls} VALUES ('billing', 'a', 'old', NULL, now() - interval '61 min'), ('billing', 'a', 'new', NULL, now() - interval '59 min')`);
+    expect(await store.maintain()).toBe('cleared');
+    expect(await one(`SELECT array_agg(name) FROM ${calls}`)).toEqual(['new']);
+  });
+});

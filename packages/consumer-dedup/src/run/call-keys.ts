@@ -1,0 +1,18 @@
+import { memoryStore } from '../memory/memory-store.ts';
+import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
+import { resolveOptions } from '../options.ts';
+import { isEntry } from './batch-plan.ts';
+import { callKeyOf } from './handler-call.ts';
+import { MessageReader, readSource } from './message-reader.ts';
+
+/** For a consumer without a deduplicator: the keys that its calls would have with the client's default one. Throws for an unusable key. */
+export function callKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition, name: string) => string {
+  // A group ID need not be a valid namespace, and reading uses neither that nor the store.
+  const options = { store: memoryStore(), namespace: 'none', onMissingKey: 'use-position' } as const;
+  const reader = new MessageReader(resolveOptions(options));
+  return (message, at, name) => {
+    const read = reader.read(message, readSource(message, at), at, 0);
+    if (!isEntry(read)) throw read.error;
+    return callKeyOf(groupId, read.key, name);
+  };
+}
