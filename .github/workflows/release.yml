@@ -1,6 +1,6 @@
 name: Release
 # With changesets on main it opens a pull request that raises the versions; when that is merged it publishes the packages.
-# docs/releasing.md says what to set once, also for a copy of your own.
+# docs/internals/releasing.md says what to set once, also for a copy of your own.
 on:
   push:
     branches: [main]

@@ -201,7 +201,7 @@ const goalLines = goals.map(([goal, holds]) => `${holds ? 'holds ' : 'MISSED'}  
 console.log(goalLines);
 
 if (options.write) {
-  const page = join(import.meta.dirname, '../../docs/benchmarks.md');
+  const page = join(import.meta.dirname, '../../docs/internals/benchmarks.md');
   const how = `Throughput over ${options.rounds} rounds of ${options.seconds} s, on ${availableParallelism()} cores (${cpus()[0]?.model}).`;
   writeFileSync(page, withTable(readFileSync(page, 'utf8'), 'broker', `${how}\n\n${rows.join('\n')}`));
 }

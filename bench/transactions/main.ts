@@ -119,7 +119,7 @@ for (const size of sizes) {
 console.log(table.join('\n'));
 
 if (values.write) {
-  const page = join(source, '../../docs/benchmarks.md');
+  const page = join(source, '../../docs/internals/benchmarks.md');
   const how = [
     `One broker, ${partitions} partitions, ${values['value-bytes']}-byte values, best of ${values.rounds} rounds of ${values.seconds} s,`,
     `on ${availableParallelism()} cores (${cpus()[0]?.model}).`,

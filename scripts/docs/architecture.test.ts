@@ -8,5 +8,7 @@ const read = (path: string): string => readFileSync(join(repositoryRoot, path), 
 test("the architecture page draws the consumer's middleware in the order of the pipeline", () => {
   const [, list] = /const middleware\b.*= \[([^\]]+)\]/.exec(read('packages/consumer/src/middleware/pipeline.ts'))!;
   const names = list!.replaceAll(/\/\/.*/g, '').match(/\w+/g)!;
-  expect(read('docs/architecture.md').replaceAll(/\s+/g, ' ')).toContain(`▼ ${[...names, 'handler'].join(' ─► ')} `);
+  expect(read('docs/internals/architecture.md').replaceAll(/\s+/g, ' ')).toContain(
+    `▼ ${[...names, 'handler'].join(' ─► ')} `,
+  );
 });

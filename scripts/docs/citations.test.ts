@@ -12,13 +12,13 @@ it('a number that the page of rules explains may be cited, and what only looks l
 it('a number that leads nowhere is named with its location', () => {
   const source = { path: 'docs/a.md', text: 'Words.\nSee C1 to C3.' };
   expect(citationProblems(rulesPage, [tested, source])).toEqual([
-    'docs/a.md:2: cites C3, which docs/rules.md does not explain',
+    'docs/a.md:2: cites C3, which docs/internals/rules.md does not explain',
   ]);
 });
 
 it('a rule that no test cites is named', () => {
   const source = { path: 'packages/a/src/a.test.ts', text: "test('C1: …')" };
   expect(citationProblems(rulesPage, [source])).toEqual([
-    'docs/rules.md: no test cites P1, so nothing shows that it is kept',
+    'docs/internals/rules.md: no test cites P1, so nothing shows that it is kept',
   ]);
 });

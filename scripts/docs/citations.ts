@@ -1,7 +1,7 @@
 /** A rule's number in a source or a document: C9, D1. Ranges of characters (`A-Z0-9`), times (`T00:00`) and the V8 engine are none. */
 const citation = /(?<![\w-])(?!V8|T00)[A-Z]\d{1,2}(?![\w-])/g;
 
-/** The numbers that docs/rules.md explains: the bold beginnings of its paragraphs, and the first column of its tables. */
+/** The numbers that docs/internals/rules.md explains: the bold beginnings of its paragraphs, and the first column of its tables. */
 export function explainedRules(rulesPage: string): Set<string> {
   return new Set([...rulesPage.matchAll(/^(?:\*\*|\| )([A-Z]\d{1,2}) /gm)].map(([, rule]) => rule!));
 }
@@ -22,10 +22,11 @@ export function citationProblems(rulesPage: string, sources: readonly SourceText
       for (const [rule] of line.matchAll(citation)) {
         if (isTest) untested.delete(rule);
         if (!explained.has(rule))
-          problems.push(`${path}:${index + 1}: cites ${rule}, which docs/rules.md does not explain`);
+          problems.push(`${path}:${index + 1}: cites ${rule}, which docs/internals/rules.md does not explain`);
       }
     }
   }
-  for (const rule of untested) problems.push(`docs/rules.md: no test cites ${rule}, so nothing shows that it is kept`);
+  for (const rule of untested)
+    problems.push(`docs/internals/rules.md: no test cites ${rule}, so nothing shows that it is kept`);
   return problems;
 }

@@ -65,7 +65,7 @@ for (const markdown of markdownFiles()) {
 }
 
 const sources = listFiles('.', '**/*.{ts,js,mjs,md}').map((path) => ({ path, text: read(path) }));
-for (const problem of citationProblems(read('docs/rules.md'), sources)) report(problem);
+for (const problem of citationProblems(read('docs/internals/rules.md'), sources)) report(problem);
 
 if (process.exitCode !== 1) {
   console.log(

@@ -69,7 +69,7 @@ it.for(runnable.map(({ markdown, example, file }) => [`${markdown}:${example.lin
 );
 
 describe('getting-started.md', () => {
-  const [service, replacement] = extracted.filter(({ markdown }) => markdown === 'docs/getting-started.md');
+  const [service, replacement] = extracted.filter(({ markdown }) => markdown === 'docs/guide/getting-started.md');
   const [, result] = /```text\n(.+)\n/.exec(readFileSync(join(repositoryRoot, service!.markdown), 'utf8'))!;
 
   it('invoices each order once on the broker and PGlite, although it is killed', async () => {

@@ -288,7 +288,7 @@ describe('the packages in an empty project', () => {
   );
 
   // The lines that these need are read from the page that documents them.
-  const page = readFileSync(join(repositoryRoot, 'docs/installation.md'), 'utf8');
+  const page = readFileSync(join(repositoryRoot, 'docs/reference/installation.md'), 'utf8');
   const command = (start: string) =>
     page
       .split('\n')

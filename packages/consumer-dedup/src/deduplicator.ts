@@ -62,7 +62,7 @@ export interface TopicWithId {
 
 /**
  * Processes each business event once, within its store's guarantee (see the crash table in
- * docs/deduplication.md).
+ * docs/reference/deduplication.md).
  */
 export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
   /**

@@ -32,7 +32,7 @@ export function warnOfUnsupportedTracer(kafka: Kafka): void {
   if (tracer === null) return;
   hasWarned = true;
   process.emitWarning(
-    `${tracer} cannot instrument @sendonce/kafkajs, so sends and handlers have no spans, and messages no trace headers. Register @opentelemetry/instrumentation-kafkajs with it: see "Tracing" in docs/migrating-from-kafkajs.md.`,
+    `${tracer} cannot instrument @sendonce/kafkajs, so sends and handlers have no spans, and messages no trace headers. Register @opentelemetry/instrumentation-kafkajs with it: see "Tracing" in docs/reference/migrating-from-kafkajs.md.`,
     { type: 'SendonceWarning', code: 'SENDONCE_UNSUPPORTED_TRACER' },
   );
 }

@@ -458,7 +458,7 @@ export function dashboard(): object {
   return {
     uid: 'sendonce',
     title: 'sendonce: producers, consumers and deduplication',
-    description: 'Needs the recording rules of sendonce.rules.yml. How to read it: docs/runbook.md.',
+    description: 'Needs the recording rules of sendonce.rules.yml. How to read it: docs/reference/runbook.md.',
     tags: ['kafka', 'sendonce'],
     schemaVersion: 39,
     version: 1,

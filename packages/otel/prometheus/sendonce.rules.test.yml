@@ -18,7 +18,7 @@ tests:
               summary: 'payments: records failed with DELIVERY_TIMEOUT (unknown)'
               description: >-
                 These records failed permanently. With fate not-stored it is safe to resend them. With fate unknown, check first or let the
-                consumer deduplicate by a business key. See docs/runbook.md, "Records failed".
+                consumer deduplicate by a business key. See docs/reference/runbook.md, "Records failed".
       - { alertname: SendonceRecordsFailed, eval_time: 16m, exp_alerts: [] }
 
   - name: a counter that was there fires when it grows
@@ -34,7 +34,7 @@ tests:
           - exp_labels: { severity: page, job: payments, messaging_destination_name: payments, sendonce_reason: out-of-order }
             exp_annotations:
               summary: 'payments: a broker has lost acknowledged records (out-of-order)'
-              description: Check for an unclean leader election or log truncation. See docs/runbook.md, "Out of order".
+              description: Check for an unclean leader election or log truncation. See docs/reference/runbook.md, "Out of order".
 
   - name: a failover of a minute raises no retry alert, a quarter of an hour of retries does
     interval: 15s
@@ -57,7 +57,7 @@ tests:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
               summary: 'payments: 16.67% of attempts are retries'
-              description: This has lasted longer than a failover, which takes about a minute. Check the retry classes. See docs/runbook.md, "Retries".
+              description: This has lasted longer than a failover, which takes about a minute. Check the retry classes. See docs/reference/runbook.md, "Retries".
 
   - name: few attempts raise no retry alert, however many of them are repeats
     interval: 15s
@@ -127,7 +127,7 @@ tests:
           - exp_labels: { severity: page, job: payments, error_type: OUT_OF_ORDER_SEQUENCE_NUMBER }
             exp_annotations:
               summary: 'A broker rejected a sequence number, producer ID or epoch: OUT_OF_ORDER_SEQUENCE_NUMBER'
-              description: The error was not caused by an earlier failed batch. See docs/runbook.md, "Out of order" and "Unknown producer".
+              description: The error was not caused by an earlier failed batch. See docs/reference/runbook.md, "Out of order" and "Unknown producer".
 
   - name: three epoch bumps are borne, a fourth within ten minutes is not
     interval: 15s
@@ -142,7 +142,7 @@ tests:
           - exp_labels: { severity: warn, job: payments }
             exp_annotations:
               summary: 5 epoch bumps in ten minutes
-              description: Each bump follows a batch whose delivery status had to be resolved. See docs/runbook.md, "Epoch bumps".
+              description: Each bump follows a batch whose delivery status had to be resolved. See docs/reference/runbook.md, "Epoch bumps".
 
   - name: duplicates that retries explain are no alarm, those without are
     interval: 15s
@@ -181,11 +181,11 @@ tests:
           - exp_labels: { severity: warn, job: node, instance: a, messaging_client_id: api }
             exp_annotations:
               summary: 'api: less than 10% of bufferMemory is free'
-              description: When it is full, sends block and then fail after maxBlockMs. See docs/runbook.md, "Buffer full".
+              description: When it is full, sends block and then fail after maxBlockMs. See docs/reference/runbook.md, "Buffer full".
           - exp_labels: { severity: warn, job: collector, instance: b, messaging_client_id: api }
             exp_annotations:
               summary: 'api: less than 10% of bufferMemory is free'
-              description: When it is full, sends block and then fail after maxBlockMs. See docs/runbook.md, "Buffer full".
+              description: When it is full, sends block and then fail after maxBlockMs. See docs/reference/runbook.md, "Buffer full".
 
   - name: many producers that live are no churn, many that come and go are
     interval: 15s
@@ -205,7 +205,7 @@ tests:
           - exp_labels: { severity: warn, job: payments, instance: churn }
             exp_annotations:
               summary: churn creates many short-lived producers
-              description: Each gets its own producer ID, whose state stays in broker memory for a day. See docs/runbook.md, "Producer churn".
+              description: Each gets its own producer ID, whose state stays in broker memory for a day. See docs/reference/runbook.md, "Producer churn".
 
   - name: batches that take four attempts, and sends that take half a minute, are warnings
     interval: 15s
@@ -229,14 +229,14 @@ tests:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
               summary: 'payments: at least 1% of batches need four or more attempts'
-              description: Check that deliveryTimeoutMs leaves room for these retries, before records start to fail. See docs/runbook.md, "Choosing a delivery timeout".
+              description: Check that deliveryTimeoutMs leaves room for these retries, before records start to fail. See docs/reference/runbook.md, "Choosing a delivery timeout".
       - alertname: SendonceSlowSends
         eval_time: 12m
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
               summary: 'payments: p99 send latency is 57s'
-              description: The threshold is a quarter of the default deliveryTimeoutMs. Adjust it to your setting. See docs/runbook.md, "Choosing a delivery timeout".
+              description: The threshold is a quarter of the default deliveryTimeoutMs. Adjust it to your setting. See docs/reference/runbook.md, "Choosing a delivery timeout".
 
   - name: records that were dropped with their transaction raise no alert
     interval: 15s
@@ -269,7 +269,7 @@ tests:
           - exp_labels: { severity: page, job: payments, error_type: PRODUCER_FENCED }
             exp_annotations:
               summary: 'A producer has stopped permanently: PRODUCER_FENCED'
-              description: Its sends fail until the process creates a new one. See docs/runbook.md, "Fenced".
+              description: Its sends fail until the process creates a new one. See docs/reference/runbook.md, "Fenced".
       - { alertname: SendonceTransactionsUnknown, eval_time: 4m, exp_alerts: [] }
       - alertname: SendonceTransactionsUnknown
         eval_time: 6m
@@ -277,21 +277,21 @@ tests:
           - exp_labels: { severity: page, job: payments }
             exp_annotations:
               summary: 'Transactions of payments have an unknown commit outcome'
-              description: Check whether their records were committed before retrying them. See docs/runbook.md, "Transactions".
+              description: Check whether their records were committed before retrying them. See docs/reference/runbook.md, "Transactions".
       - alertname: SendonceRetriesUnprotected
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: history }
             exp_annotations:
               summary: 'history: record timestamps are near or beyond producer ID expiration'
-              description: A retry of such a record may be written twice. See docs/runbook.md, "Old timestamps".
+              description: A retry of such a record may be written twice. See docs/reference/runbook.md, "Old timestamps".
       - alertname: SendonceUnheardFailures
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: page, job: payments, messaging_destination_name: clicks }
             exp_annotations:
               summary: 'clicks: record failures were not handled'
-              description: enqueue was called without a callback. See docs/runbook.md, "Records failed".
+              description: enqueue was called without a callback. See docs/reference/runbook.md, "Records failed".
 
   - name: a deduplicator's store errors, conflicts, lost leases and lasting duplicates are reported
     interval: 15s
@@ -313,7 +313,7 @@ tests:
           - exp_labels: { severity: page, job: ledger, sendonce_dedup_store: postgres, sendonce_dedup_operation: transaction, error_type: STORE_UNAVAILABLE }
             exp_annotations:
               summary: 'The deduplication store postgres failed: transaction, STORE_UNAVAILABLE'
-              description: Consumers stop rather than process messages without deduplication. See docs/runbook.md, "Duplicates".
+              description: Consumers stop rather than process messages without deduplication. See docs/reference/runbook.md, "Duplicates".
       - alertname: SendonceDedupConflicts
         eval_time: 6m
         exp_alerts:
@@ -335,7 +335,7 @@ tests:
           - exp_labels: { severity: warn, job: ledger, sendonce_dedup_namespace: ledger }
             exp_annotations:
               summary: 'ledger: 2% of the messages are duplicates'
-              description: They were skipped, but something produces or consumes messages twice. See docs/runbook.md, "Duplicates".
+              description: They were skipped, but something produces or consumes messages twice. See docs/reference/runbook.md, "Duplicates".
 
   - name: blocked partitions, consumers that are not ready and unknown lag alert only when they last
     interval: 1m
@@ -360,7 +360,7 @@ tests:
           - exp_labels: { severity: page, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments }
             exp_annotations:
               summary: 'ledger: partitions of payments are blocked'
-              description: Their messages are not handled. See docs/runbook.md, "Consumer lag".
+              description: Their messages are not handled. See docs/reference/runbook.md, "Consumer lag".
       - { alertname: SendonceConsumerNotReady, eval_time: 8m, exp_alerts: [] }
       - alertname: SendonceConsumerNotReady
         eval_time: 11m
@@ -368,7 +368,7 @@ tests:
           - exp_labels: { severity: page, job: ledger, messaging_consumer_group_name: ledger, instance: a }
             exp_annotations:
               summary: 'ledger: a consumer on a cannot handle messages'
-              description: Its health gives the reason. See docs/runbook.md, "Consumer lag".
+              description: Its health gives the reason. See docs/reference/runbook.md, "Consumer lag".
       - { alertname: SendonceConsumerLagUnknown, eval_time: 12m, exp_alerts: [] }
       - alertname: SendonceConsumerLagUnknown
         eval_time: 16m
@@ -376,7 +376,7 @@ tests:
           - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments }
             exp_annotations:
               summary: 'ledger: the lag of partitions of payments is unknown'
-              description: The reported lag leaves them out. See docs/runbook.md, "Consumer lag".
+              description: The reported lag leaves them out. See docs/reference/runbook.md, "Consumer lag".
 
   - name: lag that does not shrink alerts, also beside a member without partitions; a backlog that is worked off does not
     interval: 1m
@@ -403,7 +403,7 @@ tests:
           - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments }
             exp_annotations:
               summary: 'ledger: the lag in payments is high and not shrinking'
-              description: Adjust the threshold of 1,000 messages to your traffic. See docs/runbook.md, "Consumer lag".
+              description: Adjust the threshold of 1,000 messages to your traffic. See docs/reference/runbook.md, "Consumer lag".
 
   - name: the first dead letter, skipped message and lost assignment alert, and the alerts end
     interval: 1m
@@ -423,21 +423,21 @@ tests:
           - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments, error_type: TypeError }
             exp_annotations:
               summary: 'ledger: messages of payments were dead-lettered with TypeError'
-              description: They have no effect until they are replayed. See docs/runbook.md, "Dead letters".
+              description: They have no effect until they are replayed. See docs/reference/runbook.md, "Dead letters".
       - alertname: SendonceMessagesSkipped
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments, error_type: TypeError }
             exp_annotations:
               summary: 'ledger: messages of payments were skipped with TypeError'
-              description: The failure policy dropped them. See docs/runbook.md, "Dead letters".
+              description: The failure policy dropped them. See docs/reference/runbook.md, "Dead letters".
       - alertname: SendoncePartitionsLost
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger }
             exp_annotations:
               summary: 'ledger: a member lost its partitions'
-              description: Its uncommitted messages are redelivered. See docs/runbook.md, "Rebalances".
+              description: Its uncommitted messages are redelivered. See docs/reference/runbook.md, "Rebalances".
       - { alertname: SendonceDeadLetters, eval_time: 20m, exp_alerts: [] }
       - { alertname: SendonceMessagesSkipped, eval_time: 20m, exp_alerts: [] }
       - { alertname: SendoncePartitionsLost, eval_time: 20m, exp_alerts: [] }
@@ -456,7 +456,7 @@ tests:
           - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger }
             exp_annotations:
               summary: 'ledger keeps rebalancing'
-              description: This has lasted longer than a deployment. See docs/runbook.md, "Rebalances".
+              description: This has lasted longer than a deployment. See docs/reference/runbook.md, "Rebalances".
 
   - name: an outbox is quiet during a takeover, and alerts when it stops, has failed rows or falls behind
     interval: 1m
@@ -479,7 +479,7 @@ tests:
           - exp_labels: { severity: page, job: api, sendonce_outbox_table: public.outbox }
             exp_annotations:
               summary: 'public.outbox: no relay is publishing'
-              description: Rows accumulate until a relay can use both Postgres and Kafka. See docs/runbook.md, "Outbox".
+              description: Rows accumulate until a relay can use both Postgres and Kafka. See docs/reference/runbook.md, "Outbox".
       - { alertname: SendonceOutboxRowsFailed, eval_time: 5m30s, exp_alerts: [] }
       - alertname: SendonceOutboxRowsFailed
         eval_time: 17m
@@ -487,7 +487,7 @@ tests:
           - exp_labels: { severity: page, job: api, sendonce_outbox_table: public.outbox }
             exp_annotations:
               summary: 'public.outbox: Kafka refused rows permanently'
-              description: Their keys are held back until they are retried or discarded. See docs/runbook.md, "Outbox".
+              description: Their keys are held back until they are retried or discarded. See docs/reference/runbook.md, "Outbox".
       - { alertname: SendonceOutboxBehind, eval_time: 5m30s, exp_alerts: [] }
       - alertname: SendonceOutboxBehind
         eval_time: 17m
@@ -495,4 +495,4 @@ tests:
           - exp_labels: { severity: page, job: api, sendonce_outbox_table: public.outbox }
             exp_annotations:
               summary: 'public.outbox: a row has waited for over five minutes'
-              description: Its topic or key is blocked, or the relay cannot keep up. See docs/runbook.md, "Outbox".
+              description: Its topic or key is blocked, or the relay cannot keep up. See docs/reference/runbook.md, "Outbox".

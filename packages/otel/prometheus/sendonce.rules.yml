@@ -108,14 +108,14 @@ groups:
           summary: '{{ $labels.messaging_destination_name }}: records failed with {{ $labels.error_type }} ({{ $labels.sendonce_fate }})'
           description: >-
             These records failed permanently. With fate not-stored it is safe to resend them. With fate unknown, check first or let the
-            consumer deduplicate by a business key. See docs/runbook.md, "Records failed".
+            consumer deduplicate by a business key. See docs/reference/runbook.md, "Records failed".
       - alert: SendonceRetryRatioHigh
         expr: sendonce:resend_ratio:rate5m > 0.05 and sendonce:attempts:rate5m > 1
         for: 10m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: {{ $value | humanizePercentage }} of attempts are retries'
-          description: This has lasted longer than a failover, which takes about a minute. Check the retry classes. See docs/runbook.md, "Retries".
+          description: This has lasted longer than a failover, which takes about a minute. Check the retry classes. See docs/reference/runbook.md, "Retries".
       - alert: SendonceDataLossSuspected
         expr: >-
           sum by (job, messaging_destination_name, sendonce_reason) (
@@ -124,7 +124,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: a broker has lost acknowledged records ({{ $labels.sendonce_reason }})'
-          description: Check for an unclean leader election or log truncation. See docs/runbook.md, "Out of order".
+          description: Check for an unclean leader election or log truncation. See docs/reference/runbook.md, "Out of order".
       - alert: SendonceSequenceErrors
         expr: >-
           sum by (job, error_type) (
@@ -134,7 +134,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'A broker rejected a sequence number, producer ID or epoch: {{ $labels.error_type }}'
-          description: The error was not caused by an earlier failed batch. See docs/runbook.md, "Out of order" and "Unknown producer".
+          description: The error was not caused by an earlier failed batch. See docs/reference/runbook.md, "Out of order" and "Unknown producer".
       - alert: SendonceEpochBumps
         expr: >-
           sum by (job) (
@@ -143,7 +143,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $value | humanize }} epoch bumps in ten minutes'
-          description: Each bump follows a batch whose delivery status had to be resolved. See docs/runbook.md, "Epoch bumps".
+          description: Each bump follows a batch whose delivery status had to be resolved. See docs/reference/runbook.md, "Epoch bumps".
       - alert: SendonceDuplicatesWithoutRetries
         expr: >-
           sum by (job, messaging_destination_name) (increase(sendonce_producer_duplicates_total{sendonce_duplicate="confirmed"}[10m])) > 0
@@ -160,7 +160,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'A producer has stopped permanently: {{ $labels.error_type }}'
-          description: Its sends fail until the process creates a new one. See docs/runbook.md, "Fenced".
+          description: Its sends fail until the process creates a new one. See docs/reference/runbook.md, "Fenced".
       - alert: SendonceTransactionsUnknown
         expr: >-
           sum by (job) (
@@ -169,28 +169,28 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Transactions of {{ $labels.job }} have an unknown commit outcome'
-          description: Check whether their records were committed before retrying them. See docs/runbook.md, "Transactions".
+          description: Check whether their records were committed before retrying them. See docs/reference/runbook.md, "Transactions".
       - alert: SendonceBufferAlmostFull
         expr: sendonce:buffer_available_ratio < 0.1
         for: 5m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_client_id }}: less than 10% of bufferMemory is free'
-          description: When it is full, sends block and then fail after maxBlockMs. See docs/runbook.md, "Buffer full".
+          description: When it is full, sends block and then fail after maxBlockMs. See docs/reference/runbook.md, "Buffer full".
       - alert: SendonceManyAttempts
         expr: sendonce:batch_attempts:p99 >= 4
         for: 5m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: at least 1% of batches need four or more attempts'
-          description: Check that deliveryTimeoutMs leaves room for these retries, before records start to fail. See docs/runbook.md, "Choosing a delivery timeout".
+          description: Check that deliveryTimeoutMs leaves room for these retries, before records start to fail. See docs/reference/runbook.md, "Choosing a delivery timeout".
       - alert: SendonceSlowSends
         expr: sendonce:send_duration_seconds:p99 > 30
         for: 5m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: p99 send latency is {{ $value | humanizeDuration }}'
-          description: The threshold is a quarter of the default deliveryTimeoutMs. Adjust it to your setting. See docs/runbook.md, "Choosing a delivery timeout".
+          description: The threshold is a quarter of the default deliveryTimeoutMs. Adjust it to your setting. See docs/reference/runbook.md, "Choosing a delivery timeout".
       - alert: SendonceRetriesUnprotected
         expr: >-
           sum by (job, messaging_destination_name) (
@@ -199,7 +199,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: record timestamps are near or beyond producer ID expiration'
-          description: A retry of such a record may be written twice. See docs/runbook.md, "Old timestamps".
+          description: A retry of such a record may be written twice. See docs/reference/runbook.md, "Old timestamps".
       - alert: SendonceProducerChurn
         expr: >-
           sum by (job, instance) (increase(sendonce_producer_created_total[10m])) > 10
@@ -208,7 +208,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.instance }} creates many short-lived producers'
-          description: Each gets its own producer ID, whose state stays in broker memory for a day. See docs/runbook.md, "Producer churn".
+          description: Each gets its own producer ID, whose state stays in broker memory for a day. See docs/reference/runbook.md, "Producer churn".
       - alert: SendonceUnheardFailures
         expr: >-
           sum by (job, messaging_destination_name) (
@@ -217,7 +217,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: record failures were not handled'
-          description: enqueue was called without a callback. See docs/runbook.md, "Records failed".
+          description: enqueue was called without a callback. See docs/reference/runbook.md, "Records failed".
 
   - name: sendonce-consumer-alerts
     rules:
@@ -227,28 +227,28 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: partitions of {{ $labels.messaging_destination_name }} are blocked'
-          description: Their messages are not handled. See docs/runbook.md, "Consumer lag".
+          description: Their messages are not handled. See docs/reference/runbook.md, "Consumer lag".
       - alert: SendonceConsumerNotReady
         expr: sum by (job, instance, messaging_consumer_group_name) (sendonce_consumer_active - sendonce_consumer_ready) > 0
         for: 5m
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: a consumer on {{ $labels.instance }} cannot handle messages'
-          description: Its health gives the reason. See docs/runbook.md, "Consumer lag".
+          description: Its health gives the reason. See docs/reference/runbook.md, "Consumer lag".
       - alert: SendonceConsumerLagGrowing
         expr: sendonce:consumer_lag > 1000 and deriv(sendonce:consumer_lag[10m]) >= 0
         for: 15m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: the lag in {{ $labels.messaging_destination_name }} is high and not shrinking'
-          description: Adjust the threshold of 1,000 messages to your traffic. See docs/runbook.md, "Consumer lag".
+          description: Adjust the threshold of 1,000 messages to your traffic. See docs/reference/runbook.md, "Consumer lag".
       - alert: SendonceConsumerLagUnknown
         expr: sum by (job, messaging_consumer_group_name, messaging_destination_name) (sendonce_consumer_partitions_lag_unknown) > 0
         for: 10m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: the lag of partitions of {{ $labels.messaging_destination_name }} is unknown'
-          description: The reported lag leaves them out. See docs/runbook.md, "Consumer lag".
+          description: The reported lag leaves them out. See docs/reference/runbook.md, "Consumer lag".
       - alert: SendonceDeadLetters
         expr: >-
           sum by (job, messaging_consumer_group_name, messaging_destination_name, error_type) (
@@ -258,7 +258,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: messages of {{ $labels.messaging_destination_name }} were dead-lettered with {{ $labels.error_type }}'
-          description: They have no effect until they are replayed. See docs/runbook.md, "Dead letters".
+          description: They have no effect until they are replayed. See docs/reference/runbook.md, "Dead letters".
       - alert: SendonceMessagesSkipped
         expr: >-
           sum by (job, messaging_consumer_group_name, messaging_destination_name, error_type) (
@@ -268,7 +268,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: messages of {{ $labels.messaging_destination_name }} were skipped with {{ $labels.error_type }}'
-          description: The failure policy dropped them. See docs/runbook.md, "Dead letters".
+          description: The failure policy dropped them. See docs/reference/runbook.md, "Dead letters".
       - alert: SendoncePartitionsLost
         expr: >-
           sum by (job, messaging_consumer_group_name) (
@@ -278,7 +278,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: a member lost its partitions'
-          description: Its uncommitted messages are redelivered. See docs/runbook.md, "Rebalances".
+          description: Its uncommitted messages are redelivered. See docs/reference/runbook.md, "Rebalances".
       - alert: SendonceRebalancesFrequent
         expr: >-
           max by (job, messaging_consumer_group_name)
@@ -287,7 +287,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }} keeps rebalancing'
-          description: This has lasted longer than a deployment. See docs/runbook.md, "Rebalances".
+          description: This has lasted longer than a deployment. See docs/reference/runbook.md, "Rebalances".
       - alert: SendonceDedupStoreErrors
         expr: >-
           sum by (job, sendonce_dedup_store, sendonce_dedup_operation, error_type) (
@@ -296,14 +296,14 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'The deduplication store {{ $labels.sendonce_dedup_store }} failed: {{ $labels.sendonce_dedup_operation }}, {{ $labels.error_type }}'
-          description: Consumers stop rather than process messages without deduplication. See docs/runbook.md, "Duplicates".
+          description: Consumers stop rather than process messages without deduplication. See docs/reference/runbook.md, "Duplicates".
       - alert: SendonceDuplicateRatioHigh
         expr: sendonce:dedup_duplicate_ratio:rate5m > 0.01
         for: 15m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.sendonce_dedup_namespace }}: {{ $value | humanizePercentage }} of the messages are duplicates'
-          description: They were skipped, but something produces or consumes messages twice. See docs/runbook.md, "Duplicates".
+          description: They were skipped, but something produces or consumes messages twice. See docs/reference/runbook.md, "Duplicates".
       - alert: SendonceDedupConflicts
         expr: >-
           sum by (job, sendonce_dedup_namespace) (
@@ -332,16 +332,16 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.sendonce_outbox_table }}: no relay is publishing'
-          description: Rows accumulate until a relay can use both Postgres and Kafka. See docs/runbook.md, "Outbox".
+          description: Rows accumulate until a relay can use both Postgres and Kafka. See docs/reference/runbook.md, "Outbox".
       - alert: SendonceOutboxRowsFailed
         expr: max by (job, sendonce_outbox_table) (sendonce_outbox_failed) > 0
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.sendonce_outbox_table }}: Kafka refused rows permanently'
-          description: Their keys are held back until they are retried or discarded. See docs/runbook.md, "Outbox".
+          description: Their keys are held back until they are retried or discarded. See docs/reference/runbook.md, "Outbox".
       - alert: SendonceOutboxBehind
         expr: max by (job, sendonce_outbox_table) (sendonce_outbox_oldest_age) > 300
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.sendonce_outbox_table }}: a row has waited for over five minutes'
-          description: Its topic or key is blocked, or the relay cannot keep up. See docs/runbook.md, "Outbox".
+          description: Its topic or key is blocked, or the relay cannot keep up. See docs/reference/runbook.md, "Outbox".

@@ -5,7 +5,7 @@ import { allIsWell, causes } from './testkit/causes.testkit.ts';
 import { type Collected, observed } from './testkit/observed.testkit.ts';
 import { evaluate, metricsByPrometheusName, readSelector, type Selector } from './testkit/prometheus-names.testkit.ts';
 
-const page = readFileSync(join(import.meta.dirname, '..', '..', '..', 'docs', 'runbook.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '..', '..', '..', 'docs/reference/runbook.md'), 'utf8');
 
 interface Evidence {
   readonly selector: Selector;
@@ -51,7 +51,7 @@ function after(cause: string): Promise<Collected> {
   return collected;
 }
 
-describe('docs/runbook.md', () => {
+describe('docs/reference/runbook.md', () => {
   test('every cause that can be injected is on the page, and vice versa', () => {
     expect([...new Set(rows.map(({ cause }) => cause))].sort()).toEqual(Object.keys(causes).sort());
   });

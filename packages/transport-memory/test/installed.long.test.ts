@@ -12,7 +12,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest';
 
 /** The package as npm has it, in an empty project, with the tools that its page names. */
 const project = mkdtempSync(join(tmpdir(), 'sendonce-installed-'));
-const page = readFileSync(join(import.meta.dirname, '../../../docs/test-broker.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/test-broker.md'), 'utf8');
 const tools = [
   'jest@30.5.2',
   'kafkajs@2.2.4',

@@ -46,7 +46,7 @@ const defaultPrefix = 'sendonce:';
 
 /**
  * Stores keys in Redis 5 or later, or a compatible server with Lua scripting. The claim and the
- * effect are separate steps: see the crash table in docs/deduplication.md for the remaining
+ * effect are separate steps: see the crash table in docs/reference/deduplication.md for the remaining
  * duplicate window.
  */
 export function redisStore(options: RedisStoreOptions): LeaseStore {

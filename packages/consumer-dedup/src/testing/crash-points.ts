@@ -27,7 +27,7 @@ export interface CrashResult {
 const once = (outcome: 'processed' | 'duplicate', why: string): CrashResult => ({ effects: 1, outcome, why });
 const twice = (why: string): CrashResult => ({ effects: 2, outcome: 'processed', why });
 
-/** The crash-point matrix (rule D9): enforced by a test on every store, and printed into docs/deduplication.md from here. */
+/** The crash-point matrix (rule D9): enforced by a test on every store, and printed into docs/reference/deduplication.md from here. */
 export const crashPoints: readonly CrashPoint[] = [
   {
     id: 'before-claim',

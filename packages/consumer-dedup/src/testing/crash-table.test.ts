@@ -4,6 +4,6 @@ import { expect, it } from 'vitest';
 import { crashTable } from './crash-table.ts';
 
 it('D9: the matrix in the manual is the one that the tests enforce', () => {
-  const page = readFileSync(join(import.meta.dirname, '../../../../docs/deduplication.md'), 'utf8');
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/reference/deduplication.md'), 'utf8');
   expect(page).toContain(crashTable());
 });

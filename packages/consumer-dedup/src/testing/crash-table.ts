@@ -6,7 +6,7 @@ const columns: readonly (readonly [Durability, string])[] = [
   ['memory', 'Memory'],
 ];
 
-/** The crash-point matrix as docs/deduplication.md shows it: the effects in the end, and what the process that takes over sees. */
+/** The crash-point matrix as docs/reference/deduplication.md shows it: the effects in the end, and what the process that takes over sees. */
 export function crashTable(): string {
   const rows = crashPoints.map((point) => row([point.name, ...columns.map(([durability]) => cell(point, durability))]));
   const names = ['The process dies', ...columns.map(([, name]) => name)];

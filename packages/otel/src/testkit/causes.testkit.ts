@@ -108,7 +108,7 @@ const message = (key: string, value = '20.00 EUR') => ({
   headers: { 'idempotency-key': key },
 });
 
-/** By the names that docs/runbook.md has for them. */
+/** By the names that docs/reference/runbook.md has for them. */
 export const causes: Readonly<Record<string, Cause>> = {
   'Leader change': withFixture(
     {},

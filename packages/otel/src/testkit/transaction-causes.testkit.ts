@@ -57,7 +57,7 @@ const withFixture =
     );
   };
 
-/** By the names that docs/runbook.md has for them. */
+/** By the names that docs/reference/runbook.md has for them. */
 export const transactionCauses = {
   'Callback threw': withFixture(({ transact }) =>
     transact(async (tx) => {

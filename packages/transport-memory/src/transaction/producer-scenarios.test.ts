@@ -22,7 +22,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
 import type { MemoryClusterOptions } from '../config/options.ts';
 
-// What went wrong with transactions in other clients. The numbers are those of "Known transaction failures" in docs/rules.md.
+// What went wrong with transactions in other clients. The numbers are those of "Known transaction failures" in docs/internals/rules.md.
 
 const replicated = { payments: { partitions: 2, replicationFactor: 3 }, orders: { replicationFactor: 3 } };
 const payment = (value: string, partition = 0) => ({ topic: 'payments', value, partition });

@@ -9,7 +9,7 @@ type SendMail = (paymentId: string) => Promise<void>;
 
 /**
  * Notifies the payer, once. An email can't join a transaction, so its key is claimed with a lease in `store` and marked after the effect:
- * a process that dies in between sends it twice (the crash table in docs/deduplication.md).
+ * a process that dies in between sends it twice (the crash table in docs/reference/deduplication.md).
  */
 export function notificationConsumer(
   store: LeaseStore,
