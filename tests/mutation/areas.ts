@@ -37,10 +37,10 @@ const areas: Readonly<Record<string, Area>> = {
     minScore: 90,
   },
   dedup: {
-    sources: ['packages/consumer-dedup/src/{run/{batch-plan,claimed-keys,shared-transaction},model/outcome}.ts'],
+    sources: ['packages/consumer-dedup/src/{run/{batch-plan,claimed-keys,shared-transaction-run},model/outcome}.ts'],
     tests: [
       'packages/consumer-dedup/src/{deduplicator,hooks,model/outcome}.test.ts',
-      'packages/consumer-dedup/src/run/{batch-plan,shared-transaction,store-calls}.test.ts',
+      'packages/consumer-dedup/src/run/{batch-plan,shared-transaction-run,store-calls}.test.ts',
       'packages/consumer-dedup/test/conformance-pglite.test.ts',
     ],
     minScore: 90,

@@ -2,7 +2,7 @@ import type { Consumer } from '@sendonce/consumer';
 import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Outbox } from '@sendonce/outbox';
 import type { Producer } from '@sendonce/producer-core';
-import { Deadline, pause } from './model/time.ts';
+import { pause, TimeLimit } from './model/time.ts';
 
 export interface IdleParts {
   readonly producer: Producer;
@@ -23,7 +23,7 @@ const pollMs = 10;
  * @throws {SendonceError} `NOT_IDLE`
  */
 export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<void> {
-  const deadline = new Deadline(timeoutMs);
+  const deadline = new TimeLimit(timeoutMs);
   let busy = 'Kafka or Postgres has not responded';
   let previous: string | null = null;
   do {

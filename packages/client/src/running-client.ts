@@ -16,7 +16,7 @@ import { isOutage } from './kafka/outage.ts';
 import { ensureTopics, readTopics, type Topics } from './kafka/topics.ts';
 import type { Cancel, KeyStore, Publish } from './model/context.ts';
 import type { Log } from './model/log.ts';
-import { Deadline } from './model/time.ts';
+import { TimeLimit } from './model/time.ts';
 import { Publisher } from './publishing/publisher.ts';
 import type { Settings } from './settings/options.ts';
 
@@ -161,9 +161,9 @@ export class RunningClient implements Client {
 
   /** Each step still needs the parts that are closed after it. */
   async #close(timeoutMs: number): Promise<void> {
-    const drain = new Deadline(timeoutMs * drainShare);
-    const relay = new Deadline(timeoutMs * relayShare);
-    const end = new Deadline(timeoutMs);
+    const drain = new TimeLimit(timeoutMs * drainShare);
+    const relay = new TimeLimit(timeoutMs * relayShare);
+    const end = new TimeLimit(timeoutMs);
     this.#state = 'closing';
     this.#parts.postgres?.probe.close();
     this.#parts.redisProbe?.close();

@@ -29,9 +29,9 @@ import { type DeduplicatorOptions, resolveOptions, type Settings } from './optio
 import { batchResults } from './run/batch-results.ts';
 import { Checkpoint } from './run/checkpoints.ts';
 import { Processor } from './run/processor.ts';
-import { TransactionSharing } from './run/shared-transaction.ts';
+import { SharedTransactionRun } from './run/shared-transaction-run.ts';
 import type { StoreLifecycle } from './run/store-lifecycle.ts';
-import { TransactionRunner } from './run/transaction-runner.ts';
+import { TransactionStoreRunner } from './run/transaction-store-runner.ts';
 
 /** The context of a single-message handler, for store `S`. */
 export type ContextOf<S extends DedupStore> =
@@ -170,9 +170,9 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     const { lifecycle, runner } = this.#processor;
     this.#lifecycle = lifecycle;
     this.#reports = adapterReports(settings, (groupId) => this.watchGroup(groupId, [], true));
-    if (runner instanceof TransactionRunner) {
+    if (runner instanceof TransactionStoreRunner) {
       this.shareTransaction = (messages, at, work) =>
-        lifecycle.track(new TransactionSharing(this.#processor, messages, at).run(runner, work as never));
+        lifecycle.track(new SharedTransactionRun(this.#processor, messages, at).run(runner, work as never));
       const { checkpoints } = runner;
       if (checkpoints !== null) this.createCheckpoint = (isSuperseded) => new Checkpoint(checkpoints, isSuperseded);
     }

@@ -8,5 +8,5 @@ export type { OutboxHooks, RelayInfo } from './model/hooks.ts';
 export type { FailedRow, OutboxSchema, OutboxStats, RowSelector } from './model/rows.ts';
 export type { OutboxOptions, RelayOptions } from './options.ts';
 export { createOutbox, type Outbox, outboxSchemaSql } from './outbox.ts';
-export type { OutboxPGlite, OutboxPool } from './postgres/database.ts';
+export type { OutboxPGlite, OutboxPool } from './postgres/run-statements.ts';
 export type { OutboxRelay, RelayCloseOptions, RelayFlushOptions } from './relay/relay.ts';

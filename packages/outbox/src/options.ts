@@ -15,14 +15,14 @@ import type { IdempotencyKeyReader, Producer, ProducerOptions } from '@sendonce/
 import type { OutboxHooks } from './model/hooks.ts';
 import type { RecordRules } from './model/record.ts';
 import type { RowSelector } from './model/rows.ts';
+import { type TableNames, tableNames } from './postgres/names.ts';
 import {
-  type Database,
   type OutboxPGlite,
   type OutboxPool,
   pgliteDatabase,
   poolDatabase,
-} from './postgres/database.ts';
-import { type TableNames, tableNames } from './postgres/names.ts';
+  type RunStatements,
+} from './postgres/run-statements.ts';
 import type { RelaySettings } from './relay/relay.ts';
 
 export interface OutboxOptions {
@@ -94,7 +94,7 @@ export interface RelayOptions {
 }
 
 export interface OutboxSettings extends RecordRules {
-  readonly database: Database;
+  readonly database: RunStatements;
   readonly table: TableNames;
 }
 

@@ -1,18 +1,18 @@
 import type { Pool } from 'pg';
 import type { KeyRow, Position } from '../model/sightings.ts';
-import { type Database, hasTable, quoted } from './database.ts';
+import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 
 /** A scan delays the expiry of keys, which truncates a table. */
 const scanTimeoutMs = 2_000;
 const queryCanceled = '57014';
 
 /** Uses the primary key. */
-export function rowsWithKeys(database: Database, keys: readonly Buffer[]): Promise<KeyRow[]> {
+export function rowsWithKeys(database: InspectedDatabase, keys: readonly Buffer[]): Promise<KeyRow[]> {
   return readRows(database, (select) => database.pool.query(`${select} WHERE key = ANY ($1::bytea[])`, [keys]));
 }
 
 /** For keys that a consumer derives in its own way. No index has the positions, so this finds nothing in a table that is too large. */
-export function rowsAt(database: Database, positions: readonly Position[]): Promise<KeyRow[]> {
+export function rowsAt(database: InspectedDatabase, positions: readonly Position[]): Promise<KeyRow[]> {
   const columns = (['topic', 'partition', 'offset'] as const).map((column) => positions.map((each) => each[column]));
   const condition = '(topic, partition, "offset") IN (SELECT * FROM unnest($1::text[], $2::int[], $3::bigint[]))';
   return readRows(database, async (select) => {
@@ -42,7 +42,7 @@ interface Row extends Pick<KeyRow, 'namespace' | 'key'> {
 }
 
 async function readRows(
-  database: Database,
+  database: InspectedDatabase,
   query: (select: string) => Promise<{ readonly rows: readonly Row[] }>,
 ): Promise<KeyRow[]> {
   const { pool } = database;

@@ -1,7 +1,7 @@
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { createOutbox, type OutboxStats } from '@sendonce/outbox';
 import type { OutboxRow } from '../model/sightings.ts';
-import { type Database, hasTable, quoted } from './database.ts';
+import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 
 export interface OutboxState extends OutboxStats {
   readonly table: string;
@@ -10,7 +10,7 @@ export interface OutboxState extends OutboxStats {
 }
 
 /** `null` if the database has no outbox. */
-export async function readOutbox(database: Database): Promise<OutboxState | null> {
+export async function readOutbox(database: InspectedDatabase): Promise<OutboxState | null> {
   const { pool } = database;
   const table = (await database.tables()).outbox;
   if (!(await hasTable(pool, table))) return null;
@@ -34,7 +34,7 @@ const inAscii = (json: string): string =>
 
 /** Up to `limit` rows with this record key or business key: the failed ones first, then the newest. */
 export async function searchOutbox(
-  database: Database,
+  database: InspectedDatabase,
   { key, topics, showsValues }: RowSearch,
   limit: number,
 ): Promise<OutboxRow[]> {

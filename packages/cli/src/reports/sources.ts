@@ -1,5 +1,5 @@
 import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
-import { type Database, databaseOf } from '../databases/database.ts';
+import { databaseOf, type InspectedDatabase } from '../databases/inspected-database.ts';
 import { openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { Cluster } from '../kafka/cluster.ts';
 import { factOf, Unknown } from '../model/facts.ts';
@@ -13,7 +13,7 @@ export interface SourceFlags extends Omit<PostgresFlags, 'postgres'> {
 export interface Sources extends AsyncDisposable {
   readonly session: Session;
   /** In the order of `--postgres`. */
-  readonly databases: readonly Database[];
+  readonly databases: readonly InspectedDatabase[];
   /** Connects on first use, and again after that has failed. */
   kafka(): Promise<Cluster>;
 }
@@ -24,7 +24,7 @@ export interface Sources extends AsyncDisposable {
  */
 export async function openSources(flags: SourceFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Sources> {
   const { postgres: urls = [undefined], ...tables } = flags;
-  const databases: Database[] = [];
+  const databases: InspectedDatabase[] = [];
   for (const url of urls) {
     const pool = await openPostgres(url === undefined ? {} : { postgres: url }, session);
     if (pool !== null) databases.push(databaseOf(pool, tables));
@@ -75,7 +75,10 @@ export class Gaps {
   }
 
   /** Skips a database that has failed before, which would cost another timeout. */
-  async readEach<T>(databases: readonly Database[], read: (database: Database) => Promise<T[]>): Promise<T[]> {
+  async readEach<T>(
+    databases: readonly InspectedDatabase[],
+    read: (database: InspectedDatabase) => Promise<T[]>,
+  ): Promise<T[]> {
     const results = databases.map((database) => {
       const subject = `Postgres ${database.name}`;
       return this.parts.some((part) => part.subject === subject) ? null : this.read(subject, read(database));

@@ -1,5 +1,5 @@
 import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
-import { Deadline } from '../model/time.ts';
+import { TimeLimit } from '../model/time.ts';
 
 export interface DatabaseHealth {
   readonly isAvailable: boolean;
@@ -34,7 +34,7 @@ export class Probe {
       (error: unknown) => `${this.#name} is unavailable: ${reasonOf(error)}`,
     );
     const timeout = `${this.#name} has not responded for ${probeTimeoutMs / 1_000} s, or no connection is free.`;
-    const reason = await new Deadline(probeTimeoutMs).wait(checking);
+    const reason = await new TimeLimit(probeTimeoutMs).wait(checking);
     this.#reason = reason === undefined ? timeout : reason;
     // One check at a time, or they would queue up in the pool during an outage.
     void checking.then((late) => {

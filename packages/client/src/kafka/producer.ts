@@ -3,7 +3,7 @@ import type { Transport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterSource } from '@sendonce/outbox/internal';
 import { combineHooks, createProducer, createProducerPool, type Producer } from '@sendonce/producer-core';
 import type { Log } from '../model/log.ts';
-import { Deadline } from '../model/time.ts';
+import { TimeLimit } from '../model/time.ts';
 import type { Settings } from '../settings/options.ts';
 import { isOutage } from './outage.ts';
 
@@ -41,7 +41,7 @@ export async function startProducer(
       const message = `Kafka is unavailable, so events wait in the outbox: ${reasonOf(error)}`;
       log(message, { code: 'SENDONCE_WAITING_FOR_BROKERS', err: error });
     });
-    await new Deadline(firstAttemptMs).wait(starting);
+    await new TimeLimit(firstAttemptMs).wait(starting);
   }
   const cluster: ClusterSource = {
     // Asking for its health makes the pool try again to create its producer, which nothing else does without a relay.

@@ -3,7 +3,7 @@ import { ConfigError, isTopicName, platformRuntime, SendonceError } from '@sendo
 import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import { maxPartitions, type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Log } from '../model/log.ts';
-import { Deadline, pause } from '../model/time.ts';
+import { pause, TimeLimit } from '../model/time.ts';
 import { readSettings } from './topic-settings.ts';
 
 export interface TopicOptions {
@@ -70,7 +70,7 @@ export async function ensureTopics(
   const attempts = new StartAttempts({ who: 'ensureTopics', waitForBrokersMs, backoff }, platformRuntime);
   const created = new Set<string>();
   let topics: Topics | undefined;
-  let leaders: Deadline | undefined;
+  let leaders: TimeLimit | undefined;
   while (true) {
     let pending: readonly string[];
     try {
@@ -85,7 +85,7 @@ export async function ensureTopics(
       continue;
     }
     if (pending.length === 0) return;
-    leaders ??= new Deadline(leadersTimeoutMs);
+    leaders ??= new TimeLimit(leadersTimeoutMs);
     if (leaders.leftMs === 0) throw notCreated(pending[0]!, "it has no leader yet. Check the cluster's controller.");
     await pause(backoff.retryBackoffMs);
   }

@@ -2,7 +2,7 @@ import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
 
 /** On the platform's runtime, which a test's fake timers do not stop. */
-export class Deadline {
+export class TimeLimit {
   readonly #atMs: number;
 
   constructor(timeoutMs: number) {

@@ -13,7 +13,7 @@ import { LeaseRunner } from './lease-runner.ts';
 import { MessageReader, readSource, reportedSource } from './message-reader.ts';
 import type { Job, Runner } from './runner.ts';
 import { StoreLifecycle } from './store-lifecycle.ts';
-import { TransactionRunner } from './transaction-runner.ts';
+import { TransactionStoreRunner } from './transaction-store-runner.ts';
 
 /** One call of `process` or `processBatch`. A single message is a batch of one. */
 export interface Call<M, R, Context> {
@@ -33,7 +33,7 @@ export class Processor {
   readonly settings: Settings;
   readonly lifecycle: StoreLifecycle;
   readonly reader: MessageReader;
-  readonly runner: LeaseRunner | TransactionRunner<unknown>;
+  readonly runner: LeaseRunner | TransactionStoreRunner<unknown>;
   readonly #store: DedupStore;
 
   constructor(store: DedupStore, settings: Settings) {
@@ -46,7 +46,7 @@ export class Processor {
     this.runner =
       store.kind === 'lease'
         ? new LeaseRunner(withAliases(store, aliasesOf), settings)
-        : new TransactionRunner(store, settings, aliasesOf, (work) => this.lifecycle.track(work));
+        : new TransactionStoreRunner(store, settings, aliasesOf, (work) => this.lifecycle.track(work));
   }
 
   /** Never rejects. */

@@ -8,8 +8,8 @@ import { type ConsumerMessage, decodedCopyOf, deepCopyOf, shallowCopyOf } from '
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { CallHost, type CallHostParts, wantsCallHost } from './call-host.ts';
-import { withContext } from './context.ts';
 import type { AttemptFailure, Delivery, MiddlewareParts, Step } from './delivery.ts';
+import { withContext } from './delivery-context.ts';
 import type { HandlerTrace } from './handler-trace.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
 

@@ -2,9 +2,9 @@ import type { DedupOutcome, MessageDeduplicator } from '../model/deduplicator.ts
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
-import { withContext, withEither } from './context.ts';
 import { DedupCalls, type DedupParts } from './dedup-calls.ts';
 import { AttemptFailure, type Delivery, type Step } from './delivery.ts';
+import { withContext, withEither } from './delivery-context.ts';
 import { isDone } from './offset-guard.ts';
 
 type Refused = Exclude<DedupOutcome, { readonly status: 'processed' | 'duplicate' }>;

@@ -1,8 +1,8 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { BatchMarks } from '../model/handler.ts';
-import { withContext } from './context.ts';
 import type { MiddlewareParts, Step } from './delivery.ts';
+import { withContext } from './delivery-context.ts';
 
 const ignored: BatchMarks['markDone'] = () => Promise.resolve();
 

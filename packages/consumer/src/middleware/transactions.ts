@@ -4,8 +4,8 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import type { OffsetTransaction } from '../model/transaction-runner.ts';
-import { withContext, withEither } from './context.ts';
 import { AttemptFailure, type Delivery, type MiddlewareParts, type Step } from './delivery.ts';
+import { withContext, withEither } from './delivery-context.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
 
 /** After an abort, a handler that observes its signal or only awaits its sends ends within this time. */

@@ -1,5 +1,5 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { Deadline } from './deadline.ts';
+import { MovableDeadline } from './movable-deadline.ts';
 
 /** What the last commit and leaving the group normally need at most, with retries. */
 const finishMs = 2_000;
@@ -9,16 +9,16 @@ const finishShare = 0.2;
 /** Divides the timeout of `close` among its steps. What one step leaves over goes to the next. */
 export class CloseDeadlines {
   /** For running handlers. */
-  readonly drain: Deadline;
+  readonly drain: MovableDeadline;
   /** For the last commit. */
-  readonly commit: Deadline;
+  readonly commit: MovableDeadline;
   /** For leaving the group and closing the transport. */
-  readonly end: Deadline;
+  readonly end: MovableDeadline;
 
   constructor(runtime: Runtime) {
-    this.drain = new Deadline(runtime);
-    this.commit = new Deadline(runtime);
-    this.end = new Deadline(runtime);
+    this.drain = new MovableDeadline(runtime);
+    this.commit = new MovableDeadline(runtime);
+    this.end = new MovableDeadline(runtime);
   }
 
   /** 0 means that handlers are not waited for. It still commits and leaves, which no time at all would rule out. */

@@ -1,4 +1,4 @@
-import { HandlerContext } from '../middleware/context.ts';
+import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
@@ -25,7 +25,7 @@ export function createWork(parts: WorkParts): (partition: Partition) => Promise<
   const slicer = new TimeSlicer(options.runtime);
   const work = async (partition: Partition): Promise<void> => {
     if (options.transactions !== undefined) partition.commits.useTransactions();
-    const context = new HandlerContext(partition, partition.triesBefore + 1);
+    const context = new DeliveryContext(partition, partition.triesBefore + 1);
     const firstAttempt = {
       partition,
       messages: [],

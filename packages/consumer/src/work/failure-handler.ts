@@ -2,8 +2,8 @@ import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { readAction } from '../failure/read-action.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
-import { HandlerContext } from '../middleware/context.ts';
 import { AttemptFailure, type Delivery } from '../middleware/delivery.ts';
+import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { printed } from '../model/thrown.ts';
@@ -93,7 +93,7 @@ export class FailureHandler {
     const deliveryAt = (attempt: number): Delivery => ({
       ...this.#firstAttempt,
       messages: [message],
-      context: new HandlerContext(this.#partition, attempt),
+      context: new DeliveryContext(this.#partition, attempt),
     });
     let failure = first;
     for (let failures = 1, waits = 0; ; failures++) {

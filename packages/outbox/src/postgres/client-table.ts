@@ -1,5 +1,5 @@
-import { type Database, textLiteral } from './database.ts';
 import type { TableNames } from './names.ts';
+import { type RunStatements, textLiteral } from './run-statements.ts';
 
 /** Another client's row, with another cluster. */
 export interface Rival {
@@ -25,10 +25,10 @@ const stamp = "id || ' ' || extract(epoch FROM confirmed_at)";
 
 /** The rows of the clients that use an outbox. They all name the same Kafka cluster. */
 export class ClientTable {
-  readonly #run: Database;
+  readonly #run: RunStatements;
   readonly #table: string;
 
-  constructor(database: Database, { clients }: TableNames) {
+  constructor(database: RunStatements, { clients }: TableNames) {
     this.#run = database;
     this.#table = clients;
   }

@@ -2,9 +2,10 @@
  * The statements of relays and operators on the table of delayed rows. They join a request that is made anyway, which must succeed also
  * without that table: its migration is optional. Hence the DO blocks, which return their results in a setting.
  */
-import type { Results } from './database.ts';
+
 import { recordColumns } from './delayed-writes.ts';
 import type { TableNames } from './names.ts';
+import type { Results } from './run-statements.ts';
 
 /** The last row may exceed `maxBytes`. */
 export interface MoveLimits {

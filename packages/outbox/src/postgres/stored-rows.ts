@@ -2,7 +2,7 @@
 import type { ProducerRecord } from '@sendonce/producer-core';
 import { decodeHeaders } from '../model/record.ts';
 import type { StoredRow } from '../model/rows.ts';
-import type { Row } from './database.ts';
+import type { Row } from './run-statements.ts';
 
 export const stampOfRow = `date_part('microseconds', created_at)::int`;
 const noStamp = '-1';

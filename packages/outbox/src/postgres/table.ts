@@ -14,10 +14,10 @@ import {
   type StoredRow,
   type TopicKey,
 } from '../model/rows.ts';
-import { type Database, type Results, type Row, textLiteral } from './database.ts';
 import { countOf, countSql, type Moved, type MoveLimits, moveAllSql, moveDueSql, movedOf } from './delayed-rows.ts';
 import { migrations, requiredVersion } from './migrations.ts';
 import type { TableNames } from './names.ts';
+import { type Results, type Row, type RunStatements, textLiteral } from './run-statements.ts';
 import { missingPartsSql, schemaSql } from './schema.ts';
 import { conditionsFor, isNoneOf, packedRow, stampOfRow, storedRow } from './stored-rows.ts';
 import type { StatementKind } from './timeouts.ts';
@@ -46,11 +46,11 @@ const maxScannedRows = 500_000;
 /** The statements of relays and operators. */
 export class OutboxTable {
   readonly names: TableNames;
-  readonly #run: Database;
+  readonly #run: RunStatements;
   /** A condition on `r`: neither it nor another row of its key has failed. */
   readonly #isDue: string;
 
-  constructor(database: Database, names: TableNames) {
+  constructor(database: RunStatements, names: TableNames) {
     this.names = names;
     this.#run = database;
     const failed = `SELECT FROM ${names.rows} f WHERE f.failed_at IS NOT NULL`;

@@ -19,7 +19,7 @@ import type { ClusterGuard } from './cluster-guard.ts';
 import { Flushes } from './flushes.ts';
 import { Lease } from './lease.ts';
 import { Loop } from './loop.ts';
-import { Publisher, type PublisherOptions } from './publisher.ts';
+import { type ForwarderOptions, RowForwarder } from './row-forwarder.ts';
 
 export interface RelayCloseOptions {
   /**
@@ -52,7 +52,7 @@ export interface OutboxRelay extends AsyncDisposable {
   close(options?: RelayCloseOptions): Promise<void>;
 }
 
-export interface RelaySettings extends PublisherOptions {
+export interface RelaySettings extends ForwarderOptions {
   readonly leaseMs: number;
   readonly guard?: Pick<ClusterGuard, 'mayRelay' | 'refusal'> | undefined;
   readonly logger: AnyLogger | undefined;
@@ -74,7 +74,7 @@ export class Relay implements OutboxRelay {
   readonly #settings: RelaySettings;
   readonly #info: RelayInfo;
   readonly #lease: Lease;
-  readonly #publisher: Publisher;
+  readonly #forwarder: RowForwarder;
   readonly #electing: Loop;
   readonly #publishing: Loop;
   readonly #measuring: Loop;
@@ -93,16 +93,16 @@ export class Relay implements OutboxRelay {
     this.#settings = settings;
     this.#info = { table: table.names.label, health: () => this.health() };
     this.#lease = new Lease(table, settings.leaseMs, runtime);
-    this.#publisher = new Publisher(table, this.#lease, settings, {
+    this.#forwarder = new RowForwarder(table, this.#lease, settings, {
       wake: () => this.#publishing.wake(),
       lostLease: () => this.#electing.wake(),
       refused: (row, error) => this.#refused(row, error),
     });
     const loop = (step: () => Promise<number>): Loop => new Loop(runtime, step, (error) => this.#databaseFailed(error));
     this.#electing = loop(() => this.#elect());
-    this.#publishing = loop(() => this.#publisher.step());
+    this.#publishing = loop(() => this.#forwarder.step());
     this.#measuring = loop(() => this.#measure());
-    this.#flushes = new Flushes(table, runtime, () => this.#publisher.expediteWrites());
+    this.#flushes = new Flushes(table, runtime, () => this.#forwarder.expediteWrites());
     const start = (): void => {
       for (const each of [this.#electing, this.#publishing, this.#measuring, this.#flushes.loop]) each.start();
     };
@@ -111,7 +111,7 @@ export class Relay implements OutboxRelay {
   }
 
   health(): RelayHealth {
-    const { buffer, published } = this.#publisher;
+    const { buffer, published } = this.#forwarder;
     const state = this.#state === 'active' && !this.#lease.isHeld() ? 'standby' : this.#state;
     const databaseProblem = this.#databaseProblem();
     const isRunning = state === 'active' || state === 'standby';
@@ -123,7 +123,7 @@ export class Relay implements OutboxRelay {
     const [holdUp = null] = [
       ...blockedTopics.map(({ topic, reason }) => `Topic ${topic} is blocked: ${reason}`),
       ...failed.map(({ id, topic, reason }) => `Row ${id} for topic ${topic} has failed: ${reason}`),
-      state === 'active' ? this.#publisher.dueMoves.problem : null,
+      state === 'active' ? this.#forwarder.dueMoves.problem : null,
     ];
     return {
       state,
@@ -172,7 +172,7 @@ export class Relay implements OutboxRelay {
 
   /** Ends an idle relay's long pause, since rows are about to be committed. */
   expectRows(): void {
-    this.#publisher.expectRows();
+    this.#forwarder.expectRows();
   }
 
   async #close(timeoutMs: number): Promise<void> {
@@ -190,10 +190,10 @@ export class Relay implements OutboxRelay {
     const flushed = flushMs > 0 ? await this.#flushes.wait(flushMs, relayClosedError, 'fail') : null;
     this.#isHandingOver = true;
     this.#flushes.stop(relayClosedError());
-    const drained = Promise.race([this.#publisher.drain(), drainEnded]);
+    const drained = Promise.race([this.#forwarder.drain(), drainEnded]);
     const handOver = async (): Promise<void> => {
       await Promise.all([this.#publishing.stop(), drained]);
-      await this.#publisher.writeOutcomes();
+      await this.#forwarder.writeOutcomes();
       await this.#electing.stop();
       await this.#lease.release();
       if (flushed?.error !== null) await this.#reportBacklog(flushed?.lastId ?? Number.MAX_SAFE_INTEGER);
@@ -246,9 +246,9 @@ export class Relay implements OutboxRelay {
     const stats = await this.#table.stats('health');
     this.#measured = { stats, at: new Date(runtime.wallClockMs()).toISOString() };
     // Finds rows that came back behind the cursor, as when a failover undoes their removal.
-    const { doneUpTo } = this.#publisher.buffer;
+    const { doneUpTo } = this.#forwarder.buffer;
     const mayHaveSkipped = stats.backlog > stats.failedRows && doneUpTo > beforeAllIds && this.#closing === null;
-    if (mayHaveSkipped && (await this.#table.hasDueRowUpTo(doneUpTo))) this.#publisher.requestRewind();
+    if (mayHaveSkipped && (await this.#table.hasDueRowUpTo(doneUpTo))) this.#forwarder.requestRewind();
     return Math.max(measureEveryMs, (runtime.monotonicMs() - startedAtMs) * pausePerMeasuredMs);
   }
 
@@ -270,7 +270,7 @@ export class Relay implements OutboxRelay {
 
   #blockedTopics(): BlockedTopic[] {
     const { runtime } = this.#settings;
-    return [...this.#publisher.buffer.topics.values()].flatMap(({ name, rows, lanes, error, progressAtMs }) => {
+    return [...this.#forwarder.buffer.topics.values()].flatMap(({ name, rows, lanes, error, progressAtMs }) => {
       const waitedMs = runtime.monotonicMs() - progressAtMs;
       if (rows === 0 || (error === null && waitedMs < unresponsiveAfterMs)) return [];
       const id = [...lanes.values()].reduce(
@@ -298,10 +298,10 @@ export class Relay implements OutboxRelay {
     if (producerProblem !== null && state !== 'initializing')
       report('producer', `does not publish. ${producerProblem}`, {});
     for (const { topic, reason } of this.#blockedTopics()) {
-      const err = this.#publisher.buffer.topics.get(topic)!.error ?? undefined;
+      const err = this.#forwarder.buffer.topics.get(topic)!.error ?? undefined;
       report(`topic ${topic}`, `keeps retrying topic ${topic}: ${reason}`, { topic, err });
     }
-    const { problem } = this.#publisher.dueMoves;
+    const { problem } = this.#forwarder.dueMoves;
     if (problem !== null) report('delayed', `publishes only events without a delay. ${problem}`, {});
     if (this.#isDatabaseFailing && this.#databaseProblem() === null) {
       this.#isDatabaseFailing = false;

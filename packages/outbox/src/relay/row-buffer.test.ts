@@ -62,7 +62,7 @@ class Model {
     this.buffer.rewind();
   }
 
-  /** As the publisher's step, with responses arriving during each statement. */
+  /** As the forwarder's step, with responses arriving during each statement. */
   step(isFaulty: boolean): void {
     const { buffer } = this;
     this.#nowMs += this.below(300);

@@ -65,7 +65,7 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'the relay keeps its cursor after a failover, which assigns the same IDs again',
     finding: /^lost (booking|payout)/,
-    patches: [{ file: 'outbox/src/relay/publisher.ts', find: 'this.buffer.rewind();', replace: '' }],
+    patches: [{ file: 'outbox/src/relay/row-forwarder.ts', find: 'this.buffer.rewind();', replace: '' }],
   },
   {
     name: 'the relay sends the newest row first',

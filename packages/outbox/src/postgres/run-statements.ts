@@ -20,7 +20,7 @@ export type Row = Readonly<Record<string, string | null>>;
  * never waits for a frozen client while it holds row locks, and PgBouncer needs no session. Without a `kind` they get
  * the longest timeout.
  */
-export type Database = (kind: StatementKind | null, ...statements: readonly string[]) => Promise<Results>;
+export type RunStatements = (kind: StatementKind | null, ...statements: readonly string[]) => Promise<Results>;
 
 export type Results = readonly (readonly Row[])[];
 
@@ -33,7 +33,7 @@ const settings = [
   'SET LOCAL jit = off',
 ];
 
-function batchesOn(database: SqlDatabase<unknown>): Database {
+function batchesOn(database: SqlDatabase<unknown>): RunStatements {
   const timeouts = database.isRemote ? new Timeouts() : null;
   return async (kind, ...statements) => {
     const query = (timeoutMs: number): Promise<unknown> =>
@@ -50,11 +50,11 @@ function batchesOn(database: SqlDatabase<unknown>): Database {
   };
 }
 
-export function poolDatabase(pool: OutboxPool): Database {
+export function poolDatabase(pool: OutboxPool): RunStatements {
   return batchesOn(PgDatabase.of(pool as OutboxPool & PostgresPool));
 }
 
-export function pgliteDatabase(db: OutboxPGlite): Database {
+export function pgliteDatabase(db: OutboxPGlite): RunStatements {
   return batchesOn(new PGliteDatabase(db));
 }
 

@@ -4,7 +4,7 @@ import type { Partition } from '../partition/partition.ts';
 import type { Delivery } from './delivery.ts';
 
 /** A handler's second argument. `group` is a getter because the generation changes. */
-export class HandlerContext implements MessageContext {
+export class DeliveryContext implements MessageContext {
   readonly signal: AbortSignal;
   readonly attempt: number;
   readonly #partition: Partition;

@@ -16,7 +16,7 @@ import type { Job, Runner } from './runner.ts';
 export class RollBack extends Error {}
 
 /** Claim, handler and commit in one transaction (rule D3). */
-export class TransactionRunner<Client> implements Runner<TransactionContext<Client>> {
+export class TransactionStoreRunner<Client> implements Runner<TransactionContext<Client>> {
   readonly checkpoints: Checkpoints | null;
   readonly #store: TransactionStore<Client>;
   readonly #settings: Settings;

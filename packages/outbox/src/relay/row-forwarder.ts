@@ -12,14 +12,14 @@ import { type BufferLimits, type ReadTarget, RowBuffer } from './row-buffer.ts';
 import { SettledIds } from './settled-ids.ts';
 import type { Lane, TopicQueue } from './topic-queue.ts';
 
-export interface PublisherOptions extends BufferLimits {
+export interface ForwarderOptions extends BufferLimits {
   readonly producer: Producer;
   readonly pollIntervalMs: number | undefined;
   readonly runtime: Runtime;
   readonly hooks: OutboxHooks;
 }
 
-export interface PublisherListener {
+export interface ForwarderListener {
   /** The next step is worth taking now. */
   wake(): void;
   lostLease(): void;
@@ -40,14 +40,14 @@ const minScanPauseMs = 100;
 const pausePerScannedMs = 4;
 
 /** Moves rows from the table through the buffer to the producer. Its statements run one at a time, while sends continue. */
-export class Publisher {
+export class RowForwarder {
   readonly buffer: RowBuffer;
   readonly dueMoves: DueMoves = new DueMoves();
   published = 0;
   readonly #table: OutboxTable;
   readonly #lease: Lease;
-  readonly #options: PublisherOptions;
-  readonly #listener: PublisherListener;
+  readonly #options: ForwarderOptions;
+  readonly #listener: ForwarderListener;
   readonly #pace: Pace;
   #settled = new SettledIds();
   #settledAtMs = Number.NEGATIVE_INFINITY;
@@ -62,7 +62,7 @@ export class Publisher {
   #internalError: unknown = null;
   #onDrained: (() => void) | null = null;
 
-  constructor(table: OutboxTable, lease: Lease, options: PublisherOptions, listener: PublisherListener) {
+  constructor(table: OutboxTable, lease: Lease, options: ForwarderOptions, listener: ForwarderListener) {
     this.buffer = new RowBuffer(options);
     this.#table = table;
     this.#lease = lease;

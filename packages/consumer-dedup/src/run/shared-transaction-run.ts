@@ -12,7 +12,7 @@ import type { ClaimedKeys } from './claimed-keys.ts';
 import { HazardWatch, interrupted } from './hazard-watch.ts';
 import { readSource } from './message-reader.ts';
 import type { Processor } from './processor.ts';
-import { failureReasonOf, RollBack, type TransactionRunner } from './transaction-runner.ts';
+import { failureReasonOf, RollBack, type TransactionStoreRunner } from './transaction-store-runner.ts';
 
 type Work<M> = (shared: SharedTransaction<M, TransactionContext<unknown>>) => Promise<void>;
 type AnyHandler<M> = Handler<M, TransactionContext<unknown>, unknown>;
@@ -21,7 +21,7 @@ type AnyHandler<M> = Handler<M, TransactionContext<unknown>, unknown>;
  * Several messages in one transaction, each with its own handler call. That is only an optimisation: the transaction commits every
  * message that ran or none, and is never retried. After a rollback each message gets its own, and only a failure there is its outcome.
  */
-export class TransactionSharing<M extends ConsumedMessage> {
+export class SharedTransactionRun<M extends ConsumedMessage> {
   readonly #processor: Processor;
   readonly #at: TopicPartition | undefined;
   /** The leading messages that can run. */
@@ -46,7 +46,7 @@ export class TransactionSharing<M extends ConsumedMessage> {
   }
 
   /** Never rejects. */
-  async run(runner: TransactionRunner<unknown>, work: Work<M>): Promise<readonly Outcome[]> {
+  async run(runner: TransactionStoreRunner<unknown>, work: Work<M>): Promise<readonly Outcome[]> {
     const { lifecycle } = this.#processor;
     const groups = groupByKey(this.#entries, 'by-key');
     if (groups.length === 0) return [];

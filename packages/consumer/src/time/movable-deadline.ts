@@ -5,7 +5,7 @@ import { Condition } from './condition.ts';
 const longestWaitMs = 86_400_000;
 
 /** A point in time that is infinitely far at first. Bringing it forward also shortens the waits in progress. */
-export class Deadline {
+export class MovableDeadline {
   readonly #runtime: Runtime;
   readonly #wakeUp: Condition;
   #atMs = Number.POSITIVE_INFINITY;

@@ -4,7 +4,7 @@ import { createOutbox } from '@sendonce/outbox';
 import type { Pool } from 'pg';
 import type { PostgresFlags } from './postgres.ts';
 
-export interface Database {
+export interface InspectedDatabase {
   /** Its host and name, without credentials. */
   readonly name: string;
   readonly pool: Pool;
@@ -12,7 +12,10 @@ export interface Database {
 }
 
 /** @throws {ConfigError} for an invalid table name. */
-export function databaseOf(pool: Pool, { schema, outboxTable, keysTable }: Omit<PostgresFlags, 'postgres'>): Database {
+export function databaseOf(
+  pool: Pool,
+  { schema, outboxTable, keysTable }: Omit<PostgresFlags, 'postgres'>,
+): InspectedDatabase {
   // Each validates its name, and connects to nothing.
   if (outboxTable !== undefined) createOutbox({ pool, table: outboxTable });
   if (keysTable !== undefined) postgresStore({ pool, table: keysTable });
