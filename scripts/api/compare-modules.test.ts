@@ -94,8 +94,8 @@ test.each(compatible)('%s is compatible', (source) => {
   expect(problemsOf(source)).toEqual([]);
 });
 
-test('removed run-time exports, entry points and scripts are breaks', () => {
-  const released = { core: ['a', 'b'], 'core.testing': [], 'npm run': ['release'] };
+test('removed run-time exports, entry points and scripts are breaks, except for benchmarks and chaos suites', () => {
+  const released = { core: ['a', 'b'], 'core.testing': [], 'npm run': ['release', 'bench:a', 'chaos:b'] };
   const breaks = removedNames(released, { core: ['a', 'c'], 'npm run': [] });
   expect(breaks.map(({ at }) => at)).toEqual(['core b', 'core.testing', 'npm run release']);
 });

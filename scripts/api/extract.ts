@@ -6,8 +6,6 @@ import { publishedWorkspaces, repositoryRoot, type Workspace } from '../workspac
 
 export interface EntryPoint {
   readonly folder: string;
-  /** `index`, or the subpath. */
-  readonly name: string;
   /** What users import, such as `@sendonce/producer-core/testing`. */
   readonly specifier: string;
   /** Absolute paths of the built files. */
@@ -15,12 +13,11 @@ export interface EntryPoint {
   readonly module: string;
 }
 
-export function entryPointsOf({ folder, manifest }: Workspace): EntryPoint[] {
+function entryPointsOf({ folder, manifest }: Workspace): EntryPoint[] {
   return Object.entries(manifest.exports ?? {}).flatMap(([subpath, target]) => {
     if (typeof target === 'string') return [];
     return {
       folder,
-      name: subpath === '.' ? 'index' : subpath.slice(2).replaceAll('/', '-'),
       specifier: posix.join(manifest.name, subpath),
       declarations: join(
         repositoryRoot,
@@ -37,19 +34,19 @@ export const entryPoints = (): EntryPoint[] => publishedWorkspaces().flatMap(ent
 /** One program for all entry points: loading it takes most of the time. */
 let compilerState: CompilerState | undefined;
 
-/** An entry point's API as a report for reviews, and as one self-contained declaration file. */
-export function extract({ folder, declarations, name }: EntryPoint): { report: string; rollup: string } {
+/** An entry point's API as one self-contained declaration file. */
+export function extract({ folder, declarations }: EntryPoint): string {
   const scratch = mkdtempSync(join(tmpdir(), 'sendonce-api-'));
+  const rollup = join(scratch, 'rollup.d.ts');
   try {
-    runExtractor(folder, declarations, `${name}.api.md`, scratch);
-    const read = (file: string): string => readFileSync(join(scratch, file), 'utf8');
-    return { report: read(`${name}.api.md`), rollup: read('rollup.d.ts') };
+    runExtractor(folder, declarations, rollup);
+    return readFileSync(rollup, 'utf8');
   } finally {
     rmSync(scratch, { recursive: true, force: true });
   }
 }
 
-function runExtractor(folder: string, declarations: string, reportName: string, scratch: string): void {
+function runExtractor(folder: string, declarations: string, rollup: string): void {
   if (!existsSync(declarations))
     throw new Error(`${relative(repositoryRoot, declarations)} is missing: run npm run build first`);
   const projectFolder = join(repositoryRoot, folder);
@@ -73,14 +70,9 @@ function runExtractor(folder: string, declarations: string, reportName: string, 
           files: entryPoints().map((entry) => entry.declarations),
         },
       },
-      apiReport: {
-        enabled: true,
-        reportFileName: reportName,
-        reportFolder: scratch,
-        reportTempFolder: join(scratch, 'temp'),
-      },
+      apiReport: { enabled: false },
       docModel: { enabled: false },
-      dtsRollup: { enabled: true, untrimmedFilePath: join(scratch, 'rollup.d.ts') },
+      dtsRollup: { enabled: true, untrimmedFilePath: rollup },
       tsdocMetadata: { enabled: false },
       messages: {
         extractorMessageReporting: quiet,

@@ -1,30 +1,20 @@
 /**
  * After `npm run build`:
  *
- *   npm run api                      checks the API reports, and that no released API was removed or narrowed
- *   npm run api -- --update          rewrites the reports; the check against the release still runs
- *   npm run api -- --record RELEASE  if the checks pass, replaces etc/releases with the built API
+ *   npm run api                      prints how the API differs from the newest release, and fails if any was removed or narrowed
+ *   npm run api -- --record RELEASE  if the check passes, replaces etc/releases with the built API
  */
 import { parseArgs } from 'node:util';
-import { publishedWorkspaces } from '../workspaces.ts';
-import { breaksSince, linesOf, recordedRelease, recordRelease } from './releases.ts';
-import { staleReports } from './reports.ts';
+import { breaksSince, differenceFrom, linesOf, recordedRelease, recordRelease } from './releases.ts';
 
-function fail(problems: readonly string[], advice: string): void {
-  if (problems.length === 0) return;
-  console.error(`${problems.join('\n')}\n${advice}`);
-  process.exitCode = 1;
-}
-
-const { values } = parseArgs({ options: { update: { type: 'boolean', default: false }, record: { type: 'string' } } });
-const stale = publishedWorkspaces().flatMap((workspace) => staleReports(workspace, values.update));
-fail(
-  stale.map((file) => `${file} differs from what the build exports`),
-  'Run "npm run api -- --update", read the difference, and commit it.',
-);
+const { values } = parseArgs({ options: { record: { type: 'string' } } });
 const release = recordedRelease();
-fail(
-  linesOf(await breaksSince(release)),
-  `Programs written against release ${release} must keep working: add and deprecate instead of removing or narrowing.`,
-);
-if (values.record !== undefined && process.exitCode !== 1) await recordRelease(values.record);
+console.log(differenceFrom(release) || `The declarations are those of release ${release}.`);
+const breaks = linesOf(await breaksSince(release));
+if (breaks.length > 0) {
+  console.error(breaks.join('\n'));
+  console.error(
+    `Programs written against release ${release} must keep working: add and deprecate instead of removing or narrowing.`,
+  );
+  process.exitCode = 1;
+} else if (values.record !== undefined) await recordRelease(values.record);

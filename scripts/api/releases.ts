@@ -1,10 +1,11 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 import { findBreaks } from './compare-modules.ts';
 import type { Break } from './compare-types.ts';
 import { entryPoints, extract } from './extract.ts';
+import { type Files, unifiedDiff, writeFiles } from './files.ts';
 
 /**
  * The newest release's folder: a declaration file for each entry point, and `names.json`. It stands for all earlier releases, since each was
@@ -17,6 +18,9 @@ type Names = Readonly<Record<string, readonly string[]>>;
 
 /** Outside the release promise. What other packages export from these is checked as theirs. */
 const isInternal = (name: string): boolean => name === 'postgres' || name.endsWith('.internal');
+
+/** Benchmarks and chaos suites measure this repository, and no program depends on them. */
+const isMeasurement = (at: string): boolean => /^npm run (bench|chaos):/.test(at);
 
 const baseName = (specifier: string): string => specifier.replace(/^@[^/]+\//, '').replaceAll('/', '.');
 
@@ -34,20 +38,33 @@ async function currentNames(): Promise<Names> {
 
 export const recordedRelease = (): string => readdirSync(releasesFolder)[0]!;
 
+/** The built API as a release records it: declarations without comments, by file name. */
+function currentDeclarations(): Files {
+  const entries = entryPoints();
+  return new Map(
+    entries.map((entry) => {
+      let text = extract(entry).replace(/^ *\/\*\*[\s\S]*?\*\/\n|^\s*\n/gm, '');
+      // Each package refers to the others of its own release.
+      for (const { specifier } of entries) text = text.replaceAll(`'${specifier}'`, `'./${baseName(specifier)}.js'`);
+      return [`${baseName(entry.specifier)}.d.ts`, text];
+    }),
+  );
+}
+
 export async function recordRelease(release: string): Promise<void> {
   const folder = join(releasesFolder, release);
   if (existsSync(folder)) throw new Error(`Release ${release} is already recorded, and a release never changes.`);
-  const entries = entryPoints();
-  const files = entries.map((entry) => {
-    let text = extract(entry).rollup.replace(/^ *\/\*\*[\s\S]*?\*\/\n|^\s*\n/gm, '');
-    // Each package refers to the others of its own release.
-    for (const { specifier } of entries) text = text.replaceAll(`'${specifier}'`, `'./${baseName(specifier)}.js'`);
-    return [`${baseName(entry.specifier)}.d.ts`, text] as const;
-  });
-  const names = `${JSON.stringify(await currentNames())}\n`;
+  const files = new Map(currentDeclarations()).set('names.json', `${JSON.stringify(await currentNames())}\n`);
   rmSync(releasesFolder, { recursive: true });
-  mkdirSync(folder, { recursive: true });
-  for (const [file, text] of [...files, ['names.json', names] as const]) writeFileSync(join(folder, file), text);
+  writeFiles(folder, files);
+}
+
+/** How the built declarations differ from those of `release`, as a unified diff. */
+export function differenceFrom(release: string): string {
+  const folder = join(releasesFolder, release);
+  const declarations = readdirSync(folder).filter((file) => file.endsWith('.d.ts'));
+  const released = new Map(declarations.map((file) => [file, readFileSync(join(folder, file), 'utf8')]));
+  return unifiedDiff(released, currentDeclarations());
 }
 
 /** What the build no longer offers to programs written against `release`. */
@@ -67,7 +84,7 @@ export function removedNames(released: Names, current: Names): Break[] {
   return Object.entries(released).flatMap(([group, names]) => {
     const kept = current[group];
     const removed = kept ? names.filter((name) => !kept.includes(name)).map((name) => `${group} ${name}`) : [group];
-    return removed.map((at) => ({ at, problem: 'was removed' }));
+    return removed.filter((at) => !isMeasurement(at)).map((at) => ({ at, problem: 'was removed' }));
   });
 }
 
