@@ -39,6 +39,14 @@ const breaking: readonly (readonly [string, string])[] = [
   ['export type X = "a"« | "b"→»', 'X no longer accepts "b"'],
   ['export interface X { a: 1; «→b: 1» }', 'X.b is now required'],
   ['export interface X«→<T = string | null>» { a: «string→T» }', 'X.a may now be null'],
+  [
+    'type XOf<T> = { a: 1 } & T; export type XB = XOf<{ «b: 1→» }>; export function X(): XOf<{ c: 1 }>',
+    'XB.b was removed',
+  ],
+  [
+    'type XOf<T> = { a: 1 } & T; export type XB = XOf<{ b: 1; «→d: 1» }>; export function X(o: XOf<{ c: 1 }>): void',
+    'XB.d is now required',
+  ],
 ];
 
 const compatible: readonly string[] = [
@@ -61,6 +69,7 @@ const compatible: readonly string[] = [
   'export function X<R>(f: ((«→more: 1») => R[]) | ((«→more: 1») => void)): R',
   'type XOf<S> = S extends 1 ? { a: 1 } : { b: 1 }; export function X<S>(s: S, f: (c: XOf<S>«→ & { more: 1 }») => void): void',
   'interface XBase { a: 1 } interface XFull extends XBase { b: 1 } export function X(t: «XFull→XBase»): void',
+  'type XOf<T> = { a: 1; «→more: 1» } & T; export type XB = XOf<{ b: 1 }>; export function X(): XOf<{ c: 1 }> | (XB & { d: 1 })',
 ];
 
 const cases = [...breaking.map(([source]) => source), ...compatible];

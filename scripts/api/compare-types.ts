@@ -1,4 +1,9 @@
-import { isParameterDeclaration, isTypeParameterDeclaration } from 'typescript/unstable/ast/is';
+import {
+  isParameterDeclaration,
+  isTypeAliasDeclaration,
+  isTypeParameterDeclaration,
+  isTypeReferenceNode,
+} from 'typescript/unstable/ast/is';
 import {
   type Checker,
   type Symbol as Declared,
@@ -73,8 +78,8 @@ export class TypeComparison {
   readonly #results = new Map<string, Break[]>();
   readonly #properties = new Map<Type, ReadonlyMap<string, Property>>();
   readonly #shown = new Map<Type, string>();
-  /** Released types that some exported value takes or returns. */
-  readonly #used = new Set<Declared | Type>();
+  /** Released types that some exported value takes or returns, and in which directions. */
+  readonly #used = new Map<Declared | Type, Set<Direction>>();
 
   constructor(checker: Checker) {
     this.#checker = checker;
@@ -90,11 +95,21 @@ export class TypeComparison {
     // A union loses its name inside a larger one, such as `Union | undefined`.
     const members = membersOf(released);
     if (members.some(isObject) && (isUsed(released) || members.every(isUsed))) return [];
-    return [...this.#compare(released, current, 'input', name), ...this.#compare(released, current, 'output', name)];
+    const directions = this.#directionsOfAliased(released) ?? (['input', 'output'] as const);
+    return [...directions].flatMap((direction) => this.#compare(released, current, direction, name));
+  }
+
+  /** `type Narrow = Ours<1>` is used as `Ours` is. Inside an intersection it loses its own name. */
+  #directionsOfAliased(type: Type): ReadonlySet<Direction> | undefined {
+    const node = type.getAliasSymbol()?.declarations[0]?.resolve();
+    if (node === undefined || !isTypeAliasDeclaration(node) || !isTypeReferenceNode(node.type)) return undefined;
+    const aliased = this.#checker.getSymbolAtLocation(node.type.typeName);
+    return aliased === undefined || isExternal(aliased) ? undefined : this.#used.get(aliased);
   }
 
   #compare(released: Type, current: Type, direction: Direction, at: string): Break[] {
-    for (const type of [released, ...membersOf(released)]) this.#used.add(identityOf(type));
+    for (const identity of [released, ...membersOf(released)].map(identityOf))
+      this.#used.set(identity, (this.#used.get(identity) ?? new Set<Direction>()).add(direction));
     if (released.id === current.id) return [];
     // Each declaration of a unique symbol is a type of its own.
     if (released.flags & current.flags & TypeFlags.UniqueESSymbol && this.#show(released) === this.#show(current))
