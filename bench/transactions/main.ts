@@ -3,21 +3,16 @@
  * process of its own before one real broker.
  *
  *   npm run bench:transactions -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100]
- *                                 [--only sendonce,franz-go,java] [--write]
+ *                                 [--only sendonce,franz-go,java]
  *
  * The clients take turns, as many times as there are rounds, and each round begins with another one. For each way and size the round with the
  * lowest median counts: what else the machine does then disturbs all of them alike. Before any of it the broker is warmed up. Takes four minutes.
- *
- * `--write` puts the table on the page about transactions, too, with how it was measured.
  */
 import { execFile } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { availableParallelism, cpus } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { cacheFolder, kafkaJars, provideGo } from '@sendonce/test-services';
 import { argumentsOr } from '../../tests/arguments.ts';
-import { withTable } from '../broker/pages.ts';
 import { startKafkaTarget } from '../kafka/target.ts';
 import { argumentsOf, inTurn, type Price, type PriceSetup, readPrices, type Way } from './work.ts';
 
@@ -25,7 +20,7 @@ const run = promisify(execFile);
 const maxOutputBytes = 64 * 1024 * 1024;
 const source = import.meta.dirname;
 const usage =
-  'usage: npm run bench:transactions -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100] [--only sendonce,franz-go,java] [--write]';
+  'usage: npm run bench:transactions -- [--seconds 2] [--rounds 3] [--sizes 1,10,100,1000] [--partitions 2] [--value-bytes 100] [--only sendonce,franz-go,java]';
 const { values } = argumentsOr(usage, {
   options: {
     seconds: { type: 'string', default: '2' },
@@ -34,7 +29,6 @@ const { values } = argumentsOr(usage, {
     partitions: { type: 'string', default: '2' },
     'value-bytes': { type: 'string', default: '100' },
     only: { type: 'string', default: 'sendonce,franz-go,java' },
-    write: { type: 'boolean', default: false },
   },
 });
 const partitions = Number(values.partitions);
@@ -117,12 +111,3 @@ for (const size of sizes) {
   }
 }
 console.log(table.join('\n'));
-
-if (values.write) {
-  const page = join(source, '../../docs/internals/benchmarks.md');
-  const how = [
-    `One broker, ${partitions} partitions, ${values['value-bytes']}-byte values, best of ${values.rounds} rounds of ${values.seconds} s,`,
-    `on ${availableParallelism()} cores (${cpus()[0]?.model}).`,
-  ];
-  writeFileSync(page, withTable(readFileSync(page, 'utf8'), 'prices', `${how.join('\n')}\n\n${table.join('\n')}`));
-}
