@@ -1,6 +1,10 @@
 /** What the hidden code of an example that runs with Kafka and Postgres knows as `services`. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { type Client, createClient } from '@sendonce/client';
 import { createTopics, readAllRecords } from '@sendonce/test-services';
 import { Kafka, logLevel, type Message, Partitioners } from 'kafkajs';
 import pg from 'pg';
@@ -37,4 +41,37 @@ export async function sql(statements: string): Promise<unknown[]> {
 /** The test's timeout ends the wait. */
 export async function until(isDone: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await isDone())) await sleep(50);
+}
+
+/** The tables of the guide's two services. */
+export async function tables(): Promise<void> {
+  await sql('CREATE TABLE orders (id text, total int); CREATE TABLE invoices (id text, total int)');
+}
+
+/** A client with the guide's tables and topics. */
+export async function client(): Promise<Client> {
+  await tables();
+  const sendonce = await createClient({ postgres: new pg.Pool({ allowExitOnIdle: true }) });
+  await sendonce.ensureTopics({ orders: { partitions: 6 }, 'billing.dlq': {} });
+  return sendonce;
+}
+
+/** Resolves to the URL of a payment provider that charges 20. */
+export async function provider(): Promise<string> {
+  const server = createServer((_, response) => response.setHeader('connection', 'close').end('{"amount":20}'));
+  await once(server.listen(0, '127.0.0.1').unref(), 'listening');
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+export async function finish(sendonce: Client, pool?: pg.Pool): Promise<void> {
+  await sendonce.idle();
+  await sendonce.close();
+  await pool?.end();
+}
+
+/** Places an order, closes the client, and asserts that its consumer has written the invoice. */
+export async function invoiceOneOrder(sendonce: Client): Promise<void> {
+  await sendonce.publish({ topic: 'orders', value: { type: 'placed', id: 'order-1', total: 20 } });
+  await finish(sendonce);
+  assert.deepEqual(await sql('TABLE invoices'), [{ id: 'order-1', total: 20 }]);
 }

@@ -1,4 +1,4 @@
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { listFiles, listWorkspaces, repositoryRoot } from '../workspaces.ts';
@@ -24,7 +24,8 @@ export interface ExtractedExample {
 
 /**
  * Writes the TypeScript examples of every Markdown file into a folder that git ignores, inside the package that the file belongs to, so that
- * imports resolve as they would for its reader. Returns them in the files' order.
+ * imports resolve as they would for its reader. Other examples can import one whose first line is `// name.ts`. Returns them in the
+ * files' order.
  */
 export function extractExamples(folderName: string): ExtractedExample[] {
   const folders = ['.', ...listWorkspaces().map(({ folder }) => folder)];
@@ -43,6 +44,8 @@ export function extractExamples(folderName: string): ExtractedExample[] {
       // Imports are hoisted, so this one shifts no line.
       const last = example.runs === 'with services' ? `import * as services from '${relative(target, services)}';` : '';
       writeFileSync(file, `${withWorkspaceImports(example.code)}${last}export {};\n`);
+      const [, ownName] = /^\/\/ ([\w-]+\.ts)\n/.exec(example.code) ?? [];
+      if (ownName !== undefined) copyFileSync(file, join(target, ownName));
       return { example, markdown, file };
     });
   });

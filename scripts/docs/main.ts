@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
-import { listFiles, repositoryRoot } from '../workspaces.ts';
+import { listFiles, readManifest, repositoryRoot } from '../workspaces.ts';
 import { citationProblems } from './citations.ts';
 import { lineInMarkdown } from './examples.ts';
 import { extractExamples, markdownFiles } from './extracted.ts';
@@ -45,10 +45,17 @@ function read(path: string): string {
   return readFileSync(join(repositoryRoot, path), 'utf8');
 }
 
+/** What the package `sendonce` contains. Its README and guide are read there too, where any other link is dead. */
+const shipped = [...readManifest(repositoryRoot).files!, 'README.md', 'LICENSE'];
+const isShipped = (path: string): boolean => shipped.some((each) => `${path}/`.startsWith(`${each}/`));
+
 for (const markdown of markdownFiles()) {
   const page = read(markdown);
+  const isReadInPackage = markdown === 'README.md' || markdown.startsWith('docs/guide/');
   const beside = (target: string): string => join(dirname(markdown), target);
   for (const { target, heading } of localLinksOf(page)) {
+    if (isReadInPackage && target !== '' && !isShipped(beside(target)))
+      report(`${markdown}: links to ${target}, which "files" in package.json leaves out of the package`);
     if (!existsSync(join(repositoryRoot, beside(target))))
       report(`${markdown}: links to ${target}, which is not there`);
     else if (heading !== '' && (target === '' || target.endsWith('.md'))) {
@@ -63,6 +70,12 @@ for (const markdown of markdownFiles()) {
     }
   }
 }
+
+// A team must be able to finish the guide.
+const guide = listFiles('docs/guide', '*.md').map(read);
+const words = guide.join('\n').match(/\S+/g)!.length;
+if (guide.length > 10 || words > 9_000)
+  report(`docs/guide: has ${guide.length} pages and ${words} words; move what exceeds 10 and 9,000 to the reference`);
 
 const sources = listFiles('.', '**/*.{ts,js,mjs,md}').map((path) => ({ path, text: read(path) }));
 for (const problem of citationProblems(read('docs/internals/rules.md'), sources)) report(problem);

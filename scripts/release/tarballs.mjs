@@ -15,8 +15,8 @@ run('npm pack --workspace packages --ignore-scripts --loglevel=error --pack-dest
 
 // Packed from a copy, because npm warns about the root's prepare script, which only an install from git needs.
 const copy = mkdtempSync(join(tmpdir(), 'sendonce-'));
-for (const name of ['dist', 'README.md', 'LICENSE']) cpSync(name, join(copy, name), { recursive: true });
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
+for (const name of [...manifest.files, 'README.md', 'LICENSE']) cpSync(name, join(copy, name), { recursive: true });
 for (const field of ['scripts', 'workspaces', 'devDependencies', 'devEngines', 'allowScripts']) delete manifest[field];
 writeFileSync(join(copy, 'package.json'), JSON.stringify(manifest, null, 2));
 run(`npm pack "${copy}" --loglevel=error --pack-destination tarballs`);
