@@ -1,8 +1,9 @@
 import { expect, it } from 'vitest';
 import { citationProblems } from './citations.ts';
 
-const rulesPage = ['# Rules', '', '**C1 Encode once.** As in C2.', '', '| P1 | seen | happened |'].join('\n');
-const tested = { path: 'packages/a/src/a.test.ts', text: "test('C1, P1: …')" };
+const rulesPage = ['# Rules', '', '**C1 Encode once.** As in C2.'].join('\n');
+const listed = ' * P1: It happened (a client)\n';
+const tested = { path: 'packages/a/src/a.test.ts', text: `${listed}test('C1, P1: …')` };
 
 it('a number that the page of rules explains may be cited, and what only looks like one too', () => {
   const source = { path: 'a.ts', text: '// C1 and P1; [A-Z0-9], UTF8, 0xC7, B12x' };
@@ -17,7 +18,7 @@ it('a number that leads nowhere is named with its location', () => {
 });
 
 it('a rule that no test cites is named', () => {
-  const source = { path: 'packages/a/src/a.test.ts', text: "test('C1: …')" };
+  const source = { path: 'packages/a/src/a.test.ts', text: `${listed}test('C1: …')` };
   expect(citationProblems(rulesPage, [source])).toEqual([
     'docs/internals/rules.md: no test cites P1, so nothing shows that it is kept',
   ]);

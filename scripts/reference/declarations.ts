@@ -1,3 +1,4 @@
+import { commentedSets, docstringOf } from './commented.ts';
 import { nameOf, type ParsedFile, stringOf, walk } from './sources.ts';
 import { type Cells, code, type Inventory } from './tables.ts';
 import { type Declared, declaredName, isOptionsType, type Member, ownMembers, Types } from './types.ts';
@@ -11,6 +12,7 @@ export function declarationsOf(files: readonly ParsedFile[], defaults: Defaults)
   const inventory = new Map<string, Map<string, Cells>>();
   const errorClasses = new Map<string, Cells>();
   for (const [set, declared] of publicDeclarations(files, types)) {
+    if (commentedSets.has(set)) continue;
     const { file, node } = declared;
     const asOptions = (members: readonly Member[]) => optionsOf(members, types, defaults[set] ?? {});
     let entries = new Map<string, Cells>();
@@ -25,6 +27,23 @@ export function declarationsOf(files: readonly ParsedFile[], defaults: Defaults)
   }
   if (errorClasses.size > 0) inventory.set('error-classes', errorClasses);
   return inventory;
+}
+
+/** The entries of `sets` that have no docstring. */
+export function uncommentedIn(files: readonly ParsedFile[], sets: ReadonlySet<string> = commentedSets): string[] {
+  const types = new Types(files);
+  const declarations = publicDeclarations(files, types);
+  return [...sets].flatMap((set) => {
+    const declared = declarations.get(set);
+    if (declared === undefined) return `${set} is no longer in the source; remove it from commentedSets`;
+    return types
+      .membersOf(declared)
+      .filter((member) => (!set.endsWith('Event') || member.name === 'type') && docstringOf(member) === undefined)
+      .map(
+        ({ file, name, start }) =>
+          `${file.path}:${file.text.slice(0, start).split('\n').length}: ${name} of ${set} has no docstring`,
+      );
+  });
 }
 
 function publicDeclarations(files: readonly ParsedFile[], types: Types): Map<string, Declared> {
@@ -77,11 +96,9 @@ function shown(value: unknown): string | undefined {
 }
 
 /** A docstring's `@defaultValue`, if that is one literal. */
-function taggedDefault({ file, start }: Member): string | undefined {
-  const comment = file.comments.findLast(({ end }) => end <= start);
-  if (comment === undefined || file.text.slice(comment.end, start).trim() !== '') return undefined;
+function taggedDefault(member: Member): string | undefined {
   const [, literal, number] =
-    /@defaultValue `(?:('[^']*'|true|false|Infinity)|([\d_]+))`(?!, `)/.exec(comment.value) ?? [];
+    /@defaultValue `(?:('[^']*'|true|false|Infinity)|([\d_]+))`(?!, `)/.exec(docstringOf(member) ?? '') ?? [];
   return number === undefined ? literal && code(literal) : shown(Number(number.replaceAll('_', '')));
 }
 

@@ -5,8 +5,6 @@ import { counters, gauges, histograms } from '../../packages/otel/src/metrics/ca
 import { resolveOptions as telemetryOptions } from '../../packages/otel/src/options.ts';
 import { resolveOptions as producerOptions } from '../../packages/producer-core/src/options.ts';
 import { resolveOptions as transportOptions } from '../../packages/transport-kafka/src/options.ts';
-import { ClusterConfigs } from '../../packages/transport-memory/src/config/cluster-configs.ts';
-import { readClusterOptions, readTopicOptions } from '../../packages/transport-memory/src/config/options.ts';
 import { createMemoryCluster } from '../../packages/transport-memory/src/index.ts';
 import { readListenOptions } from '../../packages/transport-memory/src/wire/listen-options.ts';
 import type { Defaults } from './declarations.ts';
@@ -15,8 +13,6 @@ import { type Cells, code, type Inventory } from './tables.ts';
 /** Runs the packages' option readers. Nothing is connected. */
 export function readDefaults(): Defaults {
   const transport = createMemoryCluster().transport();
-  const cluster = readClusterOptions({ brokers: 3 });
-  const topic = readTopicOptions('topic', {}, cluster);
   const producer = producerOptions({ transport });
   return {
     'producer-core/ProducerOptions': producer,
@@ -24,12 +20,6 @@ export function readDefaults(): Defaults {
     'transport-kafka/KafkaTransportOptions': transportOptions({ brokers: 'localhost' }),
     'consumer/ConsumerOptions': consumerOptions({ transport, groupId: 'group', topics: 'topic', handle: () => {} }),
     'consumer-dedup/DeduplicatorOptions': dedupOptions({ store: memoryStore(), namespace: 'namespace' }),
-    'transport-memory/MemoryClusterOptions': readClusterOptions({}),
-    'transport-memory/TopicOptions': {
-      ...topic,
-      ...new ClusterConfigs(cluster).logConfig(topic, 1),
-      configs: undefined,
-    },
     'transport-memory/ListenOptions': readListenOptions({}),
     // The default of attributeNames depends on the environment.
     'otel/TelemetryOptions': { ...telemetryOptions({}), attributeNames: undefined },

@@ -2,7 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, posix } from 'node:path';
 import { isTestCode } from '../boundaries/rules.ts';
 import { listFiles, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
-import { declarationsOf } from './declarations.ts';
+import { declarationsOf, uncommentedIn } from './declarations.ts';
 import { catalogueMetrics, readDefaults } from './evaluated.ts';
 import { literalsOf } from './literals.ts';
 import { parse } from './sources.ts';
@@ -11,6 +11,7 @@ import { compareTables } from './tables.ts';
 /**
  * `npm run reference`: every option, error code, warning, event and metric of the sources has a row in docs/reference, and every row is
  * in the sources. Types, defaults, event fields and metric descriptions are generated: `--update` rewrites those cells.
+ * The sets in `commented.ts` have docstrings instead.
  */
 const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
 
@@ -32,7 +33,7 @@ const isUpdate = process.argv.includes('--update');
 if (isUpdate)
   for (const [path, page] of updated) if (page !== pages.get(path)) writeFileSync(join(repositoryRoot, path), page);
 
-const failures = isUpdate ? problems : [...problems, ...outdated];
+const failures = [...problems, ...uncommentedIn(files), ...(isUpdate ? [] : outdated)];
 for (const failure of failures) console.error(failure);
 if (failures.length === 0) {
   console.log(`the reference has all ${[...inventory.values()].reduce((sum, { size }) => sum + size, 0)} entries`);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { declarationsOf } from './declarations.ts';
+import { declarationsOf, uncommentedIn } from './declarations.ts';
 import { literalsOf } from './literals.ts';
 import { parse } from './sources.ts';
 import { compareTables } from './tables.ts';
@@ -105,6 +105,14 @@ describe('the reference check', () => {
     );
     expect(check({ entry: source.replace('export type ShopEvent', 'type ShopEvent') }).failures).toEqual(
       failing('shop/ShopEvent is no longer in the source', 'opened is no longer', 'sold is no longer'),
+    );
+  });
+
+  it('requires a docstring for each entry of a set that has no table', () => {
+    const text = source.replace("({ type: 'opened' }", "(/** It opened. */ { type: 'opened' }");
+    const files = [parse({ packageName: 'shop', path: 'index.ts', text, isEntryPoint: true })];
+    expect(uncommentedIn(files, new Set(['shop/ShopOptions', 'shop/ShopEvent', 'shop/Gone']))).toEqual(
+      failing('3: name of', '6: mode of', '9: type of shop/ShopEvent', 'shop/Gone is no longer'),
     );
   });
 

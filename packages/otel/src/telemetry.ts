@@ -28,6 +28,7 @@ import { instrumentationName, packageVersion } from './version.ts';
 
 /** The configuration that NodeSDK and `registerInstrumentations` set. It has no effect here. */
 export interface TelemetryInstrumentationConfig {
+  /** Ignored: call `enable()` or `disable()`. */
   enabled?: boolean;
 }
 

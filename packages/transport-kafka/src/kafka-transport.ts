@@ -35,6 +35,9 @@ import { socketOpener } from './socket-opener.ts';
 import { TextGuard } from './text-guard.ts';
 import { tlsLimits } from './tls-options.ts';
 
+// Each broker has separate connections for produce requests and for the rest. Bootstrap addresses are raced with a 250
+// ms head start, or one second with credentials, so that a wrong password is not tried at every broker.
+
 /**
  * Creates a transport to a Kafka cluster (2.8 to 4.x, or a protocol-compatible broker). It connects on first use.
  * @throws {ConfigError} if an option is unknown, invalid or conflicts with another.

@@ -14,6 +14,9 @@ import type { SaslOptions, SaslPlugIn } from './sasl/sasl-options.ts';
 import type { TextGuard } from './text-guard.ts';
 import { currentSsl, type SslOption, verificationCheck } from './tls-options.ts';
 
+// TLS and SASL are handled here. Node can reset only TCP sockets, and bytes received before authentication must be
+// validated. Unencrypted credentials go only to named hosts, because metadata decides where a client connects.
+
 /** The options of one connection. */
 interface OpenOptions extends DialOptions {
   readonly clientId: string;

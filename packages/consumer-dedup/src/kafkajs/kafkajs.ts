@@ -9,6 +9,9 @@ import { isCommittable, type Outcome, type Uncommittable } from '../model/outcom
 import { type GroupChecker, GroupChecks } from './group-checks.ts';
 import { nameOf, StoredOffsets } from './stored-offsets.ts';
 
+// The KafkaJS adapters pause the partition and throw one error type. KafkaJS stops for good on a `TypeError`, and
+// refetches every partition on other errors.
+
 /** The part of kafkajs's `EachMessagePayload` that is used. */
 export interface EachMessagePayload<M> extends TopicPartition {
   readonly message: M;

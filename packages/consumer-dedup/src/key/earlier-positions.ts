@@ -2,6 +2,10 @@ import { hash } from 'node:crypto';
 import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
 import { type ConsumedMessage, headerValues, type LogPosition } from '../model/message.ts';
 
+// `sendonce-positions` is trusted only within its scope. Outside retry topics and `originalTopics`, it counts only for
+// an earlier offset of the same partition with a matching digest. A producer therefore cannot claim another topic's or
+// a future position.
+
 function read({ headers }: ConsumedMessage): ReturnType<typeof parsePositions> {
   const value = headerValues(headers, positionsHeader).findLast((each) => each !== undefined);
   return parsePositions(Buffer.from(value ?? '').toString());

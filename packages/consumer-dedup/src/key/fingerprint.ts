@@ -4,6 +4,9 @@ import { fail, notAsync } from '../model/option-values.ts';
 import type { StoredRecord } from '../model/store.ts';
 import { decodedAsJson, jsonDocument, normalizeJson } from './json-text.ts';
 
+// A key without a digest of its normalized JSON matches only the same bytes, or a resend whose compact or sorted form
+// equals them.
+
 /**
  * What is compared to distinguish a duplicate from a different payload with the same key: the value
  * (for JSON, ignoring member order and whitespace; for another format, its `decodedValue`), nothing (`false`), or what a function returns,

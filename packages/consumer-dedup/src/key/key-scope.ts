@@ -4,6 +4,8 @@ import { fail } from '../model/option-values.ts';
 import { topicBefore } from './earlier-positions.ts';
 import { createKeyReader, type KeySource } from './key.ts';
 
+// Scope is a key prefix (D1). Extra columns would widen the index, and a namespace per topic would split batches.
+
 export interface KeyScopeOptions {
   readonly scope: 'topic' | 'namespace';
   readonly tenant: KeySource | undefined;

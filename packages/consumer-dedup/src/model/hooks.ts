@@ -124,13 +124,21 @@ export interface DedupHooks {
    * before it is processed.
    */
   onMessage?: ((message: ConsumedMessage, source: MessageSource) => MessageWatch | undefined) | undefined;
+  /** A message's outcome is known. */
   onOutcome?: ((event: OutcomeEvent) => void) | undefined;
+  /** A store request ended. */
   onStoreOperation?: ((event: StoreOperationEvent) => void) | undefined;
+  /** A claim took over an expired lease. */
   onLeaseTakeover?: ((event: LeaseTakeoverEvent) => void) | undefined;
+  /** A lease expired during its handler. */
   onLeaseLost?: ((event: LeaseLostEvent) => void) | undefined;
+  /** Claims were missing when their handler finished. */
   onClaimsForgotten?: ((event: ClaimsForgottenEvent) => void) | undefined;
+  /** A failed batch is retried message by message. */
   onBatchRepeated?: ((event: BatchRepeatedEvent) => void) | undefined;
+  /** The handler runs again in a new database transaction. */
   onTransactionRetry?: ((event: TransactionRetryEvent) => void) | undefined;
+  /** A KafkaJS adapter cannot pass a message. */
   onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
   /** Must call `start` before it returns. A request to the store that belongs to no message runs in the context of that call. */
   aroundUpkeep?: ((start: () => void) => void) | undefined;

@@ -2,6 +2,9 @@ import { ArrayParameter, columnsOf, type Query, type Row } from '@sendonce/postg
 import type { CommittedKey, NextOffset, StoredOffset } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 
+// A stored offset moves back only when an earlier message is newly processed. Without topic IDs, nothing else reveals a
+// recreated topic.
+
 // These run in the store's own transactions, under the safe search_path.
 
 const columns = 'topic, topic_id, partition, next_offset::text AS next_offset, reader';

@@ -1,5 +1,9 @@
 import type { TableNames } from './names.ts';
 
+// A generation ends only when two clocks agree (D8). A database clock that jumped ahead would otherwise expire every
+// key. Each consumer also records and renews the retention it needs, so a shorter one takes effect only after the
+// longer one has run out.
+
 /**
  * How long a retention request stays valid, as a multiple of the retention. A key processed just
  * before the deduplicator stops must still get its full retention, and the request is renewed only

@@ -8,6 +8,9 @@ import { ServerClock } from './server-clock.ts';
 import { type Abandoned, newLeaseId, SharedKey, SharedLeases } from './shared-leases.ts';
 import { decodeClaim, decodeFlags, decodeResponse, encodeMessage, encodeResult, type SharedResponse } from './value.ts';
 
+// A vanished Redis claim is claimed again and marked (D4). That one rule covers takeover, expiry and flush. Leases
+// store their length, which bounds the effect of clock jumps.
+
 type ClaimResponse = DoneAnswer | LeasedAnswer | HeldAnswer;
 type Times = { readonly leaseMs: number; readonly retentionMs: number };
 type Completed = Lease & { readonly result: string | null };

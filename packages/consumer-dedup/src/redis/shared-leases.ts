@@ -5,6 +5,9 @@ import { sharedLease } from './lease-scripts.ts';
 import { lengthDigits, type Script } from './script.ts';
 import { decodeFlags, decodeMessages, encodeResult, idBytes, type SharedResponse } from './value.ts';
 
+// Up to 100 Redis keys share one lease record, so one write marks a batch. In return, a duplicate costs a second round
+// trip, and keys outlive their retention by up to one lease. In Redis Cluster each key has its own.
+
 /**
  * One lease for keys that were claimed together, so that one write changes them all. See
  * `lease-scripts.ts`.

@@ -5,6 +5,19 @@ import { expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.
 import { type Case, hold } from './fixture.ts';
 import { messageOf } from './messages.ts';
 
+/*
+ * Known deduplication failures. Cases here and tests elsewhere cite them by number.
+ *
+ * R1: A claim without a deadline counted as abandoned (Powertools for TypeScript #5678, #5680)
+ * R2: A slow handler deleted its successor's lock (Redis locks)
+ * R3: Lock released before the result was stored (Redis locks)
+ * R4: A lease as long as the retention blocked retries (Redis locks)
+ * R5: A repeated key failed its whole insert (hookdeck/outpost #946)
+ * R6: Batches deadlocked on key order (PerformanceMonitor #1801, openobserve #13487)
+ * R7: One duplicate dropped its batch (Vector's Postgres sink)
+ * R8: Evicted keys let duplicates through (Redis eviction policies)
+ */
+
 const testLeaseMs = 150;
 const times = { leaseMs: testLeaseMs, retentionMs: 60_000 };
 

@@ -1,6 +1,9 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { arrayOf, checkFields, duration, type FieldReader, text } from '@sendonce/kafka-protocol/option-reader';
 
+// Each delay has its own retry topic, so messages fall due in log order. A message dated over an hour ahead is handled
+// at once.
+
 /** A retry topic: failed messages wait in it until their next attempt. */
 export interface RetryTopic {
   readonly topic: string;

@@ -13,6 +13,10 @@ import type { Parts } from './parts.ts';
 import { storeCheckpoints } from './store-checkpoints.ts';
 import { commitInTransaction } from './transactional-commit.ts';
 
+// A late commit can move a plain consumer's group back. The next commit corrects it, and the worst case is redelivery.
+// Preventing it would cost a rebalance per broken connection. With `transactions` redelivery would duplicate output, so
+// there are no plain commits.
+
 interface CommitterParts extends Parts {
   /** The coordinator accepts a commit only while the member's identity is current. */
   readonly membership: Membership;

@@ -1,5 +1,7 @@
 import { readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 
+// Messages are decoded eagerly. Lazy decoding would be slightly faster, but break copying, comparing and printing.
+
 /** A fetched batch whose records are not decoded yet. */
 export interface FetchedBatch {
   readonly bytes: Buffer;

@@ -9,6 +9,10 @@ import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '.
 import { type CommitMetadata, decodeMetadata } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
 
+// The start offset is committed before the first message. Otherwise a restart with `from: 'latest'` would skip
+// messages. The commit metadata also records the partition count. Members of a new group commit one by one, so other
+// partitions' commits alone do not show that a partition was added later.
+
 /** A group's committed offset for a partition. */
 export interface GroupOffset extends TopicPartition, Position, CommitMetadata {}
 

@@ -10,6 +10,18 @@ import {
 } from '../partition/reading.ts';
 import type { GroupOffset } from '../partition/start-offsets.ts';
 
+// Where a partition resumes:
+// - The consumer died before committing to Kafka: the stored offset, if Kafka has its start commit; else the group's.
+// - The group's offsets expired or were deleted: the stored offset; reset the group to re-read.
+// - The database lost its last transactions: the stored offset; messages dead-lettered since are tried again.
+// - The row vanishes under a running consumer: where that consumer started.
+// - The leader changed since the group's commit: the group's offset.
+// - The log was truncated below the stored offset, and the group has none: where the logs diverge.
+// - No row exists at assignment: where the row began, if it was created in the last hour of consuming; else the group's offset.
+// - The last messages were dead-lettered, delayed or skipped: the offset after them.
+// - `seek()` or a group reset: the requested offset, unless earlier transactions are lost too.
+// - The row is of a deleted topic, another group or a former owner, or otherwise beyond the log end: the group's offset, else `from`.
+
 /**
  * Where a partition with a stored offset resumes; `end` is its log end. `null` means that no
  * position is known.

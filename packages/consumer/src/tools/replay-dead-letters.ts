@@ -29,6 +29,8 @@ import { Condition } from '../time/condition.ts';
 import { readWithoutGroup } from './read-without-group.ts';
 import { endOffsets, hasReached, runningHealth } from './reading-to-end.ts';
 
+// Replayed records get new timestamps, or retention could remove them unread.
+
 /** The part of a transactional producer that `replayDeadLetters` uses. */
 export interface ReturningProducer {
   transaction(

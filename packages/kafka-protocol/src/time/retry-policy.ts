@@ -1,5 +1,7 @@
 export interface RetryPolicyOptions {
+  /** The first delay. */
   readonly retryBackoffMs: number;
+  /** The longest delay. */
   readonly retryBackoffMaxMs: number;
 }
 

@@ -5,7 +5,9 @@ import { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
 export interface StartAttemptsOptions {
   /** The subject of the log message, e.g. "The producer payments". */
   readonly who: string;
+  /** How long attempts continue. */
   readonly waitForBrokersMs: number;
+  /** The delays between them. */
   readonly backoff: RetryPolicyOptions;
 }
 

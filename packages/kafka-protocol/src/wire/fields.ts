@@ -1,5 +1,8 @@
 import type { Versions } from './versions.ts';
 
+// Messages are interpreted from tables. That costs about a microsecond per request, and avoids run-time code
+// generation, which many services forbid.
+
 /** Maps each Kafka primitive type to its TypeScript type. */
 export interface PrimitiveTypes {
   bool: boolean;

@@ -15,5 +15,6 @@ export interface OutboxHooks {
   aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>) => void) | undefined;
   /** Must call `start` before it returns. The relay's own queries run in the context of that call. */
   aroundRelay?: ((start: () => void, relay: RelayInfo) => void) | undefined;
+  /** A relay has closed. */
   onRelayClosed?: ((relay: RelayInfo) => void) | undefined;
 }

@@ -18,6 +18,12 @@ import type { Sender } from '../sender/sender.ts';
 import type { Accumulator } from './accumulator.ts';
 import type { TopicState } from './topic-state.ts';
 
+// A batch belongs to a topic ID, not a name. Kafka 4.1 then rejects requests meant for a deleted topic. A response from
+// the old topic settles only its own batch.
+//
+// Idle topics are dropped after one metadata interval, to bound memory. They resume with a higher epoch. Metadata
+// requests auto-create only topics with pending records, so that a refresh cannot bring back a deleted topic.
+
 /** Turns metadata into partitions with leaders, and into errors for what waits for a topic that can't be used. */
 export class TopicDirectory implements MetadataListener {
   readonly #accumulator: Accumulator;

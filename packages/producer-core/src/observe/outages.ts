@@ -2,6 +2,9 @@ import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { DeferredCallbacks } from './deferred-callbacks.ts';
 import type { Observer } from './observer.ts';
 
+// Silence is an outage, and one failure is not. A frozen broker fails nothing until the request timeout, so five
+// seconds without a response count as an outage. An idle producer retries a failed check once before it reports one.
+
 /** What can be unavailable: a partition, or the whole cluster. */
 export interface ErrorSource {
   /** For messages: `partition payments-3`. */

@@ -1,3 +1,5 @@
+// The gate also closes when the newest acknowledged timestamp is half of `producerIdExpirationMs` old.
+
 /**
  * How long the gate stays open after an acknowledgement. A broker that is replaced while nothing is in flight goes unnoticed, and
  * its successor knows only producers whose records are still in the log. No retention is this short.

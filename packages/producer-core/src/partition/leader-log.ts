@@ -2,6 +2,9 @@ import { isSequenceAfter } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerBatch } from './batch.ts';
 import type { ResolutionTrigger } from './resolution.ts';
 
+// Data loss needs evidence. An offset that goes backwards is evidence. An out-of-order error is not, if the log start
+// offset or an unsent batch explains it.
+
 /** What acknowledgements and rejections have revealed about the leader's log, to detect truncation and data loss (C11). */
 export class LeaderLog {
   /** The log start offset from the last rejection. Earlier records were deleted on purpose. */

@@ -21,6 +21,9 @@ import { type ProducerState, type ProducerStats, statsBeforeStart } from '../sta
 import { DeadlineQueue } from '../time/deadline-queue.ts';
 import { WaitingCall, type WaitingCallOwner } from './waiting-call.ts';
 
+// A pool holds one producer. More are no faster, since one thread does the work. `health()` makes the pool create it;
+// otherwise an unready service would never receive the traffic that does.
+
 /** The minimum interval between attempts to create a producer that health checks trigger. */
 const makeForHealthEveryMs = 5_000;
 

@@ -1,6 +1,10 @@
 import type { Partition } from '../partition/partition.ts';
 import { ResponseTimes } from './response-times.ts';
 
+// A batch waits for its broker, not just its partition (C18). A broker processes one request per connection at a time,
+// and small batches cost it as much as full ones. The wait is at most `lingerMs` plus the broker's usual queueing
+// delay, capped at one second. `lingerMs: 0` disables it.
+
 /** The send queue of one broker: its ready partitions and requests in flight. */
 export class BrokerLane {
   readonly brokerId: number;

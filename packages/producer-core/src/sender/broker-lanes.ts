@@ -1,6 +1,11 @@
 import type { Partition } from '../partition/partition.ts';
 import { BrokerLane } from './broker-lane.ts';
 
+// Busy brokers are sent to together (C18). Brokers pay per batch. Callers that one response releases spread their next
+// records over all brokers, so with three independent brokers a batch holds only 60% of the records that it could. A
+// broker that finishes a request of several batches therefore waits for the others, within the same bound. It does not
+// wait for one that is much slower, overdue or has several requests in flight.
+
 /** The lanes of all brokers: which one each partition uses, and which need draining. */
 export class BrokerLanes {
   readonly #lanes = new Map<number, BrokerLane>();

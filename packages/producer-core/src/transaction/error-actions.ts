@@ -1,5 +1,7 @@
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 
+// NOT_COORDINATOR does not mean that a commit failed (X2). The next coordinator may have the record and complete it.
+
 /** The purpose of a coordinator request. `commit` and `abort` are both EndTxn. */
 export type Operation = 'identity' | 'partitions' | 'group' | 'offsets' | 'commit' | 'abort';
 

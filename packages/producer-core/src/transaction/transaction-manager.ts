@@ -25,6 +25,13 @@ import {
 } from './transaction-failures.ts';
 import { type TransactionState, transactionMoves } from './transaction-state.ts';
 
+// A missing response ends the epoch (X3). In transaction version 1, a late EndTxn could otherwise commit half of the
+// next transaction. For a similar reason an abort waits for batches in flight: a late one would open a hanging
+// transaction.
+//
+// The client enforces the transaction timeout itself, before the coordinator revokes its epoch. After an idle hour it
+// renews the epoch first, in case its transactional ID has expired.
+
 /** The produce path, which is the same with and without transactions. */
 export interface TransactionRecords {
   /** Resolves when every record that was taken is settled. */

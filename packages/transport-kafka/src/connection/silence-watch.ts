@@ -1,6 +1,12 @@
 import { AdaptiveTimeout, type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
 import type { Connection } from './connection.ts';
 
+// Dead connections are detected after three seconds (T4). A lost response leaves a connection open and silent for the
+// whole request timeout. The transport opens a second connection, and drops the first if only the second responds. If
+// neither does, the producer looks for another leader. The threshold adapts to slow brokers. With `requestTimeoutMs`
+// set or idempotence off, a produce request waits as long as the second responds, since the broker may be throttling.
+// Calls to `request()` skip this, because fetches and joins wait by design.
+
 const pollIntervalMs = 500;
 
 /**

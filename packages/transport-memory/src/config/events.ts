@@ -27,17 +27,26 @@ interface OfBatch extends OfReplica {
 }
 
 export type ClusterEventBody =
-  // Injected faults.
+  /** A fault dropped the request. */
   | ({ readonly type: 'request-lost' } & OfRequest)
+  /** A fault dropped the response, after the request was processed. */
   | ({ readonly type: 'reply-lost' } & OfRequest)
+  /** A fault delays the request. */
   | ({ readonly type: 'request-delayed'; readonly delayMs: number } & OfRequest)
+  /** A request is held until after its connection closes. */
   | ({ readonly type: 'request-held-back'; readonly afterCloseMs: number } & OfRequest)
+  /** A fault delays the response. */
   | ({ readonly type: 'reply-delayed'; readonly delayMs: number } & OfRequest)
+  /** A fault delivers the request again. */
   | ({ readonly type: 'request-duplicated'; readonly afterMs: number } & OfRequest)
+  /** A fault reset the connection, before or after the request was processed. */
   | ({ readonly type: 'connection-reset'; readonly when: 'before' | 'after' } & OfRequest)
+  /** A fault responded with this error, before or after the request was processed. */
   | ({ readonly type: 'error-injected'; readonly errorCode: number; readonly when: 'before' | 'after' } & OfRequest)
   // Connections. `connection-opened` and `request-sent` are too frequent to keep, so only listeners get them.
+  /** A client connected. */
   | { readonly type: 'connection-opened'; readonly brokerId: number }
+  /** A client sent a request. */
   | ({ readonly type: 'request-sent' } & OfRequest)
   /**
    * A client was disconnected: its request was malformed or incomplete, or a connection or memory limit was reached.
@@ -45,25 +54,43 @@ export type ClusterEventBody =
   | { readonly type: 'connection-refused'; readonly brokerId: number; readonly reason: string }
   /** An idle client connection was closed (`connections.max.idle.ms`). */
   | { readonly type: 'connection-expired'; readonly brokerId: number; readonly idleMs: number }
+  /** A client's request timed out. */
   | { readonly type: 'request-timed-out'; readonly brokerId: number; readonly api: OfRequest['api'] }
   // Brokers and their controller.
+  /** A broker crashed. */
   | { readonly type: 'broker-killed'; readonly brokerId: number }
+  /** A broker shut down cleanly. */
   | { readonly type: 'broker-stopped'; readonly brokerId: number }
+  /** A broker is running again. */
   | { readonly type: 'broker-started'; readonly brokerId: number }
+  /** A broker is frozen. */
   | { readonly type: 'broker-paused'; readonly brokerId: number }
+  /** A frozen broker continues. */
   | { readonly type: 'broker-resumed'; readonly brokerId: number }
+  /** The controller marked a broker as down. */
   | { readonly type: 'broker-fenced'; readonly brokerId: number }
+  /** A broker reserved producer IDs. */
   | { readonly type: 'producer-id-block'; readonly brokerId: number; readonly firstId: bigint; readonly size: number }
+  /** The controller restarted. */
   | { readonly type: 'controller-restarted' }
+  /** A topic was created. */
   | { readonly type: 'topic-created'; readonly topic: string; readonly topicId: string; readonly partitions: number }
+  /** A topic was deleted. */
   | { readonly type: 'topic-deleted'; readonly topic: string; readonly topicId: string }
+  /** A topic grew. */
   | { readonly type: 'partitions-added'; readonly topic: string; readonly partitions: number }
   // Partitions.
+  /** A partition has a new leader. */
   | ({ readonly type: 'leader-elected'; readonly leader: number; readonly leaderEpoch: number } & OfPartition)
+  /** No replica can lead. */
   | ({ readonly type: 'partition-offline' } & OfPartition)
+  /** A replica is no longer in sync. */
   | ({ readonly type: 'isr-shrunk'; readonly isr: readonly number[] } & OfReplica)
+  /** A replica has caught up. */
   | ({ readonly type: 'isr-expanded'; readonly isr: readonly number[] } & OfReplica)
+  /** A replica truncated its log. */
   | ({ readonly type: 'log-truncated'; readonly toOffset: number; readonly recordsRemoved: number } & OfReplica)
+  /** An out-of-sync replica became leader. */
   | ({
       readonly type: 'unclean-election';
       readonly leader: number;
@@ -71,24 +98,32 @@ export type ClusterEventBody =
       /** Records that were acknowledged with acks=all and are now lost. */
       readonly recordsLost: number;
     } & OfPartition)
+  /** The log start offset advanced. */
   | ({ readonly type: 'records-deleted'; readonly logStartOffset: number } & OfPartition)
+  /** A producer state snapshot was corrupt. */
   | ({ readonly type: 'snapshot-refused'; readonly offset: number; readonly reason: string } & OfReplica)
+  /** Producer state expired. */
   | ({
       readonly type: 'producer-forgotten';
       readonly producerId: bigint;
       readonly reason: 'idle' | 'retention';
     } & OfReplica)
   // Batches. `batch-stored` goes to listeners only.
+  /** A batch was appended. */
   | ({ readonly type: 'batch-stored'; readonly baseOffset: number } & OfBatch)
+  /** A retry was deduplicated. */
   | ({ readonly type: 'batch-recognised'; readonly baseOffset: number } & OfBatch)
+  /** A batch was rejected. */
   | ({
       readonly type: 'batch-refused';
       readonly errorCode: number;
       readonly reason: string;
       readonly expectedSequence: number | null;
     } & OfBatch)
+  /** A batch was unreadable. */
   | ({ readonly type: 'batch-damaged'; readonly errorCode: number; readonly reason: string } & OfReplica)
   // Transactions.
+  /** A transaction committed or aborted. */
   | {
       readonly type: 'transaction-ended';
       readonly transactionalId: string;
@@ -106,12 +141,14 @@ export type ClusterEventBody =
       readonly timeoutMs: number;
     }
   // Consumer groups.
+  /** A group has a new generation. */
   | {
       readonly type: 'group-rebalanced';
       readonly groupId: string;
       readonly generation: number;
       readonly members: readonly string[];
     }
+  /** The offset of a `cluster.consumer()` was out of range. */
   | ({
       readonly type: 'consumer-position-reset';
       readonly groupId: string;

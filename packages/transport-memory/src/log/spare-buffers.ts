@@ -1,3 +1,5 @@
+// Buffers freed by retention are reused only if nobody read them, since readers get views.
+
 /** Node allocates smaller buffers from a shared pool. */
 const smallestBytes = 4_096;
 

@@ -2,6 +2,8 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { runBroker } from './run.ts';
 
+// The program is bundled for start-up time. It includes snappy and lz4, because some clients compress by default.
+
 const { argv, stdout, stderr } = process;
 const interrupt = new AbortController();
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupt.abort());

@@ -23,6 +23,10 @@ import {
   verifyPartition,
 } from './transaction.ts';
 
+// Coordinator decisions are pure functions from state and request to new state. While markers are being written, every
+// request for that transactional ID gets CONCURRENT_TRANSACTIONS before its epoch is checked, since the client may
+// already have the next one.
+
 /** The broker that hosts a coordinator. */
 export interface CoordinatorProcess {
   readonly brokerId: number;

@@ -22,7 +22,24 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
 import type { MemoryClusterOptions } from '../config/options.ts';
 
-// What went wrong with transactions in other clients. The numbers are those of "Known transaction failures" in docs/internals/rules.md.
+/*
+ * What went wrong with transactions in other clients. Test names here and in consumer/src/scenarios start with these numbers.
+ *
+ * 1, 2: The previous transaction is still completing, or was left open by a crash (kafkajs #1315, #296)
+ * 3: A restarted process is fenced as its own predecessor (@platformatic/kafka)
+ * 4, 32: A lost or inconclusive commit response leads to an abort (franz-go, librdkafka)
+ * 6, 7: A commit succeeds although sends failed (librdkafka)
+ * 8, 21: A late batch hangs or breaks a transaction (KIP-890, KAFKA-14830)
+ * 10: Sequence gap after a failed batch (librdkafka #3577)
+ * 11, 13, 14: A leader or coordinator is lost mid-transaction (librdkafka #3571)
+ * 15, 16: Commit after a timeout; a timeout reported as fencing (librdkafka #3297, #3928)
+ * 18, 19: An empty transaction is refused, or fences its producer (KAFKA-18464)
+ * 20: Epochs run out (KAFKA-18660)
+ * 23, 24: A former owner commits offsets; a new owner reads unstable ones (KIP-447)
+ * 25: The last offset is committed instead of the next (librdkafka #2605)
+ * 26, 28: Unordered aborted list; lag never reaches 0 behind a marker (franz-go, druid #16689)
+ * 30, 31: The feature level or an ACL changes at run time (franz-go, Java client)
+ */
 
 const replicated = { payments: { partitions: 2, replicationFactor: 3 }, orders: { replicationFactor: 3 } };
 const payment = (value: string, partition = 0) => ({ topic: 'payments', value, partition });

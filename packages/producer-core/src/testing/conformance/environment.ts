@@ -105,6 +105,7 @@ export interface ConformanceFaults {
 }
 
 export interface ConformanceTopicOptions {
+  /** Number of partitions. */
   readonly partitions: number;
   /**
    * 1, or 3 if the environment has `several-brokers`.

@@ -10,6 +10,35 @@ import {
   valuesFrom,
 } from './producer-support.ts';
 
+/*
+ * Known producer failures. Cases here and tests elsewhere cite them by number.
+ *
+ * P1: Concurrent sends left out of sequence order (kafkajs #598, #353)
+ * P2: Twenty sends acknowledged, one stored (@platformatic/kafka #326)
+ * P3: One partition's epoch bump duplicated another's batch (librdkafka #4953)
+ * P4: A stored batch renumbered after a later one failed (KAFKA-14034)
+ * P5: A timed-out batch assumed not stored (KAFKA-14397)
+ * P6: Idle partitions kept old sequences in a new epoch (KAFKA-12152, Dekaf #3342)
+ * P7: A new leader rejected the first batch and accepted the second (franz-go #223)
+ * P8: A retry fell out of the five-batch window (Fluss #2826)
+ * P9: Connection error on a batch whose successor was acknowledged (librdkafka #2081)
+ * P10: Epoch overflow (librdkafka #3720)
+ * P11: A retry rebuilt with different records (librdkafka #4750, sarama #1070)
+ * P12: Acknowledged records missing after repeated broker freezes (librdkafka #4134)
+ * P13: A retry queued behind newer batches (librdkafka #1092, sarama #2619, #2860)
+ * P14: Stuck after a broker returned (sarama #1430)
+ * P15: `disconnect` hung (kafkajs #918, #1167)
+ * P16: A reset connection hung for minutes (kafkajs #909, #919)
+ * P17: Closing dropped pending retries (kafkajs #879)
+ * P18: Unbounded or permanently full queue (kafkajs #1278, node-rdkafka #138, kafka-node #1307)
+ * P19: Partitioning differed from Java's (kafkajs #357, #1154, node-rdkafka #817, node-sinek #39)
+ * P20: Failure after producer state expired (Redpanda #22670, #22687)
+ * P21: Negative timer warning (kafkajs on Node 24)
+ * P22: Concurrent sends rejected (@platformatic/kafka 1.35)
+ * P23: A restarted leader called stored batches out of order (Kafka 4.1)
+ * P24: Old timestamps expired the producer, and a retry was stored twice (Kafka 4.1)
+ */
+
 /** The real producer over the transport: what an application relies on. */
 export const producerCases: readonly ConformanceCase[] = [
   defineProducerCase(

@@ -1,0 +1,34 @@
+import type { Member } from './types.ts';
+
+/** Sets for tests, tools and low-level work. The manual points to their types, so each entry needs a docstring instead of a row. */
+export const commentedSets: ReadonlySet<string> = new Set([
+  'consumer-dedup/DedupHooks',
+  'kafka-protocol/DecodeOptions',
+  'kafka-protocol/FieldOptions',
+  'kafka-protocol/MetadataOptions',
+  'kafka-protocol/ProtocolRequestOptions',
+  'kafka-protocol/RetryPolicyOptions',
+  'kafka-protocol/StartAttemptsOptions',
+  'otel/TelemetryInstrumentationConfig',
+  'outbox/OutboxHooks',
+  'producer-core/ConformanceTopicOptions',
+  'producer-core/ProducerHooks',
+  'producer-core/RunOptions',
+  'producer-core/SimulatedRuntimeOptions',
+  'transport-kafka/KafkajsCodecsOptions',
+  'transport-memory/ClusterEvent',
+  'transport-memory/ConsumerOptions',
+  'transport-memory/MemoryClusterOptions',
+  'transport-memory/MemoryTransportOptions',
+  'transport-memory/RecordsOptions',
+  'transport-memory/TopicOptions',
+  'transport-memory/UntilConsumedOptions',
+]);
+
+/** The docstring of a member, or of the alternative of a union that begins with it. */
+export function docstringOf({ file, start }: Member): string | undefined {
+  const comment = file.comments.findLast(({ end }) => end <= start);
+  return comment?.value.startsWith('*') && /^[\s|({]*$/.test(file.text.slice(comment.end, start))
+    ? comment.value
+    : undefined;
+}
