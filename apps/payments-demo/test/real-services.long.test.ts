@@ -71,6 +71,7 @@ it('payments are accepted, stored, applied and notified, once each, on Kafka, Po
     accepted: 100,
     paymentsInLog: 100,
     applied: 100,
+    charged: 100,
     notified: 100,
     differences: [],
     isBalanced: true,

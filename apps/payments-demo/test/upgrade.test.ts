@@ -116,7 +116,9 @@ it('the keys of format 3 still suppress redelivered payments, and its tables sta
   const system = await start(url, await topicWith([], [...consumed, ...unconsumed]));
   await expect.poll(() => system.reconcile(), { timeout: 60_000 }).toMatchObject({ applied: 6 });
   await expect.poll(() => system.outboxBacklog(), { timeout: 60_000 }).toBe(0);
-  const { differences } = await settledBooks(system);
+  const { differences, charged } = await settledBooks(system);
+  // Payments 1 to 3 were applied before.
+  expect(charged).toBe(3);
   // The notifier's keys were in the memory of the recording process.
   expect(differences.filter(({ kind }) => kind !== 'notified-twice')).toEqual([]);
   expect(await query(url, "SELECT FROM pg_namespace WHERE nspname = 'sendonce'")).toEqual([]);
@@ -130,6 +132,7 @@ describe('payments of format 1', () => {
     const system = await start(url, await topicWith([], [...consumed, ...unconsumed]));
     for (const number of [1, 4]) await system.resend({ client: `account-${number}`, key: `order-${number}` });
     await expectAppliedOnce(system, url, 6);
+    expect((await system.reconcile()).charged).toBe(3);
   });
 
   it('are applied after the release of format 2 refused them', async () => {

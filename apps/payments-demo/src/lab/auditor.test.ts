@@ -10,6 +10,7 @@ const sound: Reconciliation = {
   paymentsInLog: 3,
   applied: 3,
   refused: 0,
+  charged: 3,
   notified: 3,
   waitingForLedger: 0,
   waitingForNotification: 0,

@@ -10,6 +10,7 @@ const books = {
   entries: new Map([['1', { count: 2, sumMinor: 0 }]]),
   refused: new Set<string>(),
   notifications: new Map([['1', 1]]),
+  charges: new Map([['1', 1]]),
   ledgerSumMinor: 0,
   wrongBalances: [],
   batchesRecognised: null,

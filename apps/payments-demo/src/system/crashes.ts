@@ -23,7 +23,7 @@ export class CommitGate implements TransportSource {
   }
 }
 
-/** Lets running handlers finish: an email that is cut off from its key would be sent twice. */
+/** Lets running handlers finish, so that the notifier need not wait for their leases to expire. */
 const restartDrainMs = 3_000;
 
 /** The process's client, which can be replaced as if the process had died. */

@@ -1,6 +1,6 @@
 import type { Client } from '@sendonce/client';
 import type { ClientKey } from './client-key.ts';
-import type { Database, Sql } from './database/database.ts';
+import type { Database } from './database/database.ts';
 import { paymentRecord } from './payment.ts';
 import { PaymentRequests } from './produce/payment-requests.ts';
 
@@ -23,9 +23,9 @@ export class Format1Payments {
   }
 
   /** Whether this is such a payment, and `table` already has its effect. */
-  async hasEffect(table: 'entries' | 'notifications', paymentId: string, sql: Sql = this.#database): Promise<boolean> {
+  async hasEffect(table: 'entries' | 'notifications', paymentId: string): Promise<boolean> {
     if (!this.#exist) return false;
-    const { rows } = await sql.query(
+    const { rows } = await this.#database.query(
       `SELECT FROM payment_requests JOIN ${table} USING (payment_id) WHERE payment_id = $1 AND from_format_1 LIMIT 1`,
       [paymentId],
     );

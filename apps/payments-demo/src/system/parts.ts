@@ -3,7 +3,7 @@ import { combineHooks, type ProducerHooks, type ProducerOptions } from '@sendonc
 import type { FastifyBaseLogger } from 'fastify';
 import { type PaymentsCluster, replicatedTopic } from './cluster/payments-cluster.ts';
 import { ledgerConsumer } from './consume/ledger-consumer.ts';
-import { mailProvider, notificationConsumer } from './consume/notification-consumer.ts';
+import { notificationConsumer } from './consume/notification-consumer.ts';
 import { WatchedConsumer } from './consume/watched-consumer.ts';
 import { CommitGate, RestartableClient } from './crashes.ts';
 import type { Database } from './database/database.ts';
@@ -17,6 +17,7 @@ import { using } from './part-error.ts';
 import { paymentsPartitions, paymentsTopic } from './payment.ts';
 import { PaymentService } from './produce/payment-service.ts';
 import { producerEvents } from './produce/producer-events.ts';
+import { Provider } from './provider.ts';
 import { type SystemTelemetry, startTelemetry } from './telemetry.ts';
 
 export interface PartsOptions {
@@ -96,12 +97,10 @@ export async function startParts(
   );
 
   const format1 = await using('Postgres', () => Format1Payments.open(database));
+  const provider = new Provider(database);
   const watch = { sendonce, commits, events };
-  const ledger = new WatchedConsumer(ledgerConsumer(database, format1, events), watch);
-  const notifications = new WatchedConsumer(
-    notificationConsumer(keys.store, mailProvider(database), format1, events),
-    watch,
-  );
+  const ledger = new WatchedConsumer(ledgerConsumer(database, provider, format1, events), watch);
+  const notifications = new WatchedConsumer(notificationConsumer(keys.store, provider, format1, events), watch);
   if (consumers) await Promise.all([ledger.start(), notifications.start()]);
 
   const payments = new PaymentService(sendonce.transaction, events);

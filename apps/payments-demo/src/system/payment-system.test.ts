@@ -14,7 +14,7 @@ beforeAll(async () => {
 
 afterAll(() => system.close());
 
-it('a payment is accepted, stored, applied to two accounts, and announced, once each', async () => {
+it('a payment is accepted, stored, charged, applied to two accounts, and announced, once each', async () => {
   const { status, headers, body } = await post(system, order, { 'idempotency-key': 'first' });
   expect(status).toBe(201);
   expect(body).toEqual({ ...order, paymentId: expect.any(String), status: 'accepted' });
@@ -24,6 +24,7 @@ it('a payment is accepted, stored, applied to two accounts, and announced, once 
     pending: 0,
     recordsInLog: 1,
     applied: 1,
+    charged: 1,
     notified: 1,
     differences: [],
     isBalanced: true,
@@ -170,7 +171,7 @@ it('a record that is no payment is put aside with its reason, and what follows c
   }
   await system.pay(order, 'after strangers');
   const books = await settledBooks(system);
-  expect(books).toMatchObject({ applied: applied + 1, ledgerSumMinor: 0, wrongBalances: [] });
+  expect(books).toMatchObject({ applied: applied + 1, charged: applied + 1, ledgerSumMinor: 0, wrongBalances: [] });
   expect(refused).toEqual(
     expect.arrayContaining([
       'The record’s value is not a JSON object.',

@@ -1,19 +1,17 @@
 import type { LeaseStore } from '@sendonce/consumer-dedup';
-import type { Database } from '../database/database.ts';
 import { positionOf, type SystemEventEmitter } from '../events.ts';
 import type { Format1Payments } from '../format-1-payments.ts';
 import { readPayment } from '../payment.ts';
+import type { Provider } from '../provider.ts';
 import { consuming, keyOf, type PaymentConsumer, retryOrRefuse } from './payment-consumer.ts';
 
-type SendMail = (paymentId: string) => Promise<void>;
-
 /**
- * Notifies the payer, once. An email can't join a transaction, so its key is claimed with a lease in `store` and marked after the effect:
- * a process that dies in between sends it twice (the crash table in docs/reference/deduplication.md).
+ * Notifies the payer, once. This consumer keeps its keys in `store`, where `call` records nothing: a process that dies between the
+ * email and the key's mark repeats the request, and the provider recognises its idempotency key.
  */
 export function notificationConsumer(
   store: LeaseStore,
-  send: SendMail,
+  provider: Provider,
   format1: Format1Payments,
   events: SystemEventEmitter,
 ): PaymentConsumer<'redis'> {
@@ -21,20 +19,13 @@ export function notificationConsumer(
     ...consuming,
     groupId: 'notifications',
     dedup: { ...consuming.dedup, store },
-    async handle(message) {
+    async handle(message, { call }) {
       const { paymentId } = readPayment(message.value);
       if (await format1.hasEffect('notifications', paymentId)) return null;
-      await send(paymentId);
+      await call('mail', (request) => provider.mail(paymentId, request));
       return () => void events.emit('notification-sent', { paymentId, key: keyOf(message), ...positionOf(message) });
     },
     // The ledger records the refusal of the same message.
     onFailure: retryOrRefuse(async () => {}),
-  };
-}
-
-/** Stands for a mail provider, which keeps its own list of what it sent. */
-export function mailProvider(database: Database): SendMail {
-  return async (paymentId) => {
-    await database.query('INSERT INTO notifications (payment_id) VALUES ($1)', [paymentId]);
   };
 }

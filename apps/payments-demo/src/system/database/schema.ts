@@ -1,3 +1,4 @@
+import { providerTables } from '../provider.ts';
 import type { Database, Sql } from './database.ts';
 import { migrations } from './migrations.ts';
 
@@ -17,7 +18,8 @@ export async function migrate(database: Database): Promise<void> {
   await database.exec(`
     SELECT pg_advisory_xact_lock(${schemaLock});
     CREATE TABLE IF NOT EXISTS schema_migrations (version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now());
-    ${migrations.map((sql, index) => unlessApplied(sql, index + 1)).join('')}`);
+    ${migrations.map((sql, index) => unlessApplied(sql, index + 1)).join('')}
+    ${providerTables}`);
 }
 
 export async function checkSchema(database: Sql): Promise<void> {

@@ -9,19 +9,20 @@ export interface Account {
 /** Why a payment was not applied; nothing of it was. */
 export type Refusal = `unknown account ${string}`;
 
-/**
- * Writes a payment's two entries and moves both balances, in the caller's transaction. Returns the reason when it can't be
- * applied: then nothing is written.
- */
-export async function applyPayment(sql: Sql, payment: Payment): Promise<Refusal | null> {
-  const { paymentId, from, to, amountMinor } = payment;
+/** Why the payment cannot be applied; null if it can. Accounts are never deleted, so this need not be part of the transaction. */
+export async function refusalOf(sql: Sql, { from, to }: Payment): Promise<Refusal | null> {
+  const { rows } = await sql.query<{ account: string }>('SELECT account FROM accounts WHERE account IN ($1, $2)', [
+    from,
+    to,
+  ]);
+  const missing = [from, to].find((account) => !rows.some((row) => row.account === account));
+  return missing === undefined ? null : `unknown account ${missing}`;
+}
+
+/** Writes a payment's two entries and moves both balances, in the caller's transaction. */
+export async function applyPayment(sql: Sql, { paymentId, from, to, amountMinor }: Payment): Promise<void> {
   // Locked in the order of their names: two payments between the same accounts in opposite directions would otherwise wait for each other.
-  const { rows: found } = await sql.query<{ account: string }>(
-    'SELECT account FROM accounts WHERE account IN ($1, $2) ORDER BY account FOR UPDATE',
-    [from, to],
-  );
-  const missing = [from, to].find((account) => !found.some((row) => row.account === account));
-  if (missing !== undefined) return `unknown account ${missing}`;
+  await sql.query('SELECT FROM accounts WHERE account IN ($1, $2) ORDER BY account FOR UPDATE', [from, to]);
   await sql.query(
     `INSERT INTO entries (payment_id, account, amount_minor) VALUES ($1, $2, -$4::bigint), ($1, $3, $4::bigint)`,
     [paymentId, from, to, amountMinor],
@@ -30,7 +31,6 @@ export async function applyPayment(sql: Sql, payment: Payment): Promise<Refusal 
     `UPDATE accounts SET balance_minor = balance_minor + CASE account WHEN $1 THEN -$3::bigint ELSE $3::bigint END WHERE account IN ($1, $2)`,
     [from, to, amountMinor],
   );
-  return null;
 }
 
 /** Puts a record that can't be applied where a person finds it. Once, however often it is read. */

@@ -17,6 +17,10 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
     'SELECT payment_id, count(*)::int AS count FROM notifications GROUP BY payment_id',
   );
   const books = await readLedger(database);
+  const charges = await countById(
+    database,
+    'SELECT payment_id, count(*)::int AS count FROM charges GROUP BY payment_id',
+  );
   const requests = await database.query<{
     key: string;
     payment_id: string;
@@ -33,6 +37,7 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
   return {
     ...books,
     notifications,
+    charges,
     requests: requests.rows.map(({ key, payment_id, is_accepted, is_in_outbox }) => ({
       key,
       paymentId: payment_id,

@@ -23,6 +23,10 @@ const books: Books = {
     ['1', 1],
     ['2', 1],
   ]),
+  charges: new Map([
+    ['1', 1],
+    ['2', 1],
+  ]),
   ledgerSumMinor: 0,
   wrongBalances: [],
   batchesRecognised: 3,
@@ -38,6 +42,7 @@ describe('reconciliation', () => {
       paymentsInLog: 2,
       applied: 2,
       refused: 0,
+      charged: 2,
       notified: 2,
       waitingForLedger: 0,
       waitingForNotification: 0,
@@ -114,6 +119,7 @@ describe('reconciliation', () => {
       { paymentId: '1', key: 'a' },
     ],
     ['stored-not-notified', { notifications: new Map([['1', 1]]) }, { paymentId: '2', key: 'b' }],
+    ['charged-twice', { charges: new Map([...books.charges, ['1', 2]]) }, { paymentId: '1', key: 'a' }],
     ['notified-twice', { notifications: new Map([...books.notifications, ['1', 2]]) }, { paymentId: '1', key: 'a' }],
   ])('names a payment that differs: %s', (kind, change, named) => {
     const found = reconcileBooks({ ...books, ...change });

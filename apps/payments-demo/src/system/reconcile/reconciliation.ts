@@ -17,6 +17,8 @@ export interface Books {
   readonly entries: ReadonlyMap<string, { readonly count: number; readonly sumMinor: number }>;
   readonly refused: ReadonlySet<string>;
   readonly notifications: ReadonlyMap<string, number>;
+  /** By payment: how often the provider charged it. Earlier releases applied payments without a charge. */
+  readonly charges: ReadonlyMap<string, number>;
   /** Of all entries; zero, or the ledger is wrong. */
   readonly ledgerSumMinor: number;
   /** Accounts whose balance is not the sum of their entries. */
@@ -34,7 +36,7 @@ export type DifferenceKind =
   | 'applied-not-stored'
   | 'entries-not-balanced'
   | 'stored-not-notified'
-  /** Possible when a process dies between sending and its mark in Redis; in no other case. */
+  | 'charged-twice'
   | 'notified-twice';
 
 export interface Difference {
@@ -58,6 +60,7 @@ export interface Reconciliation {
   readonly applied: number;
   /** Put aside by the ledger, with a reason. */
   readonly refused: number;
+  readonly charged: number;
   readonly notified: number;
   /** In the outbox, or in the log and not read so far. */
   readonly waitingForLedger: number;
@@ -110,6 +113,7 @@ export function reconcileBooks(books: Books): Reconciliation {
     if (count > 2) differs(paymentId, 'applied-twice');
     if (sumMinor !== 0 || count < 2) differs(paymentId, 'entries-not-balanced');
   }
+  for (const [paymentId, times] of books.charges) if (times > 1) differs(paymentId, 'charged-twice');
   for (const [paymentId, times] of books.notifications) if (times > 1) differs(paymentId, 'notified-twice');
 
   const pending = books.requests.filter(({ isAccepted }) => !isAccepted);
@@ -121,6 +125,7 @@ export function reconcileBooks(books: Books): Reconciliation {
     paymentsInLog: stored.size,
     applied: books.entries.size,
     refused: books.refused.size,
+    charged: books.charges.size,
     notified: books.notifications.size,
     waitingForLedger: forLedger.size,
     waitingForNotification: forNotification.size,
