@@ -1,6 +1,11 @@
 name: Release
 # With changesets on main it opens a pull request that raises the versions; when that is merged it publishes the packages.
-# docs/internals/releasing.md says what to set once, also for a copy of your own.
+# Set up once:
+# - Add the repository secret `NPM_TOKEN` for the first release. Afterwards, make `release.yml` each package's trusted
+#   publisher on npm, and remove the token.
+# - Allow workflows to create pull requests, under Settings, Actions.
+# - In a fork, replace the `@sendonce/` scope and run `npm install`. The workflow fills in the repository URL. npm
+#   signs provenance only for public repositories.
 on:
   push:
     branches: [main]

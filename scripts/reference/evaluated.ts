@@ -6,7 +6,6 @@ import { resolveOptions as telemetryOptions } from '../../packages/otel/src/opti
 import { resolveOptions as producerOptions } from '../../packages/producer-core/src/options.ts';
 import { resolveOptions as transportOptions } from '../../packages/transport-kafka/src/options.ts';
 import { createMemoryCluster } from '../../packages/transport-memory/src/index.ts';
-import { readListenOptions } from '../../packages/transport-memory/src/wire/listen-options.ts';
 import type { Defaults } from './declarations.ts';
 import { type Cells, code, type Inventory } from './tables.ts';
 
@@ -20,7 +19,6 @@ export function readDefaults(): Defaults {
     'transport-kafka/KafkaTransportOptions': transportOptions({ brokers: 'localhost' }),
     'consumer/ConsumerOptions': consumerOptions({ transport, groupId: 'group', topics: 'topic', handle: () => {} }),
     'consumer-dedup/DeduplicatorOptions': dedupOptions({ store: memoryStore(), namespace: 'namespace' }),
-    'transport-memory/ListenOptions': readListenOptions({}),
     // The default of attributeNames depends on the environment.
     'otel/TelemetryOptions': { ...telemetryOptions({}), attributeNames: undefined },
   };

@@ -5,6 +5,20 @@
 #
 # A counter's series first appears with the value 1, and increase() of a new series is 0. Alerts on rare events therefore count a
 # new series at its full value: `(x unless x offset 5m) or increase(x[5m])`.
+#
+# In your own queries, divide retries by `sendonce_producer_record_sends_total`, which includes repeats. Require some
+# traffic before alerting on a ratio.
+#
+# The brokers' own metrics:
+# - How many producers does a broker hold? `kafka.server:type=ReplicaManager,name=ProducerIdCount`; per partition,
+#   `kafka-transactions.sh describe-producers`
+# - Is something creating producers? `kafka.network:type=RequestMetrics,name=RequestsPerSec,request=InitProducerId`
+# - Which errors does it return? `kafka.network:type=RequestMetrics,name=ErrorsPerSec,request=Produce,error=…`
+# - Why are acknowledgements slow? `kafka.network:type=RequestMetrics,name=RemoteTimeMs,request=Produce` (replicas),
+#   `LocalTimeMs` (disk)
+# - Are replicas healthy? `kafka.server:type=ReplicaManager,name=UnderMinIsrPartitionCount`, `IsrShrinksPerSec`
+# - Was there an unclean election? `kafka.controller:type=ControllerStats,name=UncleanLeaderElectionsPerSec`
+# Despite its name, `InvalidOffsetOrSequenceRecordsPerSec` counts malformed batches, not out-of-order ones.
 groups:
   - name: sendonce-producer
     rules:

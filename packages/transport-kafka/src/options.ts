@@ -71,7 +71,9 @@ export interface KafkaTransportOptions {
    */
   readonly unencryptedCredentialsTo?: readonly string[] | undefined;
   /**
-   * Creates sockets, like the kafkajs option of the same name.
+   * Creates sockets, like the kafkajs option of the same name. A TLS socket that it returns is used as it is, with its
+   * own checks; if that has no server name, the factory is called again with `ssl.servername` set to the broker's host
+   * name. If `ssl` is set, the transport adds TLS to any other socket.
    * @defaultValue Node's `net` and `tls`
    */
   readonly socketFactory?: SocketFactory | undefined;

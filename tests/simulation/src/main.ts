@@ -5,6 +5,22 @@ import { runSeed } from './run-seed.ts';
 import { runRangeInThreads } from './seed-threads.ts';
 import { runTransactionSeed } from './transactions/run-transactions.ts';
 
+// The checker verifies that:
+// - the guarantees hold, at the reported offsets;
+// - every send settles once, within `maxBlockMs` plus `deliveryTimeoutMs`;
+// - in-flight limits hold, and retries are byte-identical;
+// - sending recovers after the faults, without leaking memory or spans;
+// - each replica's producer state matches its log.
+//
+// What the modes add:
+// - `unclean`: unclean elections; only records that the cluster reports as lost may be missing
+// - `by-name`: recreated topics without topic IDs; order is checked from when the producer notices
+// - `wire`: the Kafka transport, over fragmented in-process streams
+// - `transactions`: crashes, zombies, coordinator moves and version changes; each input must have exactly one output
+//
+// Faults that no client can survive are excluded: invented sequence errors, a rejected request stored later, a dead
+// process's late InitProducerId, and producer expiry while a batch is in flight.
+
 const usage = `npm run sim -- [options]
   --seeds N            how many seeds to run (default 2000)
   --from N             the first one (default 0)

@@ -5,6 +5,13 @@ import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { scopedKeyPattern } from './alias-reader.ts';
 
+// The store searches for keys without a topic once per retention period, and stops when none is left. Both formats are
+// also written for one retention period after a format 1 release set up the tables, and for a consumer's first 1,000
+// messages in an empty Redis namespace.
+//
+// An old key counts for the topic it was read from. If either side has no topic, the payload must match. With `tenant`,
+// only the same topic, partition and offset count.
+
 const searchEveryMs = 60_000;
 /** A longer search continues in the background. */
 const searchWaitMs = 5_000;

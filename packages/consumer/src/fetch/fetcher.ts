@@ -7,6 +7,10 @@ import { type Connections, planFetches } from './fetch-plan.ts';
 import { type FetchFacts, FetchState } from './fetch-state.ts';
 import { Recovery } from './recovery.ts';
 
+// On a slow link, responses shrink to what arrives in about a second. One that keeps arriving does not time out. Under
+// a quota, the consumer waits for the broker's throttle time and stays ready. If a request is pending for one to two
+// seconds, the consumer checks whether the leader or coordinator moved.
+
 const poolStuckAfterMs = 2_000;
 const evictEveryMs = 500;
 

@@ -1,5 +1,14 @@
 import type { SharingHazard } from '../model/deduplicator.ts';
 
+// What stops sharing, and what becomes of the transaction in which it is found:
+// - A handler uses the pool, directly or through an ORM. Its first handler runs normally. For a later one the pool call
+//   fails with `SHARING_INTERRUPTED`, and the messages run again.
+// - A handler sends `SET`, `RESET` or `set_config`. Its first handler commits alone. After a later one the messages run
+//   again.
+// - A later handler runs for five seconds. It rolls back. If the handler runs for five more, the earlier messages run
+//   again beside it.
+// - Three deadlocks within ten minutes. Each rolls back, and its messages run again.
+
 /** No further handler starts in a transaction after this long, so that slow handlers hold neither locks nor effects back. */
 export const longestSharingMs = 1_000;
 

@@ -1,3 +1,14 @@
+// The text that options accept, in all packages:
+// - Numbers: `'5000'`, `'60_000'`, `'1e3'`. Refused: `'30,000'`, `'30.000'`, `'30s'`.
+// - Flags: `'true'`, `'false'`, `'1'`, `'0'`. Refused: `'yes'`.
+// - Choices: any letter case.
+// - `acks`: also -1, 1 and 0.
+// - `brokers`: an array, a JSON array, or text separated by commas or spaces; the default port is 9092. Refused:
+//   semicolons, credentials, `http://`, IPv6 without brackets.
+// - `topics`, `unencryptedCredentialsTo`: comma-separated text.
+// - `from`: ISO 8601 with a time zone. Refused: a time without a zone.
+// - `ca`, `cert`, `key`, `crl`: PEM with literal `\n` or spaces. Refused: file names, Base64.
+
 /** Values as environment files hold them. Each function converts what has one meaning and returns everything else unchanged. */
 
 /** Removes white space, and the quotes that `docker --env-file` and similar loaders leave around a value. */

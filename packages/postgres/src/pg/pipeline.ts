@@ -4,6 +4,13 @@ import type { Socket } from 'node:net';
 import { ArrayParameter } from '../model/array-parameter.ts';
 import { type Response, type Row, resultParsers, type Statement, scriptOf, type Value } from '../model/statement.ts';
 
+// Our statements share round trips with each other and with the application's. That is off with `pg-native`, pg's
+// `pipeline` mode, and a client whose `query` method is replaced.
+//
+// Under a backlog, the request that commits a message also claims the next one, which saves a round trip. Key
+// functions, a `decode` that waits for I/O or reads another format than JSON, tracing and listeners for the pool's
+// `acquire` or `release` event turn that off.
+
 /** `pg`'s `Connection`. */
 export interface Wire extends EventEmitter {
   readonly stream: Socket;

@@ -12,6 +12,21 @@ import {
   matching,
 } from './config-definition.ts';
 
+// What each config does in this broker:
+// - `cleanup.policy`, `delete.retention.ms`, `min.cleanable.dirty.ratio`, `min.compaction.lag.ms`,
+//   `max.compaction.lag.ms`: As in Kafka.
+// - `retention.ms`, `retention.bytes`: Applied when a segment rolls, every five minutes, and on `enforceRetention()`.
+// - `segment.bytes`, `segment.ms`: As in Kafka, but segments default to 16 MiB or a quarter of `retention.bytes`.
+// - `max.message.bytes`, `min.insync.replicas`, `unclean.leader.election.enable`, `message.timestamp.*`: As in Kafka.
+// - `compression.*`: Only stored: a batch keeps its producer's codec.
+// - `flush.*`, `index.interval.bytes`, `segment.index.bytes`, `segment.jitter.ms`, `file.delete.delay.ms`,
+//   `preallocate`, `*.throttled.replicas`, `local.retention.*`, `remote.*`: Only stored. `remote.storage.enable=true`
+//   is rejected.
+//
+// The broker configs that supply topic defaults, such as `log.retention.ms`, take effect for one broker or for all. So
+// do `log.cleaner.backoff.ms` and `producer.id.expiration.ms`. Other dynamic broker configs are only stored. Read-only
+// ones show the cluster's options.
+
 /** A topic config, and the broker config that supplies its default. */
 export interface TopicConfigDefinition extends ConfigDefinition {
   readonly synonym: string | undefined;

@@ -3,6 +3,13 @@ import { Coverage } from '../coverage.ts';
 import { consumingModes } from './plan.ts';
 import { runConsumingSeed } from './run-seed.ts';
 
+// The `operations` mode adds redeploys with changed subscriptions, static members, added partitions, log truncation,
+// late commits, database failover, recreated topics and expiring offsets. Every record of the final log must have an
+// outcome, and exactly one effect where the handler uses transactions or the database. It does not generate retry
+// topics, `seek()`, retention, transaction version 1 or Redis. `--wire` uses the Kafka transport. It allows for two
+// known limits: a static member fenced by its predecessor's late JoinGroup is restarted, and a truncation below an
+// offset that only the database has goes unnoticed.
+
 /** `npm run sim:consume -- --mode operations --from 0 --seeds 100 [--wire]`, or `--seed 7` for one with its trace. */
 const { values } = parseArgs({
   options: {
