@@ -45,6 +45,63 @@ const wrapQuery = (pool) =>
     client.query = (...args) => query(...args);
   });
 
+describe('prepared statements', () => {
+  const preparedCount = "SELECT count(*)::int FROM pg_prepared_statements WHERE name LIKE 'sendonce%'";
+  const place = (sendonce, value, sql = 'SELECT $1::text') =>
+    sendonce.transaction(async ({ client, publish }) => {
+      await client.query(sql, sql.includes('$1') ? [value] : undefined);
+      await publish(event(value));
+    });
+
+  it.each([
+    ['are used on a direct connection', true],
+    ['are not used behind PgBouncer', false],
+  ])('%s', async (_, isDirect) => {
+    const url = isDirect ? postgres.url : await postgres.startPgBouncer();
+    const { sendonce, published, one } = await setUp({ url, config: { max: 1 } });
+    for (const value of '1234') await place(sendonce, value);
+    expect([await published(), (await one(preparedCount)) > 0]).toEqual([[...'1234'], isDirect]);
+  });
+
+  it('are prepared again after the application has reset the session', async () => {
+    const { sendonce, pool, published, one } = await setUp({ config: { max: 1 } });
+    let runs = 0;
+    for (const value of '123') await place(sendonce, value);
+    await pool.query('DISCARD ALL');
+    await place(sendonce, '4');
+    await sendonce.transaction(async ({ client, publish }) => {
+      runs++;
+      await client.query('DEALLOCATE ALL');
+      await publish(event('5'));
+    });
+    expect([await published(), runs, (await one(preparedCount)) > 0]).toEqual([[...'12345'], 1, true]);
+  });
+
+  const hiddenReset = "DO $$ BEGIN EXECUTE 'DEALLOCATE ALL'; END $$";
+  it.each([
+    ['before', (sendonce, pool) => pool.query(hiddenReset).then(() => place(sendonce, '4'))],
+    ['during', (sendonce) => place(sendonce, '4', hiddenReset)],
+  ])('that vanish unseen %s a transaction make it run again without them', async (_, disturb) => {
+    const { sendonce, pool, published, one } = await setUp({ config: { max: 1 } });
+    for (const value of '123') await place(sendonce, value);
+    await disturb(sendonce, pool);
+    await place(sendonce, '5');
+    expect([await published(), await one(preparedCount)]).toEqual([[...'12345'], 0]);
+  });
+
+  it('work after a request that prepared some and then failed, and after the tables are recreated', async () => {
+    const { sendonce, pool, published } = await setUp({ config: { max: 1 } });
+    await pool.query('ALTER TABLE sendonce.sendonce_outbox ADD CHECK (value <> $$bad$$)');
+    await expect(place(sendonce, 'bad')).rejects.toThrow();
+    await place(sendonce, '1');
+    expect(await published()).toEqual(['1']);
+    await pool.query('DROP SCHEMA sendonce CASCADE');
+    await sendonce.outbox.ensureSchema();
+    await place(sendonce, '2');
+    expect(await published()).toEqual(['1', '2']);
+  });
+});
+
 describe.each([
   ['pg', async () => ({})],
   ['pg in pipeline mode', async () => ({ config: { pipeline: true } })],

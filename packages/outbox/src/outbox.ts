@@ -1,6 +1,7 @@
-import type { HandlerCall, OutboxClient } from '@sendonce/postgres';
+import { type HandlerCall, handlerCalls, noTransactionError, type OutboxClient, sessionOf } from '@sendonce/postgres';
 import { digestOf, dueOf, type OutboxRecord, readIdempotencyKey } from './model/delay.ts';
 import { type AddOptions, derivedKey, readMessages } from './model/derived-key.ts';
+import { unconfirmedError } from './model/errors.ts';
 import { type NewRow, newRow } from './model/record.ts';
 import type { OutboxSchema, OutboxStats, RowSelector } from './model/rows.ts';
 import {
@@ -11,8 +12,9 @@ import {
   resolveRelayOptions,
 } from './options.ts';
 import { ClientTable } from './postgres/client-table.ts';
-import { Inserts } from './postgres/insert.ts';
+import { ForeignWrites } from './postgres/foreign-writes.ts';
 import { tableNames } from './postgres/names.ts';
+import { OwnWrites } from './postgres/own-writes.ts';
 import { schemaSql } from './postgres/schema.ts';
 import { OutboxTable } from './postgres/table.ts';
 import { ClusterGuard, type GuardSettings } from './relay/cluster-guard.ts';
@@ -68,7 +70,8 @@ const guardFactories = new WeakMap<Outbox, (settings: GuardSettings) => ClusterG
 export function createOutbox(options: OutboxOptions): Outbox {
   const settings = resolveOutboxOptions(options);
   const table = new OutboxTable(settings.database, settings.table);
-  const inserts = new Inserts(settings.table);
+  const own = new OwnWrites(settings.table);
+  const foreign = new ForeignWrites(settings.table, own);
   let lastRelay: Relay | undefined;
   let guard: ClusterGuard | undefined;
   const changed = (count: number): number => {
@@ -86,12 +89,19 @@ export function createOutbox(options: OutboxOptions): Outbox {
         records.map((record, index) =>
           newRow(record, settings, (checked) => derivedKey(checked, messages[index], owner, dueOf(record))),
         );
-      await inserts.add(client, rowsFor, Boolean(addOptions.message));
+      const use = sessionOf(client);
+      await (use
+        ? own.add(use, rowsFor(handlerCalls.of(client)))
+        : foreign.add(client, rowsFor, Boolean(addOptions.message)));
       lastRelay?.expectRows();
     },
     async cancel(client, idempotencyKey) {
       if (guard?.refusal) throw guard.refusal;
-      return inserts.cancel(client, digestOf(readIdempotencyKey(idempotencyKey)));
+      const digest = digestOf(readIdempotencyKey(idempotencyKey));
+      const use = sessionOf(client);
+      const outcome = await (use ? own.cancel(use, digest) : foreign.cancel(client, digest));
+      if (outcome === 'cancelled' || outcome === 'absent') return outcome === 'cancelled';
+      throw outcome === 'refused' ? noTransactionError() : unconfirmedError();
     },
     makeDue: async () => changed(await table.makeDue()),
     startRelay(relayOptions) {

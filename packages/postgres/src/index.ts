@@ -16,7 +16,7 @@ export {
   StoreUnavailableError,
 } from './model/errors.ts';
 export { insufficientPrivilege, lockNotAvailable, sqlState } from './model/sql-state.ts';
-export type { Query, Row, Statement, Value } from './model/statement.ts';
+export type { Query, Results, Row, Statement, Value } from './model/statement.ts';
 export { setTimeoutAfterIo, withTimeout } from './model/timeout.ts';
 export { type ForeignQuery, noTransactionError, type OutboxClient, queryOf } from './orm/foreign-transactions.ts';
 export {
@@ -36,7 +36,7 @@ export { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from 
 export { columnNames, relation, schemaOid } from './schema/catalog.ts';
 export { createSchema, ownRefusal, pinned, type Setup, versionsColumns } from './schema/migration.ts';
 export { bare, isIdentifier, parseTable, safeSearchPath, unqualified, unquoted } from './schema/names.ts';
-export type { Results, SqlDatabase } from './session/connection.ts';
+export type { SqlDatabase } from './session/connection.ts';
 export { type CallRecords, type HandlerCall, handlerCalls } from './session/handler-calls.ts';
 export { intercept, type SessionHost, type SessionUse, sessionOf } from './session/handler-session.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';

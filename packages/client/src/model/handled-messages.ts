@@ -14,7 +14,7 @@ export async function whileHandling<T>(
   messages: ConsumerMessage<unknown> | readonly ConsumerMessage<unknown>[],
   handler: () => Promise<T>,
 ): Promise<T> {
-  let headers = [messages].flat().map((message) => [...message.headers]);
+  let headers = ('headers' in messages ? [messages] : messages).map((message) => message.headers.slice());
   try {
     return await current.run(() => headers, handler);
   } finally {

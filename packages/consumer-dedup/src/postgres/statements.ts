@@ -18,6 +18,14 @@ function rowsOf(...arrays: readonly string[]): string {
   return `ROWS FROM (${arrays.map((array) => `pg_catalog.unnest(${array})`).join(', ')})`;
 }
 
+interface ClaimForms {
+  readonly alone: string;
+  /** 10 and 11 are an earlier transaction's key and time. See `migration-6.ts`. */
+  readonly findingKey: string;
+  /** Where that key is known to exist. */
+  readonly afterKey: string;
+}
+
 /** The statements of one epoch. */
 export interface Statements {
   readonly epoch: number;
@@ -27,11 +35,9 @@ export interface Statements {
    */
   readonly lock: Statement;
   /** See `claim-function.ts` for its parameters and result. */
-  readonly claim: string;
+  readonly claim: ClaimForms;
   /** The same for one key: see `migration-5.ts`. */
-  readonly claimOne: string;
-  /** Appended to either: 10 and 11 are an earlier transaction's key and time. See `migration-6.ts`. */
-  readonly andHasKey: string;
+  readonly claimOne: ClaimForms;
   /** Gives up keys that this transaction inserted, one statement for each table. 1 namespace, 2 keys. */
   readonly forget: readonly string[];
   /** One statement for each table. 1 namespace, 2 keys, 3 values. */
@@ -55,12 +61,16 @@ export function statementsFor(names: TableNames, epoch: number): Statements {
   const { keys, claims, offsets } = names;
   const lock = `LOCK TABLE ${names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
   const written = tablesInUse(epoch).written.map((table) => keys[table]!);
+  const forms = (alone: string): ClaimForms => ({
+    alone,
+    findingKey: `${alone}, ${names.hasKey}(${typed(hasKeyTypes, [1, 3, 10, 11])}) AS has_key`,
+    afterKey: `${alone}, true AS has_key`,
+  });
   return {
     epoch,
     lock: { sql: lock },
-    claim: `SELECT ${claims[phaseOf(epoch)]}(${typed(claimTypes)}) AS claim`,
-    claimOne: `SELECT ${names.claimOne}(${typed(claimOneTypes)}) AS claim`,
-    andHasKey: `, ${names.hasKey}(${typed(hasKeyTypes, [1, 3, 10, 11])}) AS has_key`,
+    claim: forms(`SELECT ${claims[phaseOf(epoch)]}(${typed(claimTypes)}) AS claim`),
+    claimOne: forms(`SELECT ${names.claimOne}(${typed(claimOneTypes)}) AS claim`),
     forget: written.map(
       (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
     ),

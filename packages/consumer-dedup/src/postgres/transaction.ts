@@ -143,36 +143,20 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   #opening(requests: readonly ClaimRequest[], previous: CommittedKey | null, isInAdvance: boolean): Opening {
-    const { epoch, lock, claim, claimOne, andHasKey } = this.#statements;
+    const { epoch, lock, claim, claimOne } = this.#statements;
     const { waitMs, namespace } = this.#settings;
     // For `lock_timeout`, where 0 would mean no limit.
-    const head = [epoch, Math.max(1, isInAdvance ? Math.min(waitMs, advanceWaitMs) : waitMs), namespace];
-    const expected = previous === null ? [] : [previous.key.toString('hex'), previous.processedAtMs];
+    const lockMs = Math.max(1, isInAdvance ? Math.min(waitMs, advanceWaitMs) : waitMs);
+    const only = requests.length === 1 && this.#hasScalarFunctions ? requests[0]! : null;
+    const values = only === null ? columnsFor(requests) : valuesFor(only);
+    const previousKey = previous?.key.toString('hex');
+    // No text in Postgres has a NUL.
+    const id = only && `${epoch} ${previousKey} ${previous?.processedAtMs} ${namespace}\0${values.join('\0')}`;
+    values.unshift(epoch, lockMs, namespace);
     // The request that commits the previous key need not look for it: no failover can come between its statements.
-    const andKey = previous === null ? '' : isInAdvance ? ', true AS has_key' : andHasKey;
-    const tail = isInAdvance ? [] : expected;
-    if (requests.length === 1 && this.#hasScalarFunctions) {
-      const { key, fingerprint, source, note } = requests[0]!;
-      const { topic, partition, offset } = source;
-      const own = [key.toString('hex'), fingerprint?.toString('hex') ?? null, topic, partition, textOf(offset), note];
-      return {
-        statements: [lock, { sql: claimOne + andKey, values: [...head, ...own, ...tail] }],
-        id: JSON.stringify([epoch, namespace, own, expected]),
-      };
-    }
-    const column = columnsOf(requests);
-    const values = [
-      ...head,
-      column('bytea', ({ key }) => key),
-      column('bytea', ({ fingerprint }) => fingerprint),
-      column('text', ({ source }) => source.topic),
-      column('int4', ({ source }) => source.partition),
-      column('int8', ({ source }) => source.offset),
-      // An array of nulls would cost as much as one of notes.
-      requests.some(({ note }) => note !== null) ? column('text', ({ note }) => note) : null,
-      ...tail,
-    ];
-    return { statements: [lock, { sql: claim + andKey, values }], id: null };
+    const form = previous === null ? 'alone' : isInAdvance ? 'afterKey' : 'findingKey';
+    if (form === 'findingKey') values.push(previousKey!, previous!.processedAtMs);
+    return { lock, statement: { sql: (only === null ? claim : claimOne)[form], values, isFrequent: true }, id };
   }
 
   callRecords(key: Buffer, claimAgain: () => Promise<void>): CallRecords {
@@ -201,7 +185,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     const { topic, partition, nextOffset, topicId, processedFrom, reader, expectedOffset } = offset;
     const position = [this.#settings.namespace, topic, partition, textOf(nextOffset), topicId ?? null];
     const values = [...position, textOf(processedFrom), reader ?? null, textOf(expectedOffset)];
-    this.#transaction.withCommit({ sql: this.#statements.storeOffset, values }, (error) => {
+    this.#transaction.withCommit({ sql: this.#statements.storeOffset, values, isFrequent: true }, (error) => {
       if (sqlState(error) === storeBehind)
         checkExpectedOffset(offset, BigInt(/-?\d+$/.exec((error as Error).message)![0]));
       return explain(error);
@@ -219,6 +203,23 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   #query(sql: string, values: readonly Value[]): Promise<readonly Row[]> {
     return this.#transaction.query({ sql, values: [this.#settings.namespace, ...values] }).catch(rethrowExplained);
   }
+}
+
+function valuesFor({ key, fingerprint, source: { topic, partition, offset }, note }: ClaimRequest): Value[] {
+  return [key.toString('hex'), fingerprint?.toString('hex') ?? null, topic, partition, textOf(offset), note];
+}
+
+function columnsFor(requests: readonly ClaimRequest[]): Value[] {
+  const column = columnsOf(requests);
+  return [
+    column('bytea', ({ key }) => key),
+    column('bytea', ({ fingerprint }) => fingerprint),
+    column('text', ({ source }) => source.topic),
+    column('int4', ({ source }) => source.partition),
+    column('int8', ({ source }) => source.offset),
+    // An array of nulls would cost as much as one of notes.
+    requests.some(({ note }) => note !== null) ? column('text', ({ note }) => note) : null,
+  ];
 }
 
 function textOf(offset: bigint | null | undefined): string | null {

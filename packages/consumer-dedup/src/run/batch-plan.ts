@@ -1,6 +1,6 @@
 import { isSamePayload, withoutJsonDigest } from '../key/fingerprint.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
-import type { ConsumedMessage, MessageSource, TopicPartition } from '../model/message.ts';
+import type { ConsumedMessage, LogPosition, MessageSource, TopicPartition } from '../model/message.ts';
 import {
   conflict,
   type Failed,
@@ -129,32 +129,34 @@ export function nextOffsets(
   outcomes: readonly Outcome[],
   at: TopicPartition | undefined,
 ): NextOffset[] {
-  const partitions = new Map<string, { stopped: boolean; next: NextOffset | null }>();
-  const inOrder: { topic: string; partition: number; offset: bigint; outcome: Outcome }[] = [];
-  for (const [index, source] of sources.entries()) {
-    if ('status' in source) continue;
+  const inOrder: { source: LogPosition; outcome: Outcome }[] = [];
+  sources.forEach((source, index) => {
+    if (!('status' in source) && source.topic !== null && source.partition !== null && source.offset !== null)
+      inOrder.push({ source: source as LogPosition, outcome: outcomes[index]! });
+  });
+  // Partitions in a fixed order, as for keys, so that transactions that store the same ones cannot deadlock.
+  if (inOrder.length > 1)
+    inOrder.sort((a, b) => comparePartitions(a.source, b.source) || Number(a.source.offset - b.source.offset));
+  const offsets: NextOffset[] = [];
+  let stoppedAt: LogPosition | undefined;
+  for (const { source, outcome } of inOrder) {
+    if (!isCommittable(outcome)) stoppedAt = source;
+    if (stoppedAt !== undefined && comparePartitions(stoppedAt, source) === 0) continue;
     const { topic, partition, offset } = source;
-    if (topic !== null && partition !== null && offset !== null)
-      inOrder.push({ topic, partition, offset, outcome: outcomes[index]! });
-  }
-  for (const { topic, partition, offset, outcome } of inOrder.sort((a, b) => Number(a.offset - b.offset))) {
-    const name = `${partition} ${topic}`;
-    const state = partitions.get(name) ?? { stopped: false, next: null };
-    partitions.set(name, state);
-    state.stopped ||= !isCommittable(outcome);
-    if (state.stopped) continue;
-    state.next = {
+    const earlier = offsets.length > 0 && comparePartitions(offsets.at(-1)!, source) === 0 ? offsets.pop() : undefined;
+    offsets.push({
       topic,
       topicId: (topic === at?.topic ? at.topicId : null) ?? null,
       partition,
       nextOffset: offset + 1n,
       reader: at?.reader ?? null,
-      processedFrom: state.next?.processedFrom ?? (outcome.status === 'processed' ? offset : null),
+      processedFrom: earlier?.processedFrom ?? (outcome.status === 'processed' ? offset : null),
       expectedOffset: topic === at?.topic && partition === at.partition ? at.expectedOffset : undefined,
-    };
+    });
   }
-  const offsets = Array.from(partitions.values(), ({ next }) => next).filter((next) => next !== null);
-  // A fixed order, as for keys, so that transactions that store the same partitions cannot
-  // deadlock.
-  return offsets.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1));
+  return offsets;
+}
+
+function comparePartitions(a: Pick<LogPosition, 'topic' | 'partition'>, b: LogPosition): number {
+  return a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1;
 }

@@ -93,6 +93,16 @@ export function newRow(
   return { ...row, schedule: { ...due, digest: digestOf(ownKey!) } };
 }
 
+/** The rows for the outbox, and those that wait. Of the latter, a later one replaces an earlier one with its key. */
+export function splitByDelay(rows: readonly NewRow[]): readonly [plain: readonly NewRow[], delayed: readonly NewRow[]] {
+  if (rows.every(({ schedule }) => schedule === undefined)) return [rows, []];
+  const last = new Map(rows.map((row) => [row.schedule?.digest, row]));
+  return [
+    rows.filter(({ schedule }) => schedule === undefined),
+    rows.filter((row) => row.schedule !== undefined && last.get(row.schedule.digest) === row),
+  ];
+}
+
 const isKey = (name: string): boolean => name.toLowerCase() === 'idempotency-key';
 
 /** A relay may send a row twice, so every row needs one key that the deduplicator accepts. */

@@ -3,9 +3,9 @@
  * without that table: its migration is optional. Hence the DO blocks, which return their results in a setting.
  */
 
-import { recordColumns } from './delayed-writes.ts';
 import type { TableNames } from './names.ts';
 import type { Results } from './run-statements.ts';
+import { recordColumns } from './write-statements.ts';
 
 /** The last row may exceed `maxBytes`. */
 export interface MoveLimits {

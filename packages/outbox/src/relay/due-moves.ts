@@ -2,7 +2,7 @@ import type { ReadRequest } from '../model/rows.ts';
 import type { Moved, MoveLimits } from '../postgres/delayed-rows.ts';
 
 /** A busy relay polls far more often than delayed rows need. */
-const everyMs = 100;
+const everyMs = 250;
 const denied =
   'Delayed events wait, because the Postgres role lacks a privilege. Have the owner of the tables run "sendonce migrate --grant ROLE".';
 

@@ -7,6 +7,9 @@ export const insufficientPrivilege = '42501';
 export const readOnlyTransaction = '25006';
 /** Connection exceptions and server shutdown: the last request may have been executed. */
 const connectionStates = /^(08|57P)/;
+const unknownStatement = '26000';
+/** Of the names of the statements that we prepare. */
+export const statementPrefix = 'sendonce_';
 const maxCauses = 10;
 
 /** The SQLSTATE of an error that the database itself sent. */
@@ -20,7 +23,12 @@ export function sqlState(error: unknown): string | null {
 
 /** Whether the database asks for a fresh transaction, in the error itself or, where a library wraps it, in a cause. */
 export function wantsRetry(error: unknown): boolean {
-  return hasState(error, (state) => retryStates.has(state));
+  return hasState(error, (state) => retryStates.has(state)) || isStatementLost(error);
+}
+
+/** Whether the session lacks a statement that we had prepared. The next attempt does without. */
+export function isStatementLost(error: unknown): boolean {
+  return hasState(error, (state, message) => state === unknownStatement && message.includes(statementPrefix));
 }
 
 /** Whether the database aborted the transaction for inactivity. */
@@ -28,12 +36,12 @@ export function isLeaseLost(error: unknown): boolean {
   return hasState(error, (state) => state === idleInTransactionTimeout);
 }
 
-function hasState(error: unknown, matches: (state: string) => boolean): boolean {
+function hasState(error: unknown, matches: (state: string, message: string) => boolean): boolean {
   let at = error;
   for (let depth = 0; depth < maxCauses && typeof at === 'object' && at !== null; depth++) {
     const state = sqlState(at);
     // Handlers' errors pass through here, and other systems have codes such as 40001 too.
-    if (state !== null && matches(state) && 'severity' in at) return true;
+    if (state !== null && matches(state, String((at as Error).message)) && 'severity' in at) return true;
     at = 'cause' in at ? at.cause : null;
   }
   return false;

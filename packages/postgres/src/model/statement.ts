@@ -6,6 +6,11 @@ export type Value = string | number | null | ArrayParameter;
 export interface Statement {
   readonly sql: string;
   readonly values?: readonly Value[] | undefined;
+  /**
+   * It may be prepared, so its plan must not depend on its values or on a table's size. Before Postgres 15.5, any prepared statement but BEGIN
+   * may take the transaction's snapshot.
+   */
+  readonly isFrequent?: boolean | undefined;
 }
 
 export type Row = Readonly<Record<string, unknown>>;
@@ -32,18 +37,28 @@ export const resultParsers: Readonly<Record<number, (text: string) => unknown>> 
   /* float8 */ 701: Number,
 };
 
-const constants = new Map<string, Statement>();
-/** Roles, of which a service may have one for each tenant, are the only unbounded source. */
-const maxConstants = 100;
+export type Results = readonly (readonly Row[])[];
 
-/** The same object for the same text, so that it is encoded once. */
-export function constant(sql: string): Statement {
-  if (constants.size === maxConstants) constants.clear();
-  if (!constants.has(sql)) constants.set(sql, { sql });
-  return constants.get(sql)!;
+/** @throws the driver's error. */
+export function resultsOf({ results, error }: Response): Results {
+  if (error !== null) throw error;
+  return results;
 }
 
-export const commit: Statement = { sql: 'COMMIT' };
+/** Roles, of which a service may have one for each tenant, are the only unbounded source. */
+const maxMemoized = 100;
+
+/** Gives the same statements for the same key, so that they are built and encoded once. */
+export function memoized<Key, Made>(make: (key: Key) => Made): (key: Key) => Made {
+  const made = new Map<Key, Made>();
+  return (key) => {
+    if (made.size === maxMemoized) made.clear();
+    if (!made.has(key)) made.set(key, make(key));
+    return made.get(key)!;
+  };
+}
+
+export const commit: Statement = { sql: 'COMMIT', isFrequent: true };
 export const rollback: Statement = { sql: 'ROLLBACK' };
 
 /** A comment at the end of one statement must not hide the next. */

@@ -4,6 +4,7 @@ import { isLeaseLost, readOnlyTransaction, sqlState } from '../model/sql-state.t
 import {
   onPrimary,
   type Response,
+  type Results,
   type Row,
   requestsOf,
   resultParsers,
@@ -11,11 +12,12 @@ import {
   type Statement,
 } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
-import type { Connection, Results } from '../session/connection.ts';
+import type { Connection } from '../session/connection.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import { type Backend, cancelStatement } from './cancel.ts';
 import { pgHandlerClient } from './pg-handler-client.ts';
 import { Pipeline, type Submittable } from './pipeline.ts';
+import { PreparedStatements, type Preparing } from './prepared-statements.ts';
 
 /** The part of `pg`'s pool client that is used; the handler gets a client of the pool's own type. */
 export interface PostgresClient {
@@ -35,7 +37,7 @@ interface JavaScriptClient extends Backend {
 }
 
 /** What a connection needs of its pool. */
-export interface Checkouts {
+export interface Checkouts extends Preparing {
   /** False if connections must go back to the pool between transactions. */
   readonly mayKeepConnection: boolean;
   /** The pool's option for sockets. */
@@ -60,6 +62,7 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   /** A wrapped `query` may not pass a query object on, and `pg`'s own pipeline mode refuses it. */
   readonly #takesPipelines: boolean;
   readonly #checkouts: Checkouts;
+  readonly #prepared: PreparedStatements | undefined;
   readonly #holdUntilMs = performance.now() + maxHoldMs;
   #ahead: { readonly statements: readonly Statement[]; onResults(results: Results): void } | null = null;
   /** `I`: in no transaction. */
@@ -77,6 +80,7 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     this.#takesPipelines =
       javaScript !== null && !javaScript.pipeline && client.query === Object.getPrototypeOf(client)?.query;
     this.#checkouts = checkouts;
+    if (this.#takesPipelines) this.#prepared = PreparedStatements.of(javaScript!.connection, checkouts);
     // The pool listens for errors on idle clients only. Without this, a connection error would crash the process.
     client.on('error', this.#onError);
     javaScript?.connection.on('readyForQuery', this.#onReady).on('errorMessage', this.#onRefusal);
@@ -90,11 +94,15 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     return this.#takesPipelines && this.#checkouts.mayKeepConnection && performance.now() < this.#holdUntilMs;
   }
 
+  noteBackend(processId: unknown): void {
+    this.#prepared?.noteBackend(processId === this.#javaScript!.processID);
+  }
+
   async send(given: readonly Statement[], timeoutMs: number | null): Promise<Response> {
     const ahead = this.#ahead;
     this.#ahead = null;
     const statements = ahead === null ? given : [...ahead.statements, ...given];
-    const pipeline = new Pipeline(statements);
+    const pipeline = new Pipeline(statements, this.#prepared);
     const { results } = pipeline;
     const sending = this.#track(this.#takesPipelines ? this.#submit(pipeline) : this.#sendInTurn(statements, results));
     let error: unknown = null;
@@ -163,7 +171,7 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     }
     this.#ahead = null;
     const own = new Query(query, values);
-    new Pipeline(ahead.statements).precede(own, ({ results, error }) =>
+    new Pipeline(ahead.statements, this.#prepared).precede(own, ({ results, error }) =>
       error === null ? ahead.onResults(results) : this.#onError(error),
     );
     return this.#submit(own);

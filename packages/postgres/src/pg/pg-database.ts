@@ -1,7 +1,8 @@
 import { EventEmitter } from 'node:events';
 import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
+import { type Results, resultsOf } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
-import type { PoolSlot, Results, SqlDatabase } from '../session/connection.ts';
+import type { PoolSlot, SqlDatabase } from '../session/connection.ts';
 import { type Checkouts, PgConnection, type PostgresClient } from './pg-connection.ts';
 import { PoolLimiter } from './pool-limiter.ts';
 import { watchPool } from './pool-watch.ts';
@@ -42,6 +43,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   /** `null` if the pool does not expose it. */
   readonly size: number | null;
   readonly limiter: PoolLimiter = new PoolLimiter();
+  hasChangingSessions = false;
   readonly #pool: PostgresPool<Client> & PoolDetails;
   /** Attempts to connect that have timed out, but not ended. */
   readonly #lateConnects = new Set<Promise<unknown>>();
@@ -88,8 +90,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
     }
     const connection = await this.connect(timeoutMs);
     try {
-      const { results, error } = await connection.send([{ sql }], timeoutMs);
-      if (error !== null) throw error;
+      const results = resultsOf(await connection.send([{ sql }], timeoutMs));
       check?.(results);
       return results;
     } catch (error) {

@@ -1,8 +1,9 @@
 /** Several statements with bound parameters in one round trip, which `pg` has no method for. It takes them as a query object, like a cursor. */
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
-import { ArrayParameter } from '../model/array-parameter.ts';
-import { type Response, type Row, resultParsers, type Statement, scriptOf, type Value } from '../model/statement.ts';
+import { type Response, type Row, resultParsers, type Statement, scriptOf } from '../model/statement.ts';
+import type { Columns, Prepared, PreparedStatements } from './prepared-statements.ts';
+import { requestBytes } from './request-bytes.ts';
 
 // Our statements share round trips with each other and with the application's. That is off with `pg-native`, pg's
 // `pipeline` mode, and a client whose `query` method is replaced.
@@ -18,7 +19,7 @@ export interface Wire extends EventEmitter {
 }
 
 interface Description {
-  readonly fields: readonly { readonly name: string; readonly dataTypeID: number }[];
+  readonly fields: Columns;
 }
 
 interface DataRow {
@@ -39,10 +40,14 @@ export class Pipeline implements Submittable {
   callback?: (error: unknown, result?: object) => void;
   readonly results: Row[][] = [];
   readonly #statements: readonly Statement[];
-  #description: Description['fields'] = [];
+  readonly #known: PreparedStatements | undefined;
+  #prepared: readonly (Prepared | undefined)[] | undefined;
+  /** Of the running statement, if the server has sent them. */
+  #columns: Columns | undefined;
   #rows: Row[] = [];
 
-  constructor(statements: readonly Statement[]) {
+  constructor(statements: readonly Statement[], known?: PreparedStatements) {
+    this.#known = known;
     this.#statements = statements;
   }
 
@@ -56,17 +61,23 @@ export class Pipeline implements Submittable {
 
   submit(wire: Wire): void {
     if (this.#statements.every(({ values }) => values === undefined)) wire.query(this.text);
-    else if (wire.stream.writable) wire.stream.write(encode(this.#statements, sync));
+    else this.#write(wire, true);
+  }
+
+  /** Only now is it known what is prepared: a query that was queued before may have discarded it. */
+  #write(wire: Wire, endsRequest: boolean): void {
+    this.#prepared = this.#statements.map((statement) => this.#known?.for(statement));
+    if (wire.stream.writable) wire.stream.write(requestBytes(this.#statements, this.#prepared, endsRequest));
   }
 
   handleRowDescription({ fields }: Description): void {
-    this.#description = fields;
+    this.#columns = fields;
   }
 
   handleDataRow({ fields }: DataRow): void {
     const row: Record<string, unknown> = {};
     let index = 0;
-    for (const { name, dataTypeID } of this.#description) {
+    for (const { name, dataTypeID } of this.#columns ?? this.#prepared![this.results.length]!.columns!) {
       const text = fields[index++]!;
       row[name] = text === null ? null : (resultParsers[dataTypeID] ?? String)(text);
     }
@@ -74,6 +85,9 @@ export class Pipeline implements Submittable {
   }
 
   handleCommandComplete(): void {
+    const prepared = this.#prepared?.[this.results.length];
+    if (prepared !== undefined) prepared.columns ??= this.#columns ?? [];
+    this.#columns = undefined;
     this.results.push(this.#rows);
     this.#rows = [];
   }
@@ -103,7 +117,7 @@ export class Pipeline implements Submittable {
     query.submit = (wire) => {
       wire.stream.cork();
       try {
-        if (wire.stream.writable) wire.stream.write(encode(this.#statements, nothing));
+        this.#write(wire, false);
         isSubmitting = true;
         return submit.call(query, wire);
       } finally {
@@ -125,51 +139,4 @@ export class Pipeline implements Submittable {
       handleError.call(query, error, wire);
     };
   }
-}
-
-const nothing = Buffer.alloc(0);
-const sync = Buffer.from('S\0\0\0\x04', 'latin1');
-/** Of the unnamed portal. */
-const execute = Buffer.from('E\0\0\0\x09\0\0\0\0\0', 'latin1');
-const describeAndExecute = Buffer.concat([Buffer.from('D\0\0\0\x06P\0', 'latin1'), execute]);
-const hasNoRows = /^(BEGIN|SET|LOCK|DECLARE|CLOSE|COMMIT)\b/;
-/** Statements without values are mostly constants. */
-const encoded = new WeakMap<Statement, Buffer>();
-
-function encode(statements: readonly Statement[], end: Buffer): Buffer {
-  const parts = statements.map((statement) => encoded.get(statement) ?? messagesOf(statement));
-  parts.push(end);
-  return Buffer.concat(parts);
-}
-
-/** Parse, Bind, Describe and Execute. All are unnamed, so a pooler needs no session. */
-function messagesOf(statement: Statement): Buffer {
-  const values = (statement.values ?? []).map(wireValue);
-  const run = hasNoRows.test(statement.sql) ? execute : describeAndExecute;
-  const parseBytes = 8 + Buffer.byteLength(statement.sql);
-  let bindBytes = 12;
-  for (const value of values) bindBytes += 6 + (value === null ? 0 : Buffer.byteLength(value));
-  const bytes = Buffer.allocUnsafe(2 + parseBytes + bindBytes + run.length).fill(0);
-  bytes[0] = 0x50;
-  bytes.writeInt32BE(parseBytes, 1);
-  bytes.write(statement.sql, 6);
-  bytes[parseBytes + 1] = 0x42;
-  let at = bytes.writeInt32BE(bindBytes, parseBytes + 2) + 2;
-  at = bytes.writeInt16BE(values.length, at);
-  for (const value of values) at = bytes.writeInt16BE(Buffer.isBuffer(value) ? 1 : 0, at);
-  at = bytes.writeInt16BE(values.length, at);
-  for (const value of values) {
-    const length =
-      value === null ? -1 : Buffer.isBuffer(value) ? value.copy(bytes, at + 4) : bytes.write(value, at + 4);
-    at = bytes.writeInt32BE(length, at) + Math.max(0, length);
-  }
-  bytes.set(run, at + 2);
-  // A copy, since a part of Node's shared pool would keep all of it.
-  if (statement.values === undefined) encoded.set(statement, Buffer.from(new Uint8Array(bytes).buffer));
-  return bytes;
-}
-
-function wireValue(value: Value): string | Buffer | null {
-  if (value instanceof ArrayParameter) return value.binary();
-  return value === null ? null : String(value);
 }

@@ -16,8 +16,9 @@ export const guardCursor = 'sendonce_commit_guard';
 /** Takes a snapshot, so it must follow the epoch's lock. */
 export const declareGuard: Statement = {
   sql: `DECLARE ${guardCursor} NO SCROLL CURSOR WITH HOLD FOR SELECT pg_catalog.current_setting('sendonce: only the deduplicator may commit this transaction')`,
+  isFrequent: true,
 };
-export const closeGuard: Statement = { sql: `CLOSE ${guardCursor}` };
+export const closeGuard: Statement = { sql: `CLOSE ${guardCursor}`, isFrequent: true };
 /** Does nothing, and fails where the guard is gone. */
 export const touchGuard: Statement = { sql: `MOVE 0 FROM ${guardCursor}` };
 

@@ -1,5 +1,5 @@
 import type { DedupError } from '../model/errors.ts';
-import type { Response, Row, Statement } from '../model/statement.ts';
+import type { Response, Results, Statement } from '../model/statement.ts';
 import type { HandlerSession } from './handler-session.ts';
 
 /** A `pg` pool or a PGlite database. */
@@ -27,8 +27,6 @@ export interface PoolSlot {
   retake(): Promise<void>;
 }
 
-export type Results = readonly (readonly Row[])[];
-
 /** One checkout, which ends with `release`. */
 export interface Connection<Client> {
   /** Set when the connection is known to be dead. */
@@ -39,6 +37,8 @@ export interface Connection<Client> {
   readonly isOutsideTransaction: boolean;
   /** Whether the request that commits may begin the next transaction, instead of the connection going back to the pool. */
   readonly mayBeKept: boolean;
+  /** Takes the result of `pg_backend_pid()`. */
+  noteBackend?(processId: unknown): void;
   /** Sends the statements in as few requests as the driver allows. Never rejects. */
   send(statements: readonly Statement[], timeoutMs: number | null): Promise<Response>;
   /** Has the statements precede the next ones in their request, if that is safe. Their failure becomes the {@link outage}. */

@@ -2,8 +2,11 @@ import { expect, it } from 'vitest';
 import { namesWatchedTable, PendingWrites, type Writer, watchTable } from './pending-writes.ts';
 
 const writerOf = (name: string): Writer<string> => ({
-  statementFor: (items, isLast) => ({ sql: `${name} ${isLast ? 'last' : 'early'}`, values: items }),
-  explain: () => name,
+  statementFor: (items, isLast) => ({
+    sql: `${name} ${isLast ? 'last' : 'early'}`,
+    values: items,
+    explain: () => name,
+  }),
 });
 const [a, b] = [writerOf('a'), writerOf('b')];
 const taken = (writes: PendingWrites, isCommit = true): string[] =>

@@ -4,9 +4,7 @@ import type { SavepointAction } from './transaction-control.ts';
 /** Turns rows that wait for the COMMIT into a statement. */
 export interface Writer<Item = unknown> {
   /** `isLast`: nothing but the COMMIT follows, and the transaction has written no such rows before. */
-  statementFor(items: readonly Item[], isLast: boolean): Statement;
-  /** What an error of that statement means. */
-  explain(error: unknown): unknown;
+  statementFor(items: readonly Item[], isLast: boolean): Explained;
 }
 
 /** A statement of ours, with the meaning of its errors. */
@@ -53,18 +51,14 @@ export class PendingWrites {
     const added = [];
     for (let { last } = this.#state; last !== null; last = last.before.last) added.push(last);
     this.#state = written;
+    if (added.length <= 1) return added.map(({ writer, items }) => writer.statementFor(items, isLast));
     const byWriter = new Map<Writer, unknown[]>();
     for (const { writer, items } of added.reverse()) {
       const all = byWriter.get(writer) ?? [];
       byWriter.set(writer, all);
       for (const item of items) all.push(item);
     }
-    const statements: Explained[] = [];
-    for (const [writer, items] of byWriter) {
-      const { sql, values } = writer.statementFor(items, isLast);
-      statements.push({ sql, values, explain: writer.explain });
-    }
-    return statements;
+    return Array.from(byWriter, ([writer, items]) => writer.statementFor(items, isLast));
   }
 
   /** Follows a statement that has succeeded. False if the savepoint is not known. */

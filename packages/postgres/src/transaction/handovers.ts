@@ -1,4 +1,5 @@
-import type { Connection, Results } from '../session/connection.ts';
+import type { Results } from '../model/statement.ts';
+import type { Connection } from '../session/connection.ts';
 
 /** A transaction that the request of the previous COMMIT has begun. */
 export interface Begun<Client> {

@@ -1,6 +1,5 @@
-import { commit, onPrimary, type Query, type Row } from '../model/statement.ts';
+import { commit, onPrimary, type Query, type Row, resultsOf } from '../model/statement.ts';
 import type { SqlDatabase } from '../session/connection.ts';
-import { limitIdleTime, resultsOf } from './transaction.ts';
 
 const ownTimeoutMs = 30_000;
 /** These transactions never wait for application code, and may hold contended locks. */
@@ -19,7 +18,7 @@ export async function ownTransaction<T>(
   const connection = await database.connect(ownTimeoutMs, ownTimeoutMs);
   const query: Query = async (sql, values = [], timeoutMs = ownTimeoutMs) =>
     resultsOf(await connection.send([{ sql: `${onPrimary} ${sql}`, values }], timeoutMs)).at(-1)!;
-  const begin = `BEGIN ISOLATION LEVEL READ COMMITTED; ${limitIdleTime(database, ownLeaseMs).sql}`;
+  const begin = `BEGIN ISOLATION LEVEL READ COMMITTED; SET LOCAL idle_in_transaction_session_timeout = ${database.isRemote ? ownLeaseMs : 0}`;
   try {
     connection.keepAlive(ownLeaseMs, () => true);
     const results = resultsOf(await connection.send([{ sql: `${begin}; ${preamble}` }], preambleTimeoutMs));

@@ -1,15 +1,19 @@
 /** Our statements run as the role that began the transaction, whichever role the application has set since. */
-import { constant, type Statement } from '../model/statement.ts';
+import { memoized, type Statement } from '../model/statement.ts';
 import type { SettingChanges } from '../session/handler-session.ts';
 
-export const showRole: Statement = { sql: 'SHOW role' };
+const quoted = (role: string): string => (role === 'none' ? 'NONE' : `"${role.replaceAll('"', '""')}"`);
+const setLocalRole = memoized(
+  (role: string): Statement => ({ sql: `SET LOCAL ROLE ${quoted(role)}`, isFrequent: true }),
+);
 
 /** For the rest of the transaction; for the rest of the session if the application's change may last as long. */
 export function restoreRole(role: string, { mayOutlast, mayChangeUser }: SettingChanges): Statement[] {
   // RDS Proxy pins a session that runs SET without LOCAL.
-  const set = mayOutlast ? 'SET' : 'SET LOCAL';
-  const restore = constant(`${set} ROLE ${role === 'none' ? 'NONE' : `"${role.replaceAll('"', '""')}"`}`);
-  return mayChangeUser ? [{ sql: `${set} SESSION AUTHORIZATION DEFAULT` }, restore] : [restore];
+  const restore = mayOutlast ? { sql: `SET ROLE ${quoted(role)}` } : setLocalRole(role);
+  return mayChangeUser
+    ? [{ sql: `SET${mayOutlast ? '' : ' LOCAL'} SESSION AUTHORIZATION DEFAULT` }, restore]
+    : [restore];
 }
 
 /** The statements to send before and after ours, so that the application keeps its role. */

@@ -1,14 +1,14 @@
 import { endedEarly, explain, leaseLost } from '../model/classification.ts';
 import { DedupError, misuse, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
-import { commit, constant, type Response, type Row, type Statement } from '../model/statement.ts';
+import { commit, memoized, onPrimary, type Results, type Row, resultsOf, type Statement } from '../model/statement.ts';
 import { closeGuard, declareGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
-import type { Connection, PoolSlot, Results, SqlDatabase } from '../session/connection.ts';
+import type { Connection, PoolSlot, SqlDatabase } from '../session/connection.ts';
 import { HandlerSession, type SessionHost, type SettingChanges } from '../session/handler-session.ts';
 import { type Explained, PendingWrites } from '../session/pending-writes.ts';
-import type { IsolationLevel, SavepointAction } from '../session/transaction-control.ts';
+import { type IsolationLevel, isolationLevels, type SavepointAction } from '../session/transaction-control.ts';
 import type { Handovers } from './handovers.ts';
-import { aroundOwn, restoreRole, showRole } from './roles.ts';
+import { aroundOwn, restoreRole } from './roles.ts';
 import { Suspension } from './suspension.ts';
 
 export interface Timeouts {
@@ -32,15 +32,33 @@ export interface Attempt<Client> {
   readonly maxTransactionMs: number | null;
 }
 
-/** What is sent with BEGIN. The first statement may take a lock before the transaction has a snapshot. */
+/** What is sent with BEGIN. */
 export interface Opening {
-  readonly statements: readonly Statement[];
+  /** Runs before the transaction has a snapshot. */
+  readonly lock: Statement;
+  readonly statement: Statement;
   /** Equal for openings that do the same; `null` for one that is never sent in advance. */
   readonly id: string | null;
 }
 
+const begins = new Map<IsolationLevel | null, Statement>(
+  [null, ...isolationLevels].map((level) => [
+    level,
+    { sql: level === null ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${level}`, isFrequent: true },
+  ]),
+);
+
+/** A host that disappears closes no connection, so only the database's idle timeout can release its locks. */
+const setUpFor = memoized(
+  (idleMs: number): Statement => ({
+    sql: `${onPrimary} SELECT pg_catalog.current_setting('role') AS role, pg_catalog.pg_backend_pid() AS pid,
+pg_catalog.set_config('idle_in_transaction_session_timeout', '${idleMs}', true)`,
+    isFrequent: true,
+  }),
+);
+
 /** The application's deferred triggers run under its role, and take their locks before our rows get their IDs. */
-const runDeferred: Statement = { sql: 'SET CONSTRAINTS ALL IMMEDIATE' };
+const runDeferred: Statement = { sql: 'SET CONSTRAINTS ALL IMMEDIATE', isFrequent: true };
 
 /**
  * A transaction that the application's code runs in, and that only this class commits. The deduplicator and the outbox take part by what
@@ -92,35 +110,36 @@ export class Transaction<Client> implements SessionHost {
     }
   }
 
-  /** Resolves to the rows of the opening's last statement. Rejects with the driver's error. */
+  /** Resolves to the rows of the opening's statement. Rejects with the driver's error. */
   async begin(opening: Opening | null): Promise<readonly Row[]> {
     const { database, handovers, timeouts, maxTransactionMs } = this.#plan;
-    const statements = this.#beginning(opening);
     const handed = opening?.id == null ? null : handovers.take(this.#idOf(opening));
     const connection = handed?.connection ?? (await database.connect(timeouts.timeoutMs, timeouts.waitMs));
     this.#connection = connection;
     connection.keepAlive(timeouts.leaseMs, () => this.#loan?.session.busy === true);
     const onResults = (results: Results): readonly Row[] => {
-      this.#role = results[2]?.[0]?.role as string;
+      const { role, pid } = results[opening === null ? 1 : 2]?.[0] ?? {};
+      this.#role = role as string;
+      connection.noteBackend?.(pid);
       return results.at(-2)!;
     };
     let rows: readonly Row[] = [];
     if (handed !== null) rows = onResults(handed.results);
-    else if (opening !== null || !connection.sendWithNext(statements, onResults))
-      rows = onResults(resultsOf(await connection.send(statements, timeouts.timeoutMs + timeouts.waitMs)));
+    else if (opening !== null || !connection.sendWithNext(this.#beginning(null), onResults))
+      rows = onResults(
+        resultsOf(await connection.send(this.#beginning(opening), timeouts.timeoutMs + timeouts.waitMs)),
+      );
     if (maxTransactionMs !== null) this.#startLimit(maxTransactionMs);
     return rows;
   }
 
   #beginning(opening: Opening | null): Statement[] {
     const { database, isolationLevel, timeouts } = this.#plan;
-    return [
-      constant(isolationLevel === null ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${isolationLevel}`),
-      limitIdleTime(database, timeouts.leaseMs),
-      showRole,
-      ...(opening?.statements ?? []),
-      declareGuard,
-    ];
+    const begin = begins.get(isolationLevel)!;
+    const setUp = setUpFor(database.isRemote ? timeouts.leaseMs : 0);
+    return opening === null
+      ? [begin, setUp, declareGuard]
+      : [begin, opening.lock, setUp, opening.statement, declareGuard];
   }
 
   #idOf({ id }: Opening): string {
@@ -247,8 +266,8 @@ export class Transaction<Client> implements SessionHost {
   }
 
   /** Sends a statement in the request that commits. If it fails, the transaction rejects with what `explainError` returns. */
-  withCommit(statement: Statement, explainError: (error: unknown) => unknown): void {
-    this.#closings.push({ sql: statement.sql, values: statement.values, explain: explainError });
+  withCommit({ sql, values, isFrequent }: Statement, explainError: (error: unknown) => unknown): void {
+    this.#closings.push({ sql, values, isFrequent, explain: explainError });
   }
 
   /**
@@ -262,18 +281,19 @@ export class Transaction<Client> implements SessionHost {
 
   async #commit(connection: Connection<Client>): Promise<void> {
     if (this.fault !== null) throw this.fault;
-    const own = [...this.#closings, ...this.writes.take(true)];
+    const own = this.#closings.concat(this.writes.take(true));
     const changes = own.length > 0 || this.#changes?.mayOutlast ? this.#changes : null;
-    const before = changes === null ? [] : [runDeferred, ...restoreRole(this.#role, changes)];
+    const statements = changes === null ? [] : [runDeferred].concat(restoreRole(this.#role, changes));
+    const firstOwn = statements.length;
+    const committed = statements.push(...own, closeGuard, commit);
     const next = this.#next !== null && this.#suspension === null && connection.mayBeKept ? this.#next : null;
-    const closing = [...before, ...own, closeGuard, commit];
-    const statements = next === null ? closing : [...closing, ...this.#beginning(next)];
+    if (next !== null) statements.push(...this.#beginning(next));
     const { results, error } = await connection.send(statements, this.#plan.timeouts.timeoutMs);
-    if (results.length >= closing.length) {
+    if (results.length >= committed) {
       // If only the next transaction has failed, its message will find out why.
       if (error !== null) await connection.rollback();
       else if (next === null) connection.release(false);
-      else this.#plan.handovers.offer(this.#idOf(next), { connection, results: results.slice(closing.length) });
+      else this.#plan.handovers.offer(this.#idOf(next), { connection, results: results.slice(committed) });
       return;
     }
     if (!isRefusal(error)) {
@@ -286,7 +306,7 @@ export class Transaction<Client> implements SessionHost {
     if (wantsRetry(error)) throw error;
     if (isGuardRefusal(error)) throw transactionEnded(endedEarly);
     throw (
-      own[results.length - before.length]?.explain(error) ??
+      own[results.length - firstOwn]?.explain(error) ??
       transactionEnded(`the database refused to commit: ${(error as Error).message}`, error)
     );
   }
@@ -344,14 +364,4 @@ export class Transaction<Client> implements SessionHost {
     this.#ended ??= cause;
     this.#connection?.release(true);
   }
-}
-
-/** A host that disappears closes no connection, so only the database can release its locks. */
-export function limitIdleTime({ isRemote }: SqlDatabase<unknown>, leaseMs: number): Statement {
-  return constant(`SET LOCAL idle_in_transaction_session_timeout = ${isRemote ? leaseMs : 0}`);
-}
-
-export function resultsOf({ results, error }: Response): Results {
-  if (error !== null) throw error;
-  return results;
 }

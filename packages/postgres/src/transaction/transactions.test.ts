@@ -12,10 +12,10 @@ afterEach(() => void vi.useRealTimers());
 
 type Client = { query(sql: string): Promise<unknown> };
 const refusal = (code: string): Error => Object.assign(new Error(`refused ${code}`), { code, severity: 'ERROR' });
-const begin = (level = ''): string => `BEGIN${level}, SET LOCAL idle = 300, SHOW role`;
+const begin = (level = ''): string => `BEGIN${level}, LOCK, idle 300`;
 const end = 'CLOSE, COMMIT';
 const restore = 'SET CONSTRAINTS ALL IMMEDIATE, SET LOCAL ROLE NONE';
-const opening = (id: string | null) => ({ statements: [{ sql: `claim ${id}` }], id });
+const opening = (id: string | null) => ({ lock: { sql: 'LOCK' }, statement: { sql: `claim ${id}` }, id });
 
 /** `fails`: the error of the first statement that starts with each text. */
 function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unknown> = {}, role = 'none') {
@@ -25,7 +25,7 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
   const short = (sql: string): string =>
     sql
       .replace(/^(DECLARE|CLOSE|MOVE) .*/, '$1')
-      .replace('idle_in_transaction_session_timeout', 'idle')
+      .replace(/.*'idle_in_transaction_session_timeout', '(\d+)', true\)$/s, 'idle $1')
       .replaceAll('pg_catalog.', '');
   const errorOf = (sql: string): unknown => {
     const name = Object.keys(fails).find((each) => sql.startsWith(each)) ?? '';
@@ -52,12 +52,15 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
     sendWithNext: vi.fn(() => false),
     keepAlive: vi.fn(),
     verify: async () => void log.push('verify'),
-    clientFor: (session) =>
-      pgHandlerClient({} as Client, session, async (sql) => {
+    clientFor(session) {
+      session.link.attach({});
+      session.link.send = async (sql) => {
         log.push(String(sql));
         const error = errorOf(String(sql));
         if (error !== null) throw error;
-      }),
+      };
+      return pgHandlerClient(session);
+    },
     rollback: async () => void log.push('rollback'),
     release: (isBroken) => void log.push(isBroken ? 'destroy' : 'release'),
   } satisfies Connection<Client>;
@@ -93,8 +96,8 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
 
 function addRow(client: Client, name: string): Promise<void> {
   const { session, sender } = sessionOf(client)!;
-  const statementFor = (items: readonly string[]): Statement => ({ sql: `insert ${items}` });
-  return session.defer(sender, () => ({ statementFor, explain: () => new Error('no row') }), [name], 1);
+  const statementFor = (items: readonly string[]) => ({ sql: `insert ${items}`, explain: () => new Error('no row') });
+  return session.defer(sender, () => ({ statementFor }), [name], 1);
 }
 
 const withBoth = async (transaction: Transaction<Client>): Promise<void> => {

@@ -1,52 +1,61 @@
-/**
- * Scheduling and cancelling, in the application's transaction. Both are sent at once, never with the COMMIT: so they see each other, follow
- * savepoints, and lock the pending row, which the relay then leaves alone until the transaction ends.
- */
-import type { SessionUse } from '@sendonce/postgres';
-import { writeError } from '../model/errors.ts';
+/** The statements that add, schedule and cancel rows in the application's transaction. Each appends its parameters to `values`. */
 import type { NewRow } from '../model/record.ts';
 import type { TableNames } from './names.ts';
 
 export const recordColumns = 'topic, key, value, headers, partition, timestamp_ms';
 const replaced = `due_at, position, ${recordColumns}`.replace(/\w+/g, '$& = excluded.$&');
-const fields =
+const delayedFields =
   'digest text, delay bigint, epoch bigint, topic text, key text, value text, headers text, partition integer, "timestamp" bigint';
 /** Whole seconds and the rest apart, since an interval is multiplied in floating point. */
 const dueAt = `CASE WHEN delay IS NULL THEN 'epoch' ELSE pg_catalog.statement_timestamp() END
   + pg_catalog.make_interval(secs => COALESCE(delay, epoch) / 1000) + COALESCE(delay, epoch) % 1000 * interval '1 ms'`;
 
-/** The rows for the outbox, and those that wait. Of the latter, a later one replaces an earlier one with its key. */
-export function splitByDelay(rows: readonly NewRow[]): readonly [plain: readonly NewRow[], delayed: readonly NewRow[]] {
-  if (rows.every(({ schedule }) => schedule === undefined)) return [rows, []];
-  const last = new Map(rows.map((row) => [row.schedule?.digest, row]));
-  return [
-    rows.filter(({ schedule }) => schedule === undefined),
-    rows.filter((row) => row.schedule !== undefined && last.get(row.schedule.digest) === row),
-  ];
+const fields = 'topic text, key text, value text, headers text, partition integer, "timestamp" bigint';
+const numberingOf = (ids: string): string => `pg_catalog.nextval('${ids}'), pg_catalog.clock_timestamp()`;
+
+/** The common case: one row with its final ID. Takes the values of `recordColumns`. */
+export function insertOneSql({ rows, ids }: TableNames): string {
+  return `INSERT INTO ${rows} (${recordColumns}, id, created_at)
+VALUES ($1, pg_catalog.decode($2, 'base64'), pg_catalog.decode($3, 'base64'), $4, $5, $6, ${numberingOf(ids)})`;
 }
 
-/** Appends its parameter to `values`. */
+/** Postgres plans the statement at every call, which for one row takes longer with JSON than the insert does. */
+export function insertSql(
+  { rows: table, ids }: TableNames,
+  rows: readonly NewRow[],
+  values: string[],
+  assignsIds: boolean,
+  condition: string | null,
+): string {
+  const [only] = rows.length === 1 ? rows : [];
+  const field = (name: keyof NewRow): string => {
+    if (only === undefined) return `"${name}"`;
+    return (only[name] ?? null) === null ? 'NULL' : `$${values.push(String(only[name]))}::pg_catalog.text`;
+  };
+  const bytes = (name: keyof NewRow): string => `pg_catalog.decode(${field(name)}, 'base64')`;
+  const [more, numbering] = assignsIds ? [', id, created_at', `, ${numberingOf(ids)}`] : ['', ''];
+  const selected = `${field('topic')}, ${bytes('key')}, ${bytes('value')}, ${field('headers')}, ${field('partition')}::integer, ${field('timestamp')}::bigint`;
+  const source = only
+    ? ''
+    : ` FROM pg_catalog.json_to_recordset($${values.push(JSON.stringify(rows))}::text::json) AS given (${fields})`;
+  // A subquery is evaluated once, before the first row is inserted.
+  const where = condition === null ? '' : ` WHERE (SELECT ${condition})`;
+  return `INSERT INTO ${table} (${recordColumns}${more}) SELECT ${selected}${numbering}${source}${where}`;
+}
+
 export function scheduleSql(names: TableNames, rows: readonly NewRow[], values: string[], condition = 'true'): string {
   const json = JSON.stringify(rows.map(({ schedule, ...row }) => ({ ...row, ...schedule })));
   return `INSERT INTO ${names.delayed} (digest, due_at, ${recordColumns})
   SELECT pg_catalog.decode(digest, 'hex'), ${dueAt},
     topic, pg_catalog.decode(key, 'base64'), pg_catalog.decode(value, 'base64'), headers, partition, "timestamp"
-  FROM pg_catalog.json_to_recordset($${values.push(json)}::text::json) AS given (${fields}) WHERE (SELECT ${condition})
+  FROM pg_catalog.json_to_recordset($${values.push(json)}::text::json) AS given (${delayedFields}) WHERE (SELECT ${condition})
   ON CONFLICT (digest) DO UPDATE SET ${replaced}`;
-}
-
-export async function scheduleInSession(names: TableNames, use: SessionUse, rows: readonly NewRow[]): Promise<void> {
-  const values: string[] = [];
-  const sql = scheduleSql(names, rows, values);
-  await use.session
-    .runOwn(use.sender, (host) => host.query({ sql, values }))
-    .catch((error: unknown) => Promise.reject(writeError(error)));
 }
 
 /** `changed`: the statement's snapshot has the row, but another transaction has removed it since. `refused`: the condition is false. */
 export type CancelOutcome = 'cancelled' | 'absent' | 'changed' | 'refused';
 
-/** Selects a {@link CancelOutcome}. Appends its parameter to `values`. */
+/** Selects a {@link CancelOutcome}. */
 export function cancelSql(names: TableNames, digest: string, values: string[], condition = 'true'): string {
   const row = `FROM ${names.delayed} WHERE digest = pg_catalog.decode($${values.push(digest)}::text, 'hex')`;
   return `WITH removed AS (DELETE ${row} AND (SELECT ${condition}) RETURNING 1)
@@ -62,12 +71,4 @@ export async function untilSettled(cancel: () => Promise<unknown>): Promise<unkn
     const outcome = await cancel();
     if (outcome !== 'changed' || attempt === maxCancelAttempts) return outcome;
   }
-}
-
-export function cancelInSession(names: TableNames, use: SessionUse, digest: string): Promise<unknown> {
-  const values: string[] = [];
-  const sql = cancelSql(names, digest, values);
-  return use.session
-    .runOwn(use.sender, (host) => untilSettled(async () => (await host.query({ sql, values }))[0]?.outcome))
-    .catch((error: unknown) => Promise.reject(writeError(error)));
 }

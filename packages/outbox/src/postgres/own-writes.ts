@@ -1,0 +1,78 @@
+import { type SessionHost, type SessionUse, type Writer, watchTable } from '@sendonce/postgres';
+import { writeError } from '../model/errors.ts';
+import { type NewRow, splitByDelay } from '../model/record.ts';
+import type { TableNames } from './names.ts';
+import { cancelSql, insertOneSql, insertSql, scheduleSql, untilSettled } from './write-statements.ts';
+
+/**
+ * Writes in a transaction that we commit. New rows go with its COMMIT. Scheduling and cancelling are sent at once: so they see each other,
+ * and lock the pending row, which the relay then leaves alone until the transaction ends.
+ */
+export class OwnWrites {
+  readonly #names: TableNames;
+  /** By database, since the role decides which applies. */
+  #writers = new WeakMap<object, Writer<NewRow>>();
+
+  constructor(names: TableNames) {
+    this.#names = names;
+    watchTable(names.label.split('.')[1]!);
+  }
+
+  /** The rows have their turn among the transaction's statements before this returns. */
+  async add(use: SessionUse, given: readonly NewRow[]): Promise<void> {
+    const [rows, delayed] = splitByDelay(given);
+    if (delayed.length > 0) return void (await Promise.all([this.#schedule(use, delayed), this.add(use, rows)]));
+    const { session, sender } = use;
+    let bytes = 0;
+    for (const { key, value, headers } of rows) bytes += (key?.length ?? 0) + (value?.length ?? 0) + headers.length;
+    if (rows.length > 0)
+      await session.defer(sender, (host) => this.#writers.get(host.database) ?? this.#newWriter(host), rows, bytes);
+  }
+
+  cancel({ session, sender }: SessionUse, digest: string): Promise<unknown> {
+    const values: string[] = [];
+    const sql = cancelSql(this.#names, digest, values);
+    return session
+      .runOwn(sender, (host) => untilSettled(async () => (await host.query({ sql, values }))[0]?.outcome))
+      .catch(rethrowExplained);
+  }
+
+  #schedule({ session, sender }: SessionUse, rows: readonly NewRow[]): Promise<unknown> {
+    const values: string[] = [];
+    const sql = scheduleSql(this.#names, rows, values);
+    return session.runOwn(sender, (host) => host.query({ sql, values })).catch(rethrowExplained);
+  }
+
+  /** A row that gets its ID with its INSERT needs no trigger. That takes a privilege which earlier releases did not ask for. */
+  async #newWriter(host: SessionHost): Promise<Writer<NewRow>> {
+    const names = this.#names;
+    const explain = (error: unknown): unknown => {
+      this.#writers = new WeakMap();
+      return writeError(error);
+    };
+    const sql = `SELECT '${names.rows}'::pg_catalog.regclass, pg_catalog.has_sequence_privilege('${names.ids}', 'USAGE') AS may_number`;
+    const [found] = await host.query({ sql }).catch(rethrowExplained);
+    const insertOne = insertOneSql(names);
+    const writer: Writer<NewRow> = {
+      statementFor: (rows, isLast) => {
+        const assignsIds = isLast && found!.may_number === true;
+        const { topic, key, value, headers, partition = null, timestamp = null } = rows[0]!;
+        if (assignsIds && rows.length === 1)
+          return {
+            sql: insertOne,
+            values: [topic, key, value, headers, partition, timestamp],
+            isFrequent: true,
+            explain,
+          };
+        const values: string[] = [];
+        return { sql: insertSql(names, rows, values, assignsIds, null), values, isFrequent: false, explain };
+      },
+    };
+    this.#writers.set(host.database, writer);
+    return writer;
+  }
+}
+
+function rethrowExplained(error: unknown): never {
+  throw writeError(error);
+}
