@@ -155,6 +155,12 @@ describe('H3: a handler', () => {
   });
 });
 
+it('the SET of an UPDATE is no setting, also after a comment', async () => {
+  const ledger = await ledgerOf(3);
+  await ledger.run((_, client) => client.query('UPDATE booked -- none\nSET payment = 0 WHERE false'));
+  expect([await ledger.transactions(), ledger.warnings]).toEqual([['1 2 3'], []]);
+});
+
 it('H3: a handler does not inherit the role of the one before', async () => {
   const ledger = await ledgerOf(3);
   const roles: string[] = [];

@@ -21,7 +21,7 @@ const event = (value) => ({ topic: 'invoices', key: 'k', value });
 const never = () => new Promise(() => {});
 let databases = 0;
 
-async function setUp({ config = {}, url = postgres.url, prepare = undefined, ...options } = {}) {
+async function setUp({ config = {}, url = postgres.url, prepare = undefined, wrap = (pool) => pool, ...options } = {}) {
   const name = `team_${++databases}`;
   if (url === postgres.url) await admin.query(`CREATE DATABASE ${name}`);
   const connectionString = url === postgres.url ? new URL(name, url).href : url;
@@ -30,7 +30,7 @@ async function setUp({ config = {}, url = postgres.url, prepare = undefined, ...
   onTestFinished(() => pool.end());
   await pool.query(`DROP TABLE IF EXISTS orders, invoices; DROP SCHEMA IF EXISTS sendonce CASCADE; ${tables};
     GRANT ALL ON orders, invoices TO tenant`);
-  const service = await start({ postgres: pool, ...options });
+  const service = await start({ postgres: wrap(pool), ...options });
   const published = async () => {
     await service.sendonce.relay.flush();
     return service.kafka.records('invoices').map(({ value }) => String(value));
@@ -371,15 +371,19 @@ it('maxTransactionMs fails a hung handler, whose message is dead-lettered', asyn
   expect(sendonce.health().reasons).toEqual([]);
 });
 
-it('readiness returns once new connections can write, although the old ones never could', async () => {
-  const { sendonce, pool } = await setUp({ relay: false });
+it.each([
+  ['a pool that gets writes', (pool) => pool, true],
+  ['an idle wrapper', (pool) => ({ connect: () => pool.connect(), query: (...args) => pool.query(...args) }), false],
+])('with %s, readiness returns once new connections can write, unlike the old ones', async (_, wrap, writes) => {
+  const { sendonce, pool } = await setUp({ relay: false, wrap, config: { idleTimeoutMillis: 0 } });
+  pool.on('error', () => {});
   const database = pool.options.connectionString.split('/').at(-1);
   await admin.query(`ALTER DATABASE ${database} SET default_transaction_read_only = on`);
   await admin.query('SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = $1', [database]);
   await until(() => expect(sendonce.health().postgres.reason).toContain('read-only'));
   await Promise.all([1, 2, 3].map(() => pool.query('SELECT pg_sleep(0.01)')));
   await admin.query(`ALTER DATABASE ${database} RESET default_transaction_read_only`);
-  await until(() => sendonce.publish(event('1')));
+  if (writes) await until(() => sendonce.publish(event('1')));
   await until(() => expect(sendonce.health().isReady).toBe(true));
 });
 

@@ -85,7 +85,13 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
       await withTimeout(Promise.race(this.#lateConnects), timeoutMs, 'a connection from the pool');
     if (this.#pool.query !== undefined && !Object.hasOwn(this.#pool, 'options')) {
       const results = await this.#throughWrapper(sql, timeoutMs);
-      check?.(results);
+      try {
+        check?.(results);
+      } catch (error) {
+        // `pg` hands out the connection that came back last, which is most likely the one that was checked.
+        (await this.connect(timeoutMs)).release(true);
+        throw error;
+      }
       return results;
     }
     const connection = await this.connect(timeoutMs);

@@ -13,7 +13,14 @@ import {
   unsupported,
 } from './inner-transactions.ts';
 import { namesWatchedTable, type PendingWrites, type Writer } from './pending-writes.ts';
-import { type Control, type IsolationLevel, isStricter, type Statement, statementsOf } from './transaction-control.ts';
+import {
+  type Control,
+  type IsolationLevel,
+  isStricter,
+  ordinary,
+  type Statement,
+  statementsOf,
+} from './transaction-control.ts';
 
 /**
  * The method of a handler's client that gives a further one, in the form of `pg`'s, for the same handler call. The inner transactions of
@@ -83,6 +90,7 @@ export interface SessionHost {
 
 const rollbackTo = /\brollback\b.*\bto\b/is;
 const anySetting = /(?:^|;|\*\/|--.*\n)\s*(?:re)?set\s|\bset_config\b/i;
+const setConfig = /\bset_config\b/i;
 const sessionSetting = /\bset\s+(?:session\s+)?(?:role|authorization)\b|\breset\s|\bset_config\b/i;
 const noChanges: SettingChanges = { mayOutlast: false, mayChangeUser: false };
 
@@ -296,7 +304,7 @@ export class HandlerSession {
   }
 
   #changesOf(sql: string): SettingChanges {
-    if (!anySetting.test(sql)) return noChanges;
+    if (!(ordinary.test(sql) ? setConfig : anySetting).test(sql)) return noChanges;
     this.changesSettings = true;
     return { mayOutlast: sessionSetting.test(sql), mayChangeUser: /session.authorization/i.test(sql) };
   }

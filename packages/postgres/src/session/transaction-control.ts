@@ -37,7 +37,7 @@ const word = new RegExp(`[${letter}][${letter}0-9$]*`, 'y');
 const dollarTag = new RegExp(String.raw`\$(?:[${letter}][${letter}0-9]*)?\$`, 'y');
 const blank = /[ \t\n\r\f\v]+|--[^\n\r]*/y;
 /** Most statements need no closer look. */
-const ordinary = /^\s*(?:select|insert|update|delete|with)\s/i;
+export const ordinary: RegExp = /^\s*(?:select|insert|update|delete|with)\s/i;
 const createsRoutine = /^create (or replace )?(function|procedure)\b/;
 
 /**
