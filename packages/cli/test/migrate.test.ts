@@ -136,6 +136,19 @@ test('--check names pending migrations, dropped objects and missing privileges, 
   expect(await migrate(`--grant ${role}`)).toMatchObject({ code: 0 });
 });
 
+test('doctor misses the privileges for delayed events and calls, and --grant gives them', async () => {
+  const { migrate, role, quoted, owner, appUrl } = await setUp();
+  await migrate(`--grant ${role}`);
+  await owner.query(
+    `REVOKE ALL ON sendonce.sendonce_outbox_v4_delayed, sendonce.sendonce_dedup_v7_calls FROM ${quoted}`,
+  );
+  expect((await doctor(`--postgres ${appUrl}`)).out).toMatch(
+    /SELECT on sendonce.sendonce_outbox_v4_delayed.*SELECT on sendonce.sendonce_dedup_v7_calls/,
+  );
+  await migrate(`--grant ${role}`);
+  expect((await doctor(`--postgres ${appUrl}`)).statuses).toMatchObject({ 'postgres.privileges': 'ok' });
+});
+
 test('a missing privilege is reported as that, at start and by the commands', async () => {
   const { name, migrate, role, quoted, owner, app, appUrl } = await setUp();
   const privilege = expect.stringMatching(/privilege.*migrate --grant ROLE/);

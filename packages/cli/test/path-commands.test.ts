@@ -201,6 +201,53 @@ test('an event type that is waiting for a deploy is found by its key, and by a k
   await expect.poll(() => states('order-2'), pollOptions).toEqual(['billing handled']);
 });
 
+test('a delayed event and the calls of a failed handler are found, with results only on request', async () => {
+  const { kafka, pool, url, environment, json, states } = await start();
+  await using client = await createClient({ kafka, postgres: pool, logger });
+  await client.consume({ groupId: 'audit', topics: ['orders'], handle: () => {} });
+  await client.consume({
+    ...group,
+    async handle(_message, { call }) {
+      await call('charge', async () => ({ card: 'private' }));
+      throw new UnprocessableError('No account');
+    },
+  });
+  const [order, at] = [{ topic: 'orders', key: 'order-1', value: 'private' }, new Date('2100-01-01')];
+  await client.publish([order, { ...order, at, idempotencyKey: 'remind-1' }]);
+  await expect
+    .poll(() => states('order-1'), pollOptions)
+    .toEqual(['audit handled, billing dead-lettered', 'scheduled']);
+  expect([await states('remind-1'), await states('remind-1 --topic failures')]).toEqual([['scheduled'], []]);
+  const hidden = await json<Timeline>('find order-1');
+  expect(hidden.events[0]!.groups.map(({ calls }) => calls)).toEqual([
+    undefined,
+    [{ name: 'charge', time: expect.any(String) }],
+  ]);
+  expect(JSON.stringify(hidden)).not.toContain('private');
+  expect((await sendonce('find order-1 --values', environment)).out).toMatch(
+    /call "charge" recorded at \S+: {"card":"private"}.*2100-01-01T00:00:00.000Z {2}scheduled.*value +private/s,
+  );
+  expect((await sendonce('status', environment)).out).toMatch(/WAITING.*DELAYED\n\S+ +0 .* 1\n/);
+
+  expect(await json('status --group audit')).toMatchObject({
+    groups: [{ group: 'audit' }],
+    deadLetters: [{ count: 1 }],
+  });
+  expect(await json('status --group nobody')).toMatchObject({ groups: [], unknown: [{ subject: 'group nobody' }] });
+
+  const role = `reader_${process.pid}`;
+  await pool.query(`CREATE ROLE ${role} LOGIN; GRANT USAGE ON SCHEMA sendonce TO ${role};
+    GRANT SELECT ON ALL TABLES IN SCHEMA sendonce TO ${role};
+    REVOKE SELECT ON sendonce.sendonce_outbox_v4_delayed, sendonce.sendonce_dedup_v7_calls FROM ${role}`);
+  expect(await json(`find order-1 --postgres ${url.replace('postgres@', `${role}@`)}`)).toMatchObject({
+    events: [{ groups: [{ state: 'handled' }, { state: 'dead-lettered' }] }],
+    unknown: [
+      { subject: expect.stringMatching(/^delayed events in/) },
+      { subject: expect.stringMatching(/^calls in/) },
+    ],
+  });
+});
+
 test('keys in another database are unknown until it is named, whatever key and namespace its consumer uses', async () => {
   const { kafka, pool, url, environment, states } = await start();
   const other = await newDatabase();

@@ -45,7 +45,7 @@ function linesOf({ events, hasMore, searched, unknown }: Timeline): string[] {
   const rest = partitions < ofPartitions ? ' Add --all-partitions to read the others too.' : '';
   return [
     ...events.flatMap((event) => [...eventLines(event), '']),
-    `Found ${counted(events.length, 'event')}${hasMore ? ', and older ones: raise --limit' : ''}.`,
+    `Found ${counted(events.length, 'event')}${hasMore ? ', and there are more: raise --limit' : ''}.`,
     `Searched ${counted(records, 'record')} in ${partitions} of ${counted(ofPartitions, 'partition')}.${rest}`,
     ...unknown.map(({ subject, reason }) => `Unknown: ${subject}: ${reason}.`),
   ];
@@ -72,19 +72,30 @@ function eventLines(event: FoundEvent): string[] {
           ['', `-> sendonce outbox retry ${row.id}, or discard ${row.id}`],
         ]),
     ...groups.flatMap((outcome) =>
-      outcomeLines(outcome, event).map((line, index) => [index === 0 ? `group ${textOf(outcome.group)}` : '', line]),
+      [...outcomeLines(outcome, event), ...callLines(outcome)].map((line, index) => [
+        index === 0 ? `group ${textOf(outcome.group)}` : '',
+        line,
+      ]),
     ),
     ...(position !== null && groups.length === 0 ? [['group', 'none was found']] : []),
   ];
   return [`${time ?? 'no time'}  ${whereText(event)}`, ...alignedRows(details).map((line) => `  ${line}`)];
 }
 
-function whereText({ state, topic, row, position, replayOf }: FoundEvent): string {
+function whereText({ state, topic, row, position, replayOf, scheduledIn }: FoundEvent): string {
+  if (state === 'scheduled') return `scheduled for this time in ${scheduledIn}, for ${topic}`;
   if (row === null)
     return `in Kafka at ${positionText(position!)}${replayOf ? `, a replay of ${positionText(replayOf)}` : ''}`;
   const what =
     state === 'failed' ? 'failed' : state === 'held-back' ? `held back by failed row ${row.heldBackBy}` : 'waiting';
   return `in the outbox of ${row.database} as row ${row.id} for ${topic}: ${what}`;
+}
+
+function callLines({ calls = [] }: Outcome): string[] {
+  return calls.map(
+    ({ name, time, result }) =>
+      `call "${textOf(name)}" recorded at ${time}${result ? `: ${textOf(result, 1_500)}` : ''}`,
+  );
 }
 
 function outcomeLines({ state, time, position, attempts, code, reason, remedy }: Outcome, event: FoundEvent): string[] {

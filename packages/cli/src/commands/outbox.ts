@@ -2,6 +2,8 @@ import { locateTables } from '@sendonce/client/tables';
 import { alignedRows } from '@sendonce/consumer/program';
 import { ConfigError, inOneLine } from '@sendonce/kafka-protocol/common';
 import { createOutbox, type Outbox, type RowSelector } from '@sendonce/outbox';
+import type { Pool } from 'pg';
+import { hasFailed } from '../databases/outbox.ts';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { counted, durationText } from '../model/text.ts';
@@ -14,13 +16,13 @@ export interface OutboxFlags extends PostgresFlags {
 async function withOutbox(
   flags: OutboxFlags,
   session: Session,
-  use: (outbox: Outbox, table: string) => Promise<Report>,
+  use: (outbox: Outbox, table: string, pool: Pool) => Promise<Report>,
 ): Promise<Report> {
   await using pool = await openPostgres(flags, session);
   if (pool === null) throw new ConfigError(howToSetPostgres, ['postgres']);
   session.onProgress('Waiting for Postgres');
   const table = flags.outboxTable ?? (await locateTables(pool, flags.schema)).outbox;
-  return await use(createOutbox({ pool, table }), table);
+  return await use(createOutbox({ pool, table }), table, pool);
 }
 
 export function outboxStatus(flags: OutboxFlags, session: Session): Promise<Report> {
@@ -73,9 +75,9 @@ export function discardRows(id: string | undefined, flags: OutboxFlags, session:
     throw new ConfigError('This deletes every unsent row of the topic, failed or not. Confirm with --force.', [
       'force',
     ]);
-  return withOutbox(flags, session, async (outbox) => {
+  return withOutbox(flags, session, async (outbox, table, pool) => {
     // A mistyped ID would delete an event that was about to be published.
-    const isAllowed = flags.force || (await outbox.stats()).failed.some((row) => row.id === id);
+    const isAllowed = flags.force || (await hasFailed(pool, table, id!));
     const discarded = isAllowed ? await outbox.discard(selector) : 0;
     const nothing = isAllowed
       ? 'No row matches.'

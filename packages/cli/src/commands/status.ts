@@ -6,11 +6,12 @@ import { type Status, statusOf } from '../reports/status.ts';
 
 export interface StatusFlags extends SourceFlags {
   readonly deadLetterTopic?: readonly string[];
+  readonly group?: readonly string[];
 }
 
 export async function status(flags: StatusFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Report> {
   await using sources = await openSources(flags, kafkaFlags, session);
-  const json = await statusOf(sources, { deadLetterTopics: flags.deadLetterTopic });
+  const json = await statusOf(sources, { deadLetterTopics: flags.deadLetterTopic, groups: flags.group });
   return { json, lines: linesOf(json), exitCode: json.unknown.length === 0 ? exitCodes.done : exitCodes.unknown };
 }
 
@@ -23,13 +24,14 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status): 
     isExact || count === null ? count : `up to ${count}`;
   const tables = [
     ...table(
-      'OUTBOX,WAITING,OLDEST,FAILED,RELAY',
-      outboxes.map(({ database, backlog, oldestAgeMs, failedRows, relay }) => [
+      'OUTBOX,WAITING,OLDEST,FAILED,RELAY,DELAYED',
+      outboxes.map(({ database, backlog, oldestAgeMs, failedRows, relay, delayed }) => [
         database,
         backlog,
         ageText(oldestAgeMs),
         failedRows,
         relay?.id ?? 'none',
+        delayed,
       ]),
     ),
     ...table(

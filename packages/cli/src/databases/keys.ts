@@ -1,5 +1,5 @@
 import type { Pool } from 'pg';
-import type { KeyRow, Position } from '../model/sightings.ts';
+import type { CallRow, KeyRow, Position } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 
 /** A scan delays the expiry of keys, which truncates a table. */
@@ -52,20 +52,45 @@ async function readRows(
   const { rows } = await query(
     `SELECT DISTINCT namespace, key, topic, partition, "offset"::text, processed_at FROM ${quoted(`${table}_keys`)}`,
   );
-  const announced = rows.length === 0 ? [] : await announcedGroups(pool, `${table}_v4_groups`);
+  if (rows.length === 0) return [];
+  const groupsOf = await announcedGroups(pool, table);
   return rows.map(({ namespace, key, topic, partition, offset, processed_at }) => ({
     namespace,
-    groups: announced.filter((each) => each.namespace === namespace).map(({ group }) => group),
+    groups: groupsOf(namespace),
     key,
     position: topic === null || partition === null || offset === null ? null : { topic, partition, offset },
     time: processed_at.toISOString(),
   }));
 }
 
-async function announcedGroups(
-  pool: Pool,
-  table: string,
-): Promise<{ readonly namespace: string; readonly group: string }[]> {
-  if (!(await hasTable(pool, table))) return [];
-  return (await pool.query(`SELECT DISTINCT namespace, entry::json ->> 'groupId' AS group FROM ${quoted(table)}`)).rows;
+/** The recorded calls of the events with these keys, oldest first. Uses the primary key. */
+export async function callsWithKeys(
+  database: InspectedDatabase,
+  keys: readonly Buffer[],
+  showsResults: boolean,
+): Promise<CallRow[]> {
+  const { pool } = database;
+  const table = (await database.tables()).keys;
+  if (!(await hasTable(pool, `${table}_v7_calls`))) return [];
+  const { rows } = await pool.query(
+    `SELECT namespace, key, name, recorded_at${showsResults ? ', result' : ''} FROM ${quoted(`${table}_v7_calls`)}
+    WHERE key = ANY ($1::bytea[]) ORDER BY recorded_at, name`,
+    [keys],
+  );
+  if (rows.length === 0) return [];
+  const groupsOf = await announcedGroups(pool, table);
+  return rows.map(({ recorded_at, ...row }) => ({
+    ...row,
+    groups: groupsOf(row.namespace),
+    time: recorded_at.toISOString(),
+  }));
+}
+
+async function announcedGroups(pool: Pool, keysTable: string): Promise<(namespace: string) => string[]> {
+  const table = `${keysTable}_v4_groups`;
+  if (!(await hasTable(pool, table))) return () => [];
+  const { rows } = await pool.query(
+    `SELECT DISTINCT namespace, entry::json ->> 'groupId' AS group FROM ${quoted(table)}`,
+  );
+  return (namespace) => rows.filter((each) => each.namespace === namespace).map(({ group }) => group);
 }

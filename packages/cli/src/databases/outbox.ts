@@ -1,6 +1,7 @@
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { createOutbox, type OutboxStats } from '@sendonce/outbox';
-import type { OutboxRow } from '../model/sightings.ts';
+import type { Pool } from 'pg';
+import type { DelayedRow, OutboxRow } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 
 export interface OutboxState extends OutboxStats {
@@ -32,29 +33,38 @@ const pairStart = `["${idempotencyKeyHeader}",`;
 const inAscii = (json: string): string =>
   json.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
+/** Takes the {@link parametersOf} a search. */
+const isMatch =
+  '(key = $1 OR strpos(headers, $2) > 0 OR strpos(headers, $3) > 0) AND ($4::text[] IS NULL OR topic = ANY ($4))';
+
+function parametersOf({ key, topics }: RowSearch): unknown[] {
+  const bytes = Buffer.from(key);
+  const pairs = [key, { base64: bytes.toString('base64') }].map(
+    (value) => `${pairStart}${inAscii(JSON.stringify(value))}]`,
+  );
+  return [bytes, ...pairs, topics ?? null];
+}
+
+const valueColumn = ({ showsValues }: RowSearch): string => (showsValues ? 'value' : 'NULL AS value');
+
 /** Up to `limit` rows with this record key or business key: the failed ones first, then the newest. */
 export async function searchOutbox(
   database: InspectedDatabase,
-  { key, topics, showsValues }: RowSearch,
+  search: RowSearch,
   limit: number,
 ): Promise<OutboxRow[]> {
   const { pool, name } = database;
   const table = (await database.tables()).outbox;
   if (!(await hasTable(pool, table))) return [];
-  const bytes = Buffer.from(key);
-  const pairs = [key, { base64: bytes.toString('base64') }].map(
-    (value) => `${pairStart}${inAscii(JSON.stringify(value))}]`,
-  );
   const { rows } = await pool.query(
-    `SELECT id::text, created_at, topic, key, headers, ${showsValues ? 'value' : 'NULL AS value'},
+    `SELECT id::text, created_at, topic, key, headers, ${valueColumn(search)},
       CASE WHEN failed_at IS NOT NULL THEN coalesce(error_code, '') END AS code,
       CASE WHEN failed_at IS NOT NULL THEN coalesce(error_message, '') END AS reason,
       (SELECT min(f.id)::text FROM ${quoted(table)} f WHERE f.failed_at IS NOT NULL AND r.failed_at IS NULL
         AND f.topic = r.topic AND sha256(f.key) = sha256(r.key)) AS "heldBackBy"
-    FROM (SELECT * FROM ${quoted(table)}
-      WHERE (key = $1 OR strpos(headers, $2) > 0 OR strpos(headers, $3) > 0) AND ($4::text[] IS NULL OR topic = ANY ($4))
+    FROM (SELECT * FROM ${quoted(table)} WHERE ${isMatch}
       ORDER BY failed_at IS NULL, id DESC LIMIT $5) r ORDER BY r.id`,
-    [bytes, ...pairs, topics ?? null, limit],
+    [...parametersOf(search), limit],
   );
   return rows.map(({ created_at, headers, ...row }) => ({
     ...row,
@@ -62,6 +72,33 @@ export async function searchOutbox(
     time: created_at.toISOString(),
     businessKey: businessKeyIn(headers),
   }));
+}
+
+/** Up to `limit` delayed events with this record key or business key, the next ones first. */
+export async function searchDelayed(
+  database: InspectedDatabase,
+  search: RowSearch,
+  limit: number,
+): Promise<DelayedRow[]> {
+  const { pool, name } = database;
+  const table = `${(await database.tables()).outbox}_v4_delayed`;
+  if (!(await hasTable(pool, table))) return [];
+  const { rows } = await pool.query(
+    `SELECT due_at, topic, key, headers, ${valueColumn(search)} FROM ${quoted(table)} WHERE ${isMatch}
+    ORDER BY due_at, position LIMIT $5`,
+    [...parametersOf(search), limit],
+  );
+  return rows.map(({ due_at, headers, ...row }) => ({
+    ...row,
+    database: name,
+    dueAt: due_at.toISOString(),
+    businessKey: businessKeyIn(headers),
+  }));
+}
+
+export async function hasFailed(pool: Pool, table: string, id: string): Promise<boolean> {
+  const { rows } = await pool.query(`SELECT FROM ${quoted(table)} WHERE failed_at IS NOT NULL AND id::text = $1`, [id]);
+  return rows.length > 0;
 }
 
 function businessKeyIn(headers: string): string | null {

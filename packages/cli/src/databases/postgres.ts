@@ -40,7 +40,7 @@ export async function openPostgres(flags: PostgresFlags, session: Session): Prom
   return Object.assign(pool, { [Symbol.asyncDispose]: () => pool.end() });
 }
 
-const insufficientPrivilege = '42501';
+export const insufficientPrivilege = '42501';
 const isNeon = "coalesce(current_setting('neon.timeline_id', true), '') <> ''";
 
 const selectSettings = `SELECT current_setting('server_version') AS version, current_user AS role, pg_is_in_recovery() AS "isStandby",

@@ -30,6 +30,7 @@ test.for([
   ['no visible topic', [], 'replication-factor', 'unknown'],
   ['a compacted topic', [topic('a', 3, 3, { 'cleanup.policy': 'compact' })], 'retention', 'warning'],
   ['a compacted orders-DLT', [topic('orders-DLT', 3, 3, { 'cleanup.policy': 'compact' })], 'retry-topics', 'failed'],
+  ['a retry topic that is found by its name', [topic('billing.retry-1000', 3, 3)], 'retry-topics', 'ok'],
   ['a compacted "retrying"', [topic('retrying', 3, 3, { 'cleanup.policy': 'compact' })], 'retry-topics', 'skipped'],
   ['compact,delete', [topic('a', 3, 3, { 'cleanup.policy': 'compact,delete' })], 'compaction', 'warning'],
   [

@@ -34,6 +34,7 @@ export interface TopicExpectations {
 const dayMs = 86_400_000;
 /** A dead letter must outlast a weekend. */
 const leastDeadLetterRetentionMs = 3 * dayMs;
+const howToName = 'with --retry-topic and --dead-letter-topic';
 const missing = failed('The topic does not exist.', 'Create it, for example with ensureTopics, or correct the name.');
 
 export function checkTopics(topics: readonly TopicFacts[], expected: TopicExpectations): Finding[] {
@@ -54,10 +55,11 @@ export function checkTopics(topics: readonly TopicFacts[], expected: TopicExpect
       checkFailureTopic,
       hasNamed
         ? ok(`${counted(failureTopics.length, 'retry or dead-letter topic')}, none missing or compacted.`)
-        : skipped(
-            `Found ${failureTopics.length} by name, none compacted. Missing ones were not looked for.`,
-            'Name them with --retry-topic and --dead-letter-topic.',
-          ),
+        : failureTopics.length > 0
+          ? ok(
+              `Found ${failureTopics.length} by name, none compacted. To look for missing ones, name them ${howToName}.`,
+            )
+          : skipped('No topic is named like a retry or dead-letter topic.', `Name them ${howToName}.`),
     ),
     ...checkEach(
       'kafka.compaction',

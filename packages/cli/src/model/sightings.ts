@@ -52,6 +52,18 @@ export interface OutboxRow {
   readonly heldBackBy: string | null;
 }
 
+/** An event that is not due yet. */
+export interface DelayedRow extends Pick<OutboxRow, 'database' | 'topic' | 'key' | 'businessKey' | 'value'> {
+  readonly dueAt: string;
+}
+
+/** The result of an external call, which is kept until its handler commits. */
+export interface CallRow extends Pick<KeyRow, 'namespace' | 'groups' | 'key' | 'time'> {
+  readonly name: string;
+  /** JSON, or `null` if the call returned nothing. Only if values were asked for. */
+  readonly result?: string | null;
+}
+
 const clockSkewMs = 60_000;
 
 /** A recreated topic reuses offsets, so a row that is older than a record is about another one. */

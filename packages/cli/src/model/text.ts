@@ -1,6 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
-
-const unitsMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
+export const unitsMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
 const namesShown = 5;
 
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
@@ -25,24 +23,6 @@ export function durationText(ms: number): string {
 
 /** The age of the oldest item, where 0 means that there is none. */
 export const ageText = (ms: number | null): string => (ms === null ? 'unknown' : ms === 0 ? '-' : durationText(ms));
-
-/** @throws {ConfigError} */
-export function readDuration(given: string, flag: string): number {
-  const [, count, unit] = /^([1-9]\d*)\s*([dhms])$/.exec(given.trim().toLowerCase()) ?? [];
-  if (count === undefined) throw new ConfigError(`${flag} must be a number and a unit, such as 7d or 36h.`, [flag]);
-  return Number(count) * unitsMs[unit as keyof typeof unitsMs];
-}
-
-/**
- * A duration before now, or an ISO 8601 date or time, in milliseconds since the epoch.
- * @throws {ConfigError}
- */
-export function readTime(given: string, flag: string): number {
-  if (/^\d+\s*[dhms]$/i.test(given.trim())) return Math.max(0, Date.now() - readDuration(given, flag));
-  const ms = /^\d{4}-\d\d-\d\d/.test(given) ? Date.parse(given) : Number.NaN;
-  if (ms >= 0) return ms;
-  throw new ConfigError(`${flag} must be a duration such as 2h, or a time such as 2026-03-01T12:00Z.`, [flag]);
-}
 
 export function reasonOf(error: unknown): string {
   // A failed connection to a host with several addresses has a code and no message.

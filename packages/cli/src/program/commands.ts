@@ -11,7 +11,7 @@ import { discardRows, outboxStatus, retryRows } from '../commands/outbox.ts';
 import type { Log } from '../commands/relay.ts';
 import { status } from '../commands/status.ts';
 import type { Report, Session } from '../model/session.ts';
-import { readDuration, readTime } from '../model/text.ts';
+import { readDuration, readTime } from '../model/time-arguments.ts';
 import { defaultLimit } from '../reports/find.ts';
 
 /** Runs a command's work and prints its report. */
@@ -95,6 +95,7 @@ export function addRelay(program: Command, { environment, stdout, interrupt }: S
 export function addCommands(program: Command, execute: Execute): void {
   withSources(program.command('status'))
     .description('show the whole path: outbox, relay, groups and their lag in time, retries and dead letters')
+    .option('--group <ids>', 'default: every group', readList)
     .action((flags, command) => execute(command, (session) => status(flags, kafkaFlagsOf(command), session)));
 
   withKeys(withSources(program.command('find')))

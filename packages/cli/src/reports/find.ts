@@ -1,10 +1,18 @@
 import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
-import { rowsAt, rowsWithKeys } from '../databases/keys.ts';
-import { searchOutbox } from '../databases/outbox.ts';
+import { callsWithKeys, rowsAt, rowsWithKeys } from '../databases/keys.ts';
+import { searchDelayed, searchOutbox } from '../databases/outbox.ts';
 import { Search, type SearchResult } from '../kafka/search.ts';
 import { survey as surveyOf } from '../kafka/survey.ts';
-import { byTime, positionText } from '../model/sightings.ts';
-import { defaultKeysOf, eventOfRecord, eventOfRow, type FoundEvent, withImplied } from '../timeline/events.ts';
+import { byTime, type CallRow, positionText } from '../model/sightings.ts';
+import {
+  defaultKeysOf,
+  eventOfDelayed,
+  eventOfRecord,
+  eventOfRow,
+  type FoundEvent,
+  withImplied,
+} from '../timeline/events.ts';
+import { hasCommitted } from '../timeline/outcome.ts';
 import { withNextEvents } from './next-events.ts';
 import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 
@@ -27,7 +35,7 @@ export interface Timeline {
   readonly key: string;
   /** Oldest first. */
   readonly events: readonly FoundEvent[];
-  /** Whether the limit has left out older ones. */
+  /** Whether the limit has left out older ones, or scheduled ones that are due later. */
   readonly hasMore: boolean;
   readonly searched: SearchResult['searched'];
   readonly unknown: readonly UnknownPart[];
@@ -37,8 +45,13 @@ export async function timelineOf(sources: Sources, options: TimelineOptions): Pr
   const { key, showsValues = false, limit = defaultLimit } = options;
   const gaps = new Gaps();
   let hasMoreRows = false;
-  // Before Kafka, so that an event that is published meanwhile is seen twice rather than never.
+  // In the order of the path, so that an event that moves on meanwhile is seen twice rather than never.
   sources.session.onProgress('Searching the outbox');
+  const delayed = await gaps.readEachOptional('delayed events', sources.databases, async (database) => {
+    const found = await searchDelayed(database, options, limit + 1);
+    hasMoreRows ||= found.length > limit;
+    return found.slice(0, limit);
+  });
   const rows = await gaps.readEach(sources.databases, async (database) => {
     const found = await searchOutbox(database, options, limit + 1);
     if (found.length <= limit) return found;
@@ -50,7 +63,11 @@ export async function timelineOf(sources: Sources, options: TimelineOptions): Pr
   const inKafka = await gaps.read('Kafka', searchKafka(sources, { ...options, limit }, isRecordKey, gaps));
   return {
     key,
-    events: [...(inKafka?.events ?? []), ...rows.map((row) => eventOfRow(row, showsValues))].sort(byTime),
+    events: [
+      ...(inKafka?.events ?? []),
+      ...rows.map((row) => eventOfRow(row, showsValues)),
+      ...delayed.map((row) => eventOfDelayed(row, showsValues)),
+    ].sort(byTime),
     hasMore: hasMoreRows || (inKafka?.hasMore ?? false),
     searched: inKafka?.searched ?? { partitions: 0, ofPartitions: 0, records: 0 },
     unknown: gaps.parts,
@@ -63,7 +80,7 @@ async function searchKafka(
   isRecordKey: boolean,
   gaps: Gaps,
 ): Promise<Pick<Timeline, 'events' | 'hasMore' | 'searched'>> {
-  const { key, topics, limit } = options;
+  const { key, topics, limit, showsValues = false } = options;
   const cluster = await kafka();
   const survey = await surveyOf(cluster, options, session, gaps.add);
   const asBusinessKey = (topics ?? [...survey.topics.keys()]).flatMap((topic) => storedKeysOf(topic, Buffer.from(key)));
@@ -77,7 +94,9 @@ async function searchKafka(
   const shown = records.slice(-limit);
   const keys = shown.flatMap((record) => defaultKeysOf(record, survey));
   const rows = [...keyRows, ...(await gaps.readEach(databases, (database) => rowsWithKeys(database, keys)))];
-  const eventsSoFar = (): FoundEvent[] => shown.map((each) => eventOfRecord(each, { survey, records, moves, rows }));
+  const calls: CallRow[] = [];
+  const eventsSoFar = (): FoundEvent[] =>
+    shown.map((each) => eventOfRecord(each, { survey, records, moves, rows, calls }));
 
   const unexplained = eventsSoFar().filter(({ groups }) => groups.some(({ state }) => state === 'unknown'));
   if (unexplained.length > 0) {
@@ -86,5 +105,9 @@ async function searchKafka(
     positions.push(...moves.filter(({ move }) => origins.has(positionText(move.origin))).map((each) => each.position));
     rows.push(...(await gaps.readEach(databases, (database) => rowsAt(database, positions))));
   }
+  if (!eventsSoFar().every(({ groups }) => groups.every(hasCommitted)))
+    calls.push(
+      ...(await gaps.readEachOptional('calls', databases, (database) => callsWithKeys(database, keys, showsValues))),
+    );
   return { events: await withNextEvents(cluster, survey, eventsSoFar()), hasMore: records.length > limit, searched };
 }

@@ -1,9 +1,10 @@
 import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
 import { databaseOf, type InspectedDatabase } from '../databases/inspected-database.ts';
-import { openPostgres, type PostgresFlags } from '../databases/postgres.ts';
+import { insufficientPrivilege, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { Cluster } from '../kafka/cluster.ts';
 import { factOf, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
+import { reasonOf } from '../model/text.ts';
 
 export interface SourceFlags extends Omit<PostgresFlags, 'postgres'> {
   readonly postgres?: readonly string[];
@@ -72,6 +73,21 @@ export class Gaps {
     if (!(fact instanceof Unknown)) return fact;
     this.add(subject, fact);
     return null;
+  }
+
+  /** For a table that a role may lack the privilege for, while it can read the others. */
+  readEachOptional<T>(
+    what: string,
+    databases: readonly InspectedDatabase[],
+    read: (database: InspectedDatabase) => Promise<T[]>,
+  ): Promise<T[]> {
+    return this.readEach(databases, (database) =>
+      read(database).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== insufficientPrivilege) throw error;
+        this.add(`${what} in ${database.name}`, new Unknown(reasonOf(error)));
+        return [];
+      }),
+    );
   }
 
   /** Skips a database that has failed before, which would cost another timeout. */

@@ -1,7 +1,8 @@
 import { readOutbox } from '../databases/outbox.ts';
 import { concurrentReads } from '../kafka/records.ts';
-import { type SurveyOptions, survey as surveyOf } from '../kafka/survey.ts';
+import { type Survey, type SurveyOptions, survey as surveyOf } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
+import { Unknown } from '../model/facts.ts';
 import {
   type DeadLetterStatus,
   deadLetterStatusOf,
@@ -24,7 +25,12 @@ export interface Status {
   readonly unknown: readonly UnknownPart[];
 }
 
-export async function statusOf(sources: Sources, options: SurveyOptions = {}): Promise<Status> {
+export interface StatusOptions extends SurveyOptions {
+  /** Leaves out the other groups, and their topics. */
+  readonly groups?: readonly string[] | undefined;
+}
+
+export async function statusOf(sources: Sources, options: StatusOptions = {}): Promise<Status> {
   const gaps = new Gaps();
   const [outboxes, kafka] = await Promise.all([
     gaps.readEach(sources.databases, async (database) => {
@@ -44,11 +50,12 @@ export async function statusOf(sources: Sources, options: SurveyOptions = {}): P
 
 async function readKafka(
   { kafka, session }: Sources,
-  options: SurveyOptions,
+  options: StatusOptions,
   gaps: Gaps,
 ): Promise<Pick<Status, 'topics' | 'groups' | 'deadLetters'>> {
   const cluster = await kafka();
-  const survey = await surveyOf(cluster, options, session, gaps.add);
+  const whole = await surveyOf(cluster, options, session, gaps.add);
+  const survey = options.groups ? narrowed(whole, options.groups, gaps) : whole;
   const topics = [...survey.topics.values()];
   session.onProgress('Reading lag');
   const groups = await mapConcurrently(survey.groups, concurrentReads, (group) =>
@@ -61,4 +68,20 @@ async function readKafka(
     (topic) => deadLetterStatusOf(cluster, topic, survey, gaps),
   );
   return { topics: topics.map((topic) => topicStatusOf(topic, survey)), groups, deadLetters };
+}
+
+/** Any group may write to any dead-letter topic, so only those that are named after another group are left out. */
+function narrowed(survey: Survey, ids: readonly string[], gaps: Gaps): Survey {
+  const groups = survey.groups.filter(({ id }) => ids.includes(id));
+  for (const id of ids.filter((each) => !groups.some(({ id }) => id === each)))
+    gaps.add(`group ${id}`, new Unknown('it does not exist, or this user may not describe it'));
+  const consumed = new Set(groups.flatMap(({ topics }) => topics));
+  const isNamedAfter = (some: Survey['groups'], topic: string): boolean =>
+    some.some(({ id }) => topic.startsWith(`${id}.`));
+  const topics = [...survey.topics].filter(
+    ([name, { role }]) =>
+      consumed.has(name) ||
+      (role === 'dead-letters' && (isNamedAfter(groups, name) || !isNamedAfter(survey.groups, name))),
+  );
+  return { ...survey, groups, topics: new Map(topics) };
 }

@@ -4,6 +4,8 @@ import { nameOf } from '../kafka/cluster.ts';
 import type { Survey } from '../kafka/survey.ts';
 import {
   byTime,
+  type CallRow,
+  type DelayedRow,
   type KeyRow,
   type OutboxRow,
   type Position,
@@ -11,12 +13,15 @@ import {
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
-import { type Outcome, outcomeOf } from './outcome.ts';
+import { hasCommitted, type Outcome, outcomeOf } from './outcome.ts';
 
-/** One row of an outbox, or one record in Kafka. */
+/** One delayed event, one row of an outbox, or one record in Kafka. */
 export interface FoundEvent {
-  readonly state: 'in-outbox' | 'failed' | 'held-back' | 'in-kafka';
+  readonly state: 'scheduled' | 'in-outbox' | 'failed' | 'held-back' | 'in-kafka';
+  /** For a scheduled event, when it is due. */
   readonly time: string | null;
+  /** Only for a scheduled event, which has neither a row nor a position. */
+  readonly scheduledIn?: string;
   readonly topic: string;
   readonly key: JsonBytes;
   readonly businessKey: JsonBytes;
@@ -27,6 +32,17 @@ export interface FoundEvent {
   /** Where a replayed record was first. */
   readonly replayOf: Position | null;
   readonly groups: readonly Outcome[];
+}
+
+export function eventOfDelayed(
+  { database, dueAt, topic, key, businessKey, value }: DelayedRow,
+  showsValues: boolean,
+): FoundEvent {
+  return {
+    ...{ state: 'scheduled', time: dueAt, scheduledIn: database, topic, key: jsonBytes(key), businessKey },
+    ...(showsValues && { value: jsonBytes(value) }),
+    ...{ row: null, position: null, replayOf: null, groups: [] },
+  };
 }
 
 export function eventOfRow(
@@ -76,6 +92,7 @@ export interface Sightings {
   readonly records: readonly SeenRecord[];
   readonly moves: readonly SeenMove[];
   readonly rows: readonly KeyRow[];
+  readonly calls: readonly CallRow[];
 }
 
 export function eventOfRecord(record: SeenRecord, sightings: Sightings): FoundEvent {
@@ -90,9 +107,10 @@ export function eventOfRecord(record: SeenRecord, sightings: Sightings): FoundEv
 }
 
 /** A namespace is the group's ID, unless the group has announced another. */
-const groupsOf = ({ namespace, groups }: KeyRow): readonly string[] => (groups.length > 0 ? groups : [namespace]);
+const groupsOf = ({ namespace, groups }: KeyRow | CallRow): readonly string[] =>
+  groups.length > 0 ? groups : [namespace];
 
-function outcomesOf(record: SeenRecord, { survey, records, moves, rows }: Sightings): Outcome[] {
+function outcomesOf(record: SeenRecord, { survey, records, moves, rows, calls }: Sightings): Outcome[] {
   const { position } = record;
   const at = positionText(position);
   const ownMoves = moves.filter(({ move }) => positionText(move.origin) === at).sort(byTime);
@@ -108,7 +126,7 @@ function outcomesOf(record: SeenRecord, { survey, records, moves, rows }: Sighti
   const keys = defaultKeysOf(record, survey);
   return [...new Set([...readers, ...ownMoves.map(({ move }) => move.group), ...handlers])].map((id) => {
     const group = survey.groups.find((each) => each.id === id);
-    return outcomeOf({
+    const outcome = outcomeOf({
       ...{ record, keys, isReplayed, group: id, members: group?.members ?? null },
       moves: ownMoves.filter(({ move }) => move.group === id),
       rows: rows.filter((row) => id !== null && groupsOf(row).includes(id)),
@@ -120,5 +138,9 @@ function outcomesOf(record: SeenRecord, { survey, records, moves, rows }: Sighti
         return committed > BigInt(each.offset) && committed <= (survey.ends.get(nameOf(each)) ?? 0n);
       },
     });
+    const own = calls
+      .filter((call) => id !== null && groupsOf(call).includes(id) && keys.some((key) => key.equals(call.key)))
+      .map(({ namespace, groups, key, ...call }) => call);
+    return own.length > 0 && !hasCommitted(outcome) ? { ...outcome, calls: own } : outcome;
   });
 }

@@ -1,4 +1,5 @@
 import {
+  type CallRow,
   isOlderThan,
   type KeyRow,
   type Position,
@@ -39,6 +40,8 @@ export interface Outcome {
   /** Both only while it is waiting in a group that has members and stands at an event with a type. */
   readonly next?: NextEvent;
   readonly remedy?: string;
+  /** Only if the handler has made external calls and not committed. It will not repeat these. */
+  readonly calls?: readonly Pick<CallRow, 'name' | 'time' | 'result'>[];
 }
 
 /** What is known about one record and one group. */
@@ -61,6 +64,8 @@ export interface Evidence {
   committedAt(position: Position): bigint | undefined;
   isResolved(deadLetter: Position): boolean;
 }
+
+export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled' || state === 'duplicate';
 
 const noKey =
   'The group has passed it, but no key was found. Its keys are in another database or in Redis, have expired, or it keeps none.';

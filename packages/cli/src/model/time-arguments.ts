@@ -1,0 +1,20 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { unitsMs } from './text.ts';
+
+/** @throws {ConfigError} */
+export function readDuration(given: string, flag: string): number {
+  const [, count, unit] = /^([1-9]\d*)\s*([dhms])$/.exec(given.trim().toLowerCase()) ?? [];
+  if (count === undefined) throw new ConfigError(`${flag} must be a number and a unit, such as 7d or 36h.`, [flag]);
+  return Number(count) * unitsMs[unit as keyof typeof unitsMs];
+}
+
+/**
+ * A duration before now, or an ISO 8601 date or time, in milliseconds since the epoch.
+ * @throws {ConfigError}
+ */
+export function readTime(given: string, flag: string): number {
+  if (/^\d+\s*[dhms]$/i.test(given.trim())) return Math.max(0, Date.now() - readDuration(given, flag));
+  const ms = /^\d{4}-\d\d-\d\d/.test(given) ? Date.parse(given) : Number.NaN;
+  if (ms >= 0) return ms;
+  throw new ConfigError(`${flag} must be a duration such as 2h, or a time such as 2026-03-01T12:00Z.`, [flag]);
+}
