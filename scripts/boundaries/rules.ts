@@ -79,6 +79,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   '@sendonce/outbox': { imports: [...foundation, ...producer, '@sendonce/postgres'] },
 
   '@sendonce/client': { imports: [...parts, '@sendonce/postgres'] },
+  // Preact is bundled into its page, and rolldown is for that build.
   '@sendonce/cli': {
     imports: [
       ...parts,
@@ -89,6 +90,8 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       'commander',
       'pg',
       'ioredis',
+      'preact/hooks',
+      'rolldown',
     ],
   },
 

@@ -12,7 +12,7 @@ import type { Log } from '../commands/relay.ts';
 import { status } from '../commands/status.ts';
 import type { Report, Session } from '../model/session.ts';
 import { readDuration, readTime } from '../model/time-arguments.ts';
-import { defaultLimit } from '../reports/find.ts';
+import { defaultLimit, maxLimit } from '../reports/find.ts';
 
 /** Runs a command's work and prints its report. */
 export type Execute = (command: Command, work: (session: Session) => Promise<Report>) => Promise<void>;
@@ -32,14 +32,14 @@ const readList = (given: string, earlier: readonly string[] = []): string[] => [
   ...listFromText(text(given, 'A name')),
 ];
 
-function withOutput(command: Command, json = 'print one JSON object'): Command {
+function withOutput(command: Command, json = 'print one JSON object', timeoutSeconds = 30): Command {
   return command
     .option('--json', json)
-    .option('--timeout <seconds>', 'the limit for each connection attempt and request', readSeconds, 30);
+    .option('--timeout <seconds>', 'the limit for each connection attempt and request', readSeconds, timeoutSeconds);
 }
 
-function withKafka(command: Command, json?: string): Command {
-  return withKafkaOptions(withOutput(command, json));
+function withKafka(command: Command, json?: string, timeoutSeconds?: number): Command {
+  return withKafkaOptions(withOutput(command, json, timeoutSeconds));
 }
 
 function withTables(command: Command): Command {
@@ -60,8 +60,8 @@ function withKeys(command: Command): Command {
 }
 
 /** For the commands that read the whole path. */
-function withSources(command: Command): Command {
-  return withTables(withKafka(command))
+function withSources(command: Command, json?: string, timeoutSeconds?: number): Command {
+  return withTables(withKafka(command, json, timeoutSeconds))
     .option(
       '--postgres <url>',
       'may be repeated; default: DATABASE_URL, or the PG* variables',
@@ -91,6 +91,19 @@ export function addRelay(program: Command, { environment, stdout, interrupt }: S
     });
 }
 
+/** Adds `ui`, which runs until it is interrupted. */
+export function addUi(program: Command, surroundings: Surroundings): void {
+  // A page should say soon that a server is down.
+  withKeys(withSources(program.command('ui'), 'print the URL as a JSON object', 5))
+    .description('serve a local page with the status, a search, failed rows and dead letters')
+    .option('--allow-changes', 'let the page retry, replay and discard')
+    .option('--port <number>', 'on 127.0.0.1; default: a free one', readCount('--port', 65_535))
+    .action(async (flags, command) => {
+      const { ui } = await import('../commands/ui.ts');
+      await ui(flags, kafkaFlagsOf(command), surroundings);
+    });
+}
+
 /** Adds the commands that end with a report. */
 export function addCommands(program: Command, execute: Execute): void {
   withSources(program.command('status'))
@@ -107,7 +120,7 @@ export function addCommands(program: Command, execute: Execute): void {
     )
     .option('--values', 'show the values')
     .option('--all-partitions', 'read on, also if the key is found in its own partition')
-    .option('--limit <count>', 'how many of the newest events to show', readCount('--limit', 1_000), defaultLimit)
+    .option('--limit <count>', 'how many of the newest events to show', readCount('--limit', maxLimit), defaultLimit)
     .action((key, flags, command) => execute(command, (session) => find(key, flags, kafkaFlagsOf(command), session)));
 
   withKeys(withKafka(withPostgres(program.command('doctor'))))

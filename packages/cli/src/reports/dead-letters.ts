@@ -1,11 +1,47 @@
-import { type DeadLetter, deadLetterOf } from '@sendonce/consumer/program';
+import { type DeadLetter, deadLetterOf, type JsonBytes } from '@sendonce/consumer/program';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
-import { type LogBounds, type Offsets, offsetsAt, timestamps } from '../kafka/offsets.ts';
+import { boundsOf, commitsOf, type LogBounds, type Offsets, offsetsAt, timestamps } from '../kafka/offsets.ts';
 import { type LedRange, pagesOf } from '../kafka/records.ts';
-import type { PartitionLayout } from '../model/facts.ts';
+import { replayGroupOf } from '../kafka/survey.ts';
+import { type PartitionLayout, partitionsOf } from '../model/facts.ts';
+import type { Sources } from './sources.ts';
 
-/** An entry of `dead-letters list --json`, without value and headers. */
-export type ListedDeadLetter = Omit<DeadLetter, 'value' | 'headers'>;
+/** An entry of `dead-letters list --json`, without headers, and with its value only if that was asked for. */
+export type ListedDeadLetter = Omit<DeadLetter, 'value' | 'headers'> & { readonly value?: JsonBytes };
+
+export interface Cursor {
+  readonly partition: number;
+  readonly offset: number;
+}
+
+export interface DeadLetterOptions {
+  readonly limit: number;
+  readonly from?: Cursor | undefined;
+  readonly showsValues?: boolean | undefined;
+}
+
+export interface DeadLetterPage {
+  readonly messages: readonly ListedDeadLetter[];
+  /** Where the next page starts; `null` after the last. */
+  readonly next: Cursor | null;
+}
+
+/** The dead letters that are neither replayed nor discarded, by partition and offset. */
+export async function deadLettersOf(
+  sources: Sources,
+  topic: string,
+  options: DeadLetterOptions,
+): Promise<DeadLetterPage> {
+  const cluster = await sources.kafka();
+  const layout = (await cluster.topics([topic])).flatMap(partitionsOf);
+  if (layout.length === 0)
+    throw new SendonceError(`Topic ${topic} does not exist, or this user may not describe it.`, {
+      code: 'TOPIC_UNKNOWN',
+    });
+  const { offsets } = await commitsOf(cluster, replayGroupOf(topic));
+  return readDeadLetters(cluster, rangesAfter(offsets, layout, await boundsOf(cluster, layout)), options);
+}
 
 /** What a group has not committed, in the partitions that have a leader. */
 export function rangesAfter(commits: Offsets, layout: readonly PartitionLayout[], bounds: LogBounds): LedRange[] {
@@ -17,22 +53,27 @@ export function rangesAfter(commits: Offsets, layout: readonly PartitionLayout[]
   });
 }
 
-/** The first `limit` of them, by partition and offset. */
 export async function readDeadLetters(
   cluster: Cluster,
   ranges: readonly LedRange[],
-  limit: number,
-): Promise<ListedDeadLetter[]> {
+  { limit, from = { partition: 0, offset: 0 }, showsValues }: DeadLetterOptions,
+): Promise<DeadLetterPage> {
   const messages: ListedDeadLetter[] = [];
-  const pending = ranges.filter((range) => range.from < range.to);
+  const pending = ranges.filter((range) => range.partition >= from.partition && range.from < range.to);
   const stable = await offsetsAt(cluster, pending, timestamps.latest, true);
   for (const range of pending) {
-    const rest = { ...range, to: Math.min(range.to, Number(stable.get(nameOf(range)) ?? range.to)) };
+    const rest = {
+      ...range,
+      from: Math.max(range.from, range.partition === from.partition ? from.offset : 0),
+      to: Math.min(range.to, Number(stable.get(nameOf(range)) ?? range.to)),
+    };
     for await (const page of pagesOf(cluster, rest, { maxBytes: 65_536 }))
       for (const message of page.messages) {
+        if (messages.length === limit)
+          return { messages, next: { partition: message.partition, offset: Number(message.offset) } };
         const { value, headers, ...entry } = deadLetterOf(message);
-        if (messages.push(entry) === limit) return messages;
+        messages.push(showsValues ? { ...entry, value } : entry);
       }
   }
-  return messages;
+  return { messages, next: null };
 }

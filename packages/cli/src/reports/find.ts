@@ -17,6 +17,7 @@ import { withNextEvents } from './next-events.ts';
 import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 
 export const defaultLimit = 50;
+export const maxLimit = 1_000;
 
 export interface TimelineOptions {
   /** A record key or a business key. */

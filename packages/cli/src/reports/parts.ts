@@ -119,7 +119,7 @@ export async function deadLetterStatusOf(
     if (counted.count === 0) return { ...counted, oldestAgeMs: 0, messages: [] };
     const ranges = rangesAfter(topic.resolved, topic.partitions, survey);
     const firsts = await mapConcurrently(ranges, concurrentReads, (range) => firstMessageOf(cluster, range));
-    const messages = await readDeadLetters(cluster, ranges, deadLettersShown);
+    const { messages } = await readDeadLetters(cluster, ranges, { limit: deadLettersShown });
     return { ...counted, oldestAgeMs: oldestOf(firsts.map((first) => (first ? ageOf(first.timestamp) : 0))), messages };
   };
   const unread = { count: null, isExact: false, oldestAgeMs: null, messages: [] };

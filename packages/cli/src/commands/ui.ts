@@ -1,0 +1,34 @@
+import { once } from 'node:events';
+import { type ConnectionFlags, jsonLine, type Surroundings } from '@sendonce/consumer/program';
+import { openSources, type SourceFlags } from '../reports/sources.ts';
+import { routesOf } from '../ui/routes.ts';
+import { servePage } from '../ui/server.ts';
+import { ChangesByCommand } from './ui-changes.ts';
+
+export interface UiFlags extends SourceFlags {
+  readonly deadLetterTopic?: readonly string[];
+  readonly allowChanges?: boolean;
+  readonly port?: number;
+  readonly json?: boolean;
+  /** In seconds. */
+  readonly timeout: number;
+}
+
+/** Serves the page until it is interrupted, whether or not Kafka and Postgres can be reached. */
+export async function ui(
+  flags: UiFlags,
+  kafkaFlags: ConnectionFlags,
+  { environment, stdout, interrupt }: Surroundings,
+): Promise<void> {
+  const session = { environment, timeoutMs: flags.timeout * 1_000, onProgress: () => {} };
+  await using sources = await openSources(flags, kafkaFlags, session);
+  await using changes = flags.allowChanges ? new ChangesByCommand(sources, flags, kafkaFlags, interrupt) : null;
+  await using server = await servePage(routesOf(sources, flags.deadLetterTopic, changes), flags.port ?? 0);
+  const mode = changes
+    ? 'Whoever has this URL can retry, replay and discard.'
+    : 'It is read-only without --allow-changes.';
+  stdout.write(
+    flags.json ? `${jsonLine({ url: server.url })}\n` : `Open ${server.url}\n${mode} Stop it with Ctrl-C.\n`,
+  );
+  if (!interrupt.aborted) await once(interrupt, 'abort');
+}

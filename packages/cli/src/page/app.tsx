@@ -1,0 +1,92 @@
+import type { VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { Status } from '../reports/status.ts';
+import type { Settings } from '../ui/routes.ts';
+import { Confirmation, type Proposal, Propose } from './changes.tsx';
+import { DeadLetters } from './dead-letters.tsx';
+import { FailedRows } from './failed-rows.tsx';
+import { useLagHistory } from './lag-chart.tsx';
+import { Badge, Gaps, Pending } from './notices.tsx';
+import { Path } from './path.tsx';
+import { Problems } from './problems.tsx';
+import { live, type Pace, type Report, useReport } from './requests.ts';
+import { Search, SearchBox } from './search.tsx';
+
+const once: Pace = () => null;
+
+/** A search is in the URL's fragment, so that the browser's history works. */
+function useFragment(): URLSearchParams {
+  const [fragment, setFragment] = useState(location.hash);
+  useEffect(() => {
+    const update = (): void => setFragment(location.hash);
+    addEventListener('hashchange', update);
+    update();
+    return () => removeEventListener('hashchange', update);
+  }, []);
+  return new URLSearchParams(fragment.slice(1));
+}
+
+export function App(): VNode {
+  const search = useFragment();
+  const [revision, setRevision] = useState(0);
+  const [proposal, setProposal] = useState<Proposal | null>(null);
+  const [deadLetterTopic, setDeadLetterTopic] = useState<string | null>(null);
+  const settings = useReport<Settings>('settings', once).value;
+  const report = useReport<Status>('status', live, revision);
+  const history = useLagHistory(report);
+  const refresh = (): void => setRevision((last) => last + 1);
+  const status = report.value;
+  return (
+    <Propose.Provider value={settings?.allowsChanges ? setProposal : null}>
+      <header>
+        <h1>
+          <a href="#overview">
+            <img src="icon.svg" alt="" width="26" height="26" />
+            sendonce
+          </a>
+        </h1>
+        <SearchBox search={search} onRepeat={refresh} />
+        <div class="modes">
+          {settings?.allowsChanges === false && <Badge tone="plain">Read-only without --allow-changes</Badge>}
+          <Freshness report={report} />
+        </div>
+      </header>
+      <main>
+        {search.get('key') ? (
+          <Search search={search} topics={status?.topics ?? []} revision={revision} onRepeat={refresh} />
+        ) : (
+          <>
+            <Pending report={report} />
+            {status && (
+              <>
+                <Gaps unknown={status.unknown} />
+                <Path status={status} history={history} />
+                <Problems status={status} onShowTopic={setDeadLetterTopic} />
+                <FailedRows outboxes={status.outboxes} />
+                <DeadLetters
+                  topics={status.deadLetters}
+                  chosen={deadLetterTopic}
+                  onChoose={setDeadLetterTopic}
+                  revision={revision}
+                />
+              </>
+            )}
+          </>
+        )}
+      </main>
+      {proposal && <Confirmation proposal={proposal} onChanged={refresh} onClose={() => setProposal(null)} />}
+    </Propose.Provider>
+  );
+}
+
+function Freshness({ report: { value, readAt, error, progress } }: { readonly report: Report<Status> }): VNode | null {
+  if (value === null || readAt === null) return null;
+  const time = new Date(readAt).toLocaleTimeString();
+  if (error !== null) return <Badge tone="bad">Last read at {time}</Badge>;
+  if (progress !== null) return <Badge tone="warn">Reading; shown as of {time}</Badge>;
+  return value.unknown.length > 0 ? (
+    <Badge tone="bad">Incomplete at {time}</Badge>
+  ) : (
+    <Badge tone="good">Live at {time}</Badge>
+  );
+}

@@ -1,0 +1,150 @@
+import { createContext, type VNode } from 'preact';
+import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { reasonOf } from '../model/text.ts';
+import type { Change } from '../ui/routes.ts';
+import { request } from './requests.ts';
+import { visible } from './text.tsx';
+
+/** A change that waits for its confirmation. */
+export interface Proposal {
+  readonly verb: 'Retry' | 'Replay' | 'Discard';
+  readonly subject: string;
+  readonly consequence: string;
+  readonly target: 'outbox' | 'dead-letters';
+  readonly query: Record<string, string>;
+}
+
+/** `null` while the page is read-only. */
+export const Propose = createContext<((proposal: Proposal) => void) | null>(null);
+
+function Buttons({
+  proposals,
+  suffix = '',
+}: {
+  readonly proposals: readonly Proposal[];
+  readonly suffix?: string;
+}): VNode {
+  const propose = useContext(Propose);
+  return (
+    <span class="buttons">
+      {proposals.map((each) => (
+        <button
+          key={each.verb}
+          type="button"
+          aria-label={`${each.verb} ${each.subject}`}
+          disabled={propose === null}
+          title={propose === null ? 'Start "sendonce ui" with --allow-changes.' : undefined}
+          onClick={() => propose?.(each)}
+        >
+          {each.verb + suffix}
+        </button>
+      ))}
+    </span>
+  );
+}
+
+export function RowButtons({ database, id }: { readonly database: string; readonly id: string }): VNode {
+  const row = { subject: `row ${id} of ${visible(database)}`, target: 'outbox', query: { database, id } } as const;
+  return (
+    <Buttons
+      proposals={[
+        {
+          ...row,
+          verb: 'Retry',
+          consequence:
+            'The relay sends it again, and then the rows that it held back. Fix the cause first, or it fails again.',
+        },
+        {
+          ...row,
+          verb: 'Discard',
+          consequence:
+            'The event is deleted and never published. The rows that it held back are sent. This cannot be undone.',
+        },
+      ]}
+    />
+  );
+}
+
+interface DeadLetters {
+  readonly topic: string;
+  /** Without it, all of the topic. */
+  readonly one?: { readonly origin: string; readonly group: string | null };
+}
+
+export function DeadLetterButtons({ topic, one }: DeadLetters): VNode {
+  const selected = {
+    subject: one ? `the dead letter from ${visible(one.origin)}` : `all dead letters in ${topic}`,
+    target: 'dead-letters',
+    query: one ? { topic, origin: one.origin, ...(one.group && { group: one.group }) } : { topic, all: '' },
+  } as const;
+  const each = one ? 'It' : 'Each, also on other pages,';
+  return (
+    <Buttons
+      suffix={one ? '' : ' all'}
+      proposals={[
+        {
+          ...selected,
+          verb: 'Replay',
+          consequence: `${each} is written to its original topic again. Deploy the fix first, or it fails again.`,
+        },
+        {
+          ...selected,
+          verb: 'Discard',
+          consequence: `${each} is given up, and is never handled. This cannot be undone.`,
+        },
+      ]}
+    />
+  );
+}
+
+interface ConfirmationProps {
+  readonly proposal: Proposal;
+  onChanged(): void;
+  onClose(): void;
+}
+
+type Step = { readonly state: 'asking' | 'running' | 'done' | 'failed'; readonly text: string };
+
+/** Asks, makes the change, and shows its result. */
+export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps): VNode {
+  const { verb, subject, consequence, target, query } = proposal;
+  const dialog = useRef<HTMLDialogElement>(null);
+  const close = useRef<HTMLButtonElement>(null);
+  const [{ state, text }, setStep] = useState<Step>({ state: 'asking', text: consequence });
+  useLayoutEffect(() => dialog.current!.showModal(), []);
+  // So that Enter alone never confirms.
+  useLayoutEffect(() => close.current!.focus(), [state]);
+  const confirm = async (): Promise<void> => {
+    const onProgress = (step: string): void => setStep({ state: 'running', text: `${step}…` });
+    onProgress('Starting');
+    const path = `${target}/${verb.toLowerCase()}?${new URLSearchParams(query)}`;
+    await request<Change>(path, { method: 'POST' }, onProgress).then(
+      ({ message }) => setStep({ state: 'done', text: message }),
+      (error: unknown) => setStep({ state: 'failed', text: `${reasonOf(error)}.` }),
+    );
+    onChanged();
+  };
+  // It stays open until the result is known, so that no failure goes unseen.
+  const closed = (): void => (state === 'running' ? dialog.current!.showModal() : onClose());
+  return (
+    <dialog ref={dialog} aria-labelledby="question" onClose={closed}>
+      <h2 id="question">
+        {verb} {subject}
+        {state === 'asking' && '?'}
+      </h2>
+      <p role="status" class={{ asking: '', running: '', done: 'notice good', failed: 'notice bad' }[state]}>
+        {visible(text, 2_000)}
+      </p>
+      <div class="buttons">
+        <button ref={close} type="button" aria-disabled={state === 'running'} onClick={() => dialog.current!.close()}>
+          {state === 'asking' ? 'Cancel' : 'Close'}
+        </button>
+        {state === 'asking' && (
+          <button type="button" class={verb === 'Discard' ? 'danger' : 'primary'} onClick={confirm}>
+            {verb}
+          </button>
+        )}
+      </div>
+    </dialog>
+  );
+}

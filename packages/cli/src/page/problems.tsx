@@ -1,0 +1,57 @@
+import type { VNode } from 'preact';
+import { useState } from 'preact/hooks';
+import type { Problem } from '../reports/problems.ts';
+import type { Status } from '../reports/status.ts';
+import { figure, visible } from './text.tsx';
+
+const firstLimit = 5;
+const limitStep = 50;
+const labels = { outbox: 'Outbox', group: 'Group', 'dead-letters': 'Topic' };
+
+interface ProblemsProps {
+  readonly status: Status;
+  onShowTopic(topic: string): void;
+}
+
+export function Problems({ status: { problems, unknown, outboxes }, onShowTopic }: ProblemsProps): VNode | null {
+  const [limit, setLimit] = useState(firstLimit);
+  if (problems.length === 0) return unknown.length > 0 ? null : <p class="notice good">No problems.</p>;
+  const linkOf = ({ part, name }: Problem): VNode | null => {
+    const isOutbox =
+      part === 'outbox' && outboxes.some(({ database, failedRows }) => database === name && failedRows > 0);
+    if (!isOutbox && part !== 'dead-letters') return null;
+    const show = (): void => {
+      if (!isOutbox) onShowTopic(name);
+      document.getElementById(isOutbox ? 'failed-rows' : 'dead-letters')?.focus();
+    };
+    return (
+      <button type="button" class="link" onClick={show}>
+        {isOutbox ? 'Show failed rows' : 'Show dead letters'}
+      </button>
+    );
+  };
+  return (
+    <section aria-labelledby="problems">
+      <h2 id="problems">Problems</h2>
+      <ul class="panel problems">
+        {problems.slice(0, limit).map(({ part, name, reason, remedy }, index) => (
+          <li key={index}>
+            <strong>
+              {labels[part]} {visible(name)}
+            </strong>
+            <div>
+              <p>{reason}</p>
+              <p class="muted">{remedy}</p>
+            </div>
+            {linkOf(problems[index]!)}
+          </li>
+        ))}
+      </ul>
+      {problems.length > limit && (
+        <button type="button" class="link" onClick={() => setLimit(limit + limitStep)}>
+          Show more ({figure(problems.length - limit)} hidden)
+        </button>
+      )}
+    </section>
+  );
+}

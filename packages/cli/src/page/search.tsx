@@ -1,0 +1,132 @@
+import type { VNode } from 'preact';
+import { useEffect, useRef } from 'preact/hooks';
+import { counted } from '../model/text.ts';
+import type { Timeline } from '../reports/find.ts';
+import type { TopicStatus } from '../reports/parts.ts';
+import { Gaps, Pending } from './notices.tsx';
+import { live, type Pace, useReport } from './requests.ts';
+import { figure, Time, visible } from './text.tsx';
+import { Events } from './timeline.tsx';
+
+const periods = { '': 'Any time', '1h': 'Last hour', '1d': 'Last day', '7d': 'Last 7 days' };
+const mostEvents = '1000';
+
+/** A long search is repeated only on request. */
+const whileQuick: Pace = (tookMs) => (tookMs < 3_000 ? live(tookMs) : null);
+
+/** Goes to the search with this parameter set, or without it if `value` is empty. */
+function go(search: URLSearchParams, name: string, value: string): void {
+  const next = new URLSearchParams(search);
+  if (value === '') next.delete(name);
+  else next.set(name, value);
+  location.hash = String(next);
+}
+
+export function SearchBox({ search, onRepeat }: { readonly search: URLSearchParams; onRepeat(): void }): VNode {
+  const input = useRef<HTMLInputElement>(null);
+  const key = search.get('key') ?? '';
+  useEffect(() => {
+    input.current!.value = key;
+  }, [key]);
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    if (input.current!.value === key) onRepeat();
+    else go(search, 'key', input.current!.value);
+  };
+  return (
+    <search>
+      <form onSubmit={submit}>
+        <input
+          ref={input}
+          type="search"
+          aria-label="Record key or business key"
+          placeholder="What happened to… (a key, such as order-42)"
+          autocomplete="off"
+          autocapitalize="off"
+          spellcheck={false}
+        />
+        <button type="submit" class="primary">
+          Find
+        </button>
+      </form>
+    </search>
+  );
+}
+
+interface SearchProps {
+  readonly search: URLSearchParams;
+  readonly topics: readonly TopicStatus[];
+  readonly revision: number;
+  onRepeat(): void;
+}
+
+export function Search({ search, topics, revision, onRepeat }: SearchProps): VNode {
+  const report = useReport<Timeline>(`find?${search}`, whileQuick, revision);
+  const choice = (label: string, name: string, options: readonly (readonly [string, string])[]): VNode => (
+    <select
+      aria-label={label}
+      value={search.get(name) ?? ''}
+      onChange={(event) => go(search, name, event.currentTarget.value)}
+    >
+      {options.map(([value, text]) => (
+        <option key={value} value={value}>
+          {text}
+        </option>
+      ))}
+    </select>
+  );
+  const toggle = (label: string, name: string): VNode => (
+    <label>
+      <input
+        type="checkbox"
+        checked={search.has(name)}
+        onChange={() => go(search, name, search.has(name) ? '' : 'yes')}
+      />{' '}
+      {label}
+    </label>
+  );
+  const names = topics.filter(({ role }) => role === 'events').map(({ topic }) => [topic, topic] as const);
+  const { value: timeline, readAt, progress } = report;
+  return (
+    <section class="search" aria-labelledby="timeline">
+      <a href="#overview">← The path</a>
+      <h2 id="timeline">
+        What happened to <code>{visible(search.get('key'))}</code>
+      </h2>
+      <div class="options">
+        {choice('Topic', 'topic', [['', 'All topics'], ...names])}
+        {choice('Period', 'since', Object.entries(periods))}
+        {toggle('Show values', 'values')}
+        {toggle('Read all partitions', 'all-partitions')}
+        <button type="button" onClick={onRepeat}>
+          Search again
+        </button>
+      </div>
+      <Pending report={report} />
+      {timeline && (
+        <>
+          <Gaps unknown={timeline.unknown} />
+          {timeline.events.length > 0 ? (
+            <Events events={timeline.events} />
+          ) : (
+            <p class="empty">
+              No event with this record key or business key was found. The whole key must match, in the same letter
+              case.
+            </p>
+          )}
+          <p class="muted">
+            Found {counted(timeline.events.length, 'event')}
+            {timeline.hasMore && ', and there are more'}. Records searched: {figure(timeline.searched.records)}, in{' '}
+            {figure(timeline.searched.partitions)} of {counted(timeline.searched.ofPartitions, 'partition')}, as of{' '}
+            <Time iso={new Date(readAt!).toISOString()} />. {progress !== null && `${visible(progress)}…`}
+          </p>
+          {timeline.hasMore && !search.has('limit') && (
+            <button type="button" class="link" onClick={() => go(search, 'limit', mostEvents)}>
+              Show more
+            </button>
+          )}
+        </>
+      )}
+    </section>
+  );
+}

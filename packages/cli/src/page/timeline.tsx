@@ -1,0 +1,124 @@
+import type { VNode } from 'preact';
+import { positionText } from '../model/sightings.ts';
+import { counted } from '../model/text.ts';
+import type { FoundEvent } from '../timeline/events.ts';
+import type { Outcome } from '../timeline/outcome.ts';
+import { DeadLetterButtons, RowButtons } from './changes.tsx';
+import { Badge, type Tone } from './notices.tsx';
+import { errorText, Key, Time, Value, visible } from './text.tsx';
+
+const looks: Record<FoundEvent['state'] | Outcome['state'], readonly [label: string, tone: Tone]> = {
+  scheduled: ['Scheduled', 'plain'],
+  'in-outbox': ['In the outbox', 'warn'],
+  failed: ['Failed in the outbox', 'bad'],
+  'held-back': ['Held back', 'warn'],
+  'in-kafka': ['In Kafka', 'plain'],
+  waiting: ['Waiting', 'warn'],
+  handled: ['Handled', 'good'],
+  duplicate: ['Duplicate', 'good'],
+  retrying: ['Retrying', 'warn'],
+  'dead-lettered': ['Dead-lettered', 'bad'],
+  replayed: ['Replayed', 'plain'],
+  discarded: ['Discarded', 'plain'],
+  unknown: ['Unknown', 'warn'],
+};
+
+function State({ state }: { readonly state: keyof typeof looks }): VNode {
+  const [label, tone] = looks[state];
+  return <Badge tone={tone}>{label}</Badge>;
+}
+
+function worstToneOf({ state, groups }: FoundEvent): Tone {
+  const tones = [state, ...groups.map((each) => each.state)].map((each) => looks[each][1]);
+  return (['bad', 'warn', 'good'] as const).find((tone) => tones.includes(tone)) ?? 'plain';
+}
+
+function whereText({ topic, row, position, replayOf, scheduledIn }: FoundEvent): string {
+  if (position) return `${positionText(position)}${replayOf ? `, a replay of ${positionText(replayOf)}` : ''}`;
+  return row ? `${topic}, row ${row.id} of ${row.database}` : `${topic}, in ${scheduledIn} until this time`;
+}
+
+export function Events({ events }: { readonly events: readonly FoundEvent[] }): VNode {
+  return (
+    <ol class="timeline" aria-label="Timeline">
+      {events.map((event) => (
+        <Entry key={`${whereText(event)} ${visible(event.businessKey)}`} event={event} />
+      ))}
+    </ol>
+  );
+}
+
+function Entry({ event }: { readonly event: FoundEvent }): VNode {
+  const { state, time, key, businessKey, value, row, position, groups } = event;
+  return (
+    <li class={worstToneOf(event)}>
+      <Time iso={time} />
+      <div class="card">
+        <h3>
+          <State state={state} /> <span>{visible(whereText(event), 700)}</span>
+        </h3>
+        <p class="muted">
+          Key <Key bytes={key} /> · business key <Key bytes={businessKey} />
+        </p>
+        {value !== undefined && <Value bytes={value} />}
+        {row && state === 'failed' && (
+          <div class="failure">
+            <p>{errorText(row.code, row.reason)}</p>
+            <RowButtons database={row.database} id={row.id} />
+          </div>
+        )}
+        {state === 'held-back' && <p>It waits until failed row {row?.heldBackBy} is retried or discarded.</p>}
+        {position && groups.length === 0 && <p>No group was found that reads it.</p>}
+        {groups.map((outcome) => (
+          <div key={outcome.group} class="outcome">
+            <strong>{visible(outcome.group ?? 'unknown group')}</strong>
+            <State state={outcome.state} />
+            <div>
+              <Details outcome={outcome} />
+              {outcome.calls?.map((call) => (
+                <div key={call.name}>
+                  Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />.
+                  {call.result && <Value bytes={call.result} />}
+                </div>
+              ))}
+              {outcome.state === 'dead-lettered' && (
+                <DeadLetterButtons
+                  topic={outcome.position!.topic}
+                  one={{ origin: positionText(position!), group: outcome.group }}
+                />
+              )}
+            </div>
+          </div>
+        ))}
+      </div>
+    </li>
+  );
+}
+
+function Details({ outcome }: { readonly outcome: Outcome }): VNode {
+  const { state, time, position, attempts, code, reason, remedy } = outcome;
+  const at = position === null ? 'an unknown position' : visible(positionText(position), 300);
+  if (state === 'handled' || state === 'duplicate')
+    return (
+      <p class="muted">
+        {state === 'duplicate' && `Suppressed, since ${at} was handled at `}
+        <Time iso={time} />
+      </p>
+    );
+  if (state === 'waiting' || state === 'unknown')
+    return (
+      <>
+        <p>{visible(reason, 2_000)}</p>
+        {remedy && <p class="muted">{visible(remedy, 2_000)}</p>}
+      </>
+    );
+  return (
+    <>
+      <p>{errorText(code, reason)}</p>
+      <p class="muted">
+        Moved to {at} at <Time iso={time} />
+        {attempts !== null && `, after ${counted(attempts, 'attempt')}`}
+      </p>
+    </>
+  );
+}

@@ -1,0 +1,122 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { readTime } from '../model/time-arguments.ts';
+import { deadLettersOf } from '../reports/dead-letters.ts';
+import { defaultLimit, maxLimit, timelineOf } from '../reports/find.ts';
+import type { Sources } from '../reports/sources.ts';
+import { type Status, statusOf } from '../reports/status.ts';
+import { Refusal } from './guard.ts';
+import type { RouteRequest, Routes } from './server.ts';
+
+export interface Settings {
+  readonly allowsChanges: boolean;
+}
+
+/** What a change has done, in the words of its command. */
+export interface Change {
+  readonly message: string;
+}
+
+/** Dead letters of a topic; without `origin`, all of them. */
+export interface DeadLetterSelector {
+  readonly topic: string;
+  readonly origin: string | undefined;
+  readonly group: string | undefined;
+}
+
+export interface Changes {
+  row(action: 'retry' | 'discard', database: string, id: string): Promise<Change>;
+  deadLetters(
+    action: 'replay' | 'discard',
+    selector: DeadLetterSelector,
+    onProgress: (step: string) => void,
+  ): Promise<Change>;
+}
+
+const deadLettersPerPage = 20;
+
+/** `changes` is `null` if none are allowed. */
+export function routesOf(
+  sources: Sources,
+  deadLetterTopics: readonly string[] | undefined,
+  changes: Changes | null,
+): Routes {
+  // However many tabs are open, the servers are read once at a time.
+  let reading: Promise<Status> | null = null;
+  const status = (): Promise<Status> =>
+    (reading ??= statusOf(sources, { deadLetterTopics }).finally(() => {
+      reading = null;
+    }));
+
+  const find = ({ query, signal, onProgress }: RouteRequest): Promise<object> => {
+    const session = {
+      ...sources.session,
+      onProgress(step: string): void {
+        // Ends a search that the browser has given up.
+        signal.throwIfAborted();
+        onProgress(step);
+      },
+    };
+    const [topic, since] = [query.get('topic'), query.get('since')];
+    return timelineOf(
+      { ...sources, session },
+      {
+        key: required(query, 'key'),
+        topics: topic ? [topic] : undefined,
+        deadLetterTopics,
+        sinceMs: since ? readTime(since, 'since') : undefined,
+        showsValues: query.has('values'),
+        readsAllPartitions: query.has('all-partitions'),
+        limit: wholeNumber(defaultLimit, { min: 1, max: maxLimit })(query.get('limit') ?? undefined, 'limit'),
+      },
+    );
+  };
+
+  const deadLetters = ({ query }: RouteRequest): Promise<object> => {
+    const count = (name: string): number =>
+      wholeNumber(0, { min: 0, max: Number.MAX_SAFE_INTEGER })(query.get(name) ?? undefined, name);
+    return deadLettersOf(sources, required(query, 'topic'), {
+      limit: deadLettersPerPage,
+      from: { partition: count('partition'), offset: count('offset') },
+      showsValues: query.has('values'),
+    });
+  };
+
+  const allowed = (): Changes => {
+    if (changes === null) throw new Refusal(403, 'The page is read-only. Start "sendonce ui" with --allow-changes.');
+    return changes;
+  };
+  const changeRow =
+    (action: 'retry' | 'discard') =>
+    ({ query }: RouteRequest): Promise<Change> =>
+      allowed().row(action, required(query, 'database'), required(query, 'id'));
+  const changeDeadLetters =
+    (action: 'replay' | 'discard') =>
+    ({ query, onProgress }: RouteRequest): Promise<Change> =>
+      allowed().deadLetters(action, selectorOf(query), onProgress);
+
+  return new Map(
+    Object.entries({
+      'GET api/settings': async (): Promise<Settings> => ({ allowsChanges: changes !== null }),
+      'GET api/status': status,
+      'GET api/find': find,
+      'GET api/dead-letters': deadLetters,
+      'POST api/outbox/retry': changeRow('retry'),
+      'POST api/outbox/discard': changeRow('discard'),
+      'POST api/dead-letters/replay': changeDeadLetters('replay'),
+      'POST api/dead-letters/discard': changeDeadLetters('discard'),
+    }),
+  );
+}
+
+function required(query: URLSearchParams, name: string): string {
+  const given = query.get(name);
+  if (!given) throw new ConfigError(`The ${name} is missing.`, [name]);
+  return given;
+}
+
+/** A lost parameter must not select a whole topic. */
+function selectorOf(query: URLSearchParams): DeadLetterSelector {
+  const origin = query.has('all') && !query.has('origin') ? undefined : required(query, 'origin');
+  return { topic: required(query, 'topic'), origin, group: query.get('group') ?? undefined };
+}

@@ -1,0 +1,121 @@
+import { once } from 'node:events';
+import { type IncomingMessage, request } from 'node:http';
+import { text } from 'node:stream/consumers';
+import { createProducer } from '@sendonce/producer-core';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { expect, onTestFinished, test } from 'vitest';
+import { logger, sendonce } from './command.testkit.ts';
+import { startUi } from './ui.testkit.ts';
+
+const deadLetters = 25;
+
+async function start(...args: string[]) {
+  const kafka = createMemoryCluster({
+    profile: 'kafka-4',
+    topics: { orders: { partitions: 1 }, '-a.dlq': { partitions: 2 } },
+  });
+  const address = await kafka.listen();
+  onTestFinished(() => address.close());
+  await using producer = await createProducer({ transport: kafka.transport(), logger });
+  const origin = { 'parked-topic': 'orders', 'parked-partition': '0', 'parked-group': 'billing' };
+  const send = (index: number) =>
+    producer.send({
+      ...{ topic: '-a.dlq', partition: index % 2, key: `order-${index}`, value: 'private' },
+      headers: { ...origin, 'parked-offset': `${index}` },
+    });
+  await Promise.all(Array.from({ length: deadLetters }, (_, index) => send(index)));
+  const environment = { KAFKA_BROKERS: address.brokers.join() };
+  const ui = await startUi(['--brokers', environment.KAFKA_BROKERS, ...args], {});
+  onTestFinished(() => ui[Symbol.asyncDispose]());
+  const url = new URL(ui.url);
+  /** Not `fetch`, which sets `Host` itself. */
+  const ask = async (
+    path: string,
+    method = 'GET',
+    headers: Record<string, string> = method === 'GET' ? {} : { origin: url.origin },
+  ) => {
+    const [response] = (await once(request(new URL(path, url), { method, headers }).end(), 'response')) as [
+      IncomingMessage,
+    ];
+    return { status: response.statusCode, headers: response.headers, body: await text(response) };
+  };
+  const json = async (path: string, method?: string) =>
+    JSON.parse((await ask(path, method)).body.trim().split('\n').at(-1)!);
+  const left = async (): Promise<number> => (await json('api/status')).deadLetters[0].count;
+  return { ui, url, address, environment, ask, json, left };
+}
+
+test('every request needs the token, a loopback Host and the page’s own Origin', async () => {
+  const { ui, url, environment, ask, left } = await start('--allow-changes');
+  expect(url.href).toMatch(/^http:\/\/127\.0\.0\.1:\d+\/[\da-f]{48}\/$/);
+  const discard = 'api/dead-letters/discard?topic=-a.dlq&all';
+  const refused = await Promise.all([
+    ...['/', '/page.js', '/api/status', `/${'0'.repeat(48)}/api/status`].map((path) => ask(path)),
+    ask(`/wrong/${discard}`, 'POST'),
+    ...['shop.example', `localhost.shop.example:${url.port}`].map((host) => ask('', 'GET', { host })),
+    ask('api/status', 'GET', { origin: 'http://shop.example' }),
+    ...['http://shop.example', 'http://127.0.0.1:1', 'null'].map((origin) => ask(discard, 'POST', { origin })),
+    ask(discard, 'POST', {}),
+  ]);
+  expect(refused.map(({ status }) => status)).toEqual(refused.map(() => 403));
+  for (const path of [discard, 'constructor', 'main.tsx']) expect(await ask(path)).toMatchObject({ status: 404 });
+  expect(await left()).toBe(deadLetters);
+
+  expect(await ask('', 'GET', { host: 'localhost:8080' })).toMatchObject({
+    status: 200,
+    headers: {
+      'content-security-policy': expect.stringMatching(/^default-src 'none'; script-src 'self';/),
+      'x-content-type-options': 'nosniff',
+    },
+  });
+  expect((await ask('page.js')).body).toMatch(/^\/\*! Includes Preact.*MIT/s);
+  expect(await sendonce(`ui --port ${url.port}`, environment)).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('Choose another --port'),
+  });
+  expect(await ui.stop()).toBe(0);
+  await expect(ask('')).rejects.toThrow();
+});
+
+test('it serves the reports of --json, hides values, and changes nothing without --allow-changes', async () => {
+  const { address, environment, ask, json, left } = await start('--timeout', '2');
+  expect(await json('api/find?key=order-3')).toEqual(
+    JSON.parse((await sendonce('find order-3 --json', environment)).out),
+  );
+  const first = await json('api/dead-letters?topic=-a.dlq');
+  const second = await json(`api/dead-letters?topic=-a.dlq&values&${new URLSearchParams(first.next)}`);
+  expect(new Set([...first.messages, ...second.messages].map(({ key }) => key)).size).toBe(deadLetters);
+  expect([first.messages[0].value, second.messages[0].value, second.next]).toEqual([undefined, 'private', null]);
+  for (const path of ['find', 'find?key=a&since=soon', 'find?key=a&limit=0', 'dead-letters?topic=a&offset=-1'])
+    expect(await ask(`api/${path}`)).toMatchObject({ status: 400 });
+
+  for (const path of ['outbox/retry', 'outbox/discard', 'dead-letters/replay', 'dead-letters/discard'])
+    expect(await ask(`api/${path}?topic=-a.dlq&all&database=a&id=1`, 'POST')).toMatchObject({
+      status: 403,
+      body: expect.stringContaining('--allow-changes'),
+    });
+  expect(await left()).toBe(deadLetters);
+  await address.close();
+  expect(await json('api/status')).toMatchObject({ unknown: [{ subject: 'Kafka' }] });
+});
+
+test('a change affects only the dead letters that it names', async () => {
+  const { ask, json, left } = await start('--allow-changes');
+  const discard = 'api/dead-letters/discard?topic=-a.dlq';
+  for (const path of [
+    discard,
+    `${discard}&all&origin=`,
+    `${discard}&origin=--force`,
+    'api/outbox/retry?database=a&id=1',
+  ])
+    expect(await ask(path, 'POST')).toMatchObject({ status: 400 });
+  expect(await json(`${discard}&origin=orders:0:1&group=mail`, 'POST')).toEqual({
+    message: expect.stringContaining('Discarded 0 of 25'),
+  });
+  expect(await json('api/dead-letters/replay?topic=-a.dlq&origin=orders:0:1&group=billing', 'POST')).toEqual({
+    message: expect.stringContaining('Replayed 1 of 25'),
+  });
+  expect(await left()).toBe(deadLetters - 1);
+  await json(`${discard}&all`, 'POST');
+  expect(await left()).toBe(0);
+});
