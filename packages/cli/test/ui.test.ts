@@ -110,10 +110,10 @@ test('a change affects only the dead letters that it names', async () => {
   ])
     expect(await ask(path, 'POST')).toMatchObject({ status: 400 });
   expect(await json(`${discard}&origin=orders:0:1&group=mail`, 'POST')).toEqual({
-    message: expect.stringContaining('Discarded 0 of 25'),
+    error: expect.stringContaining('No dead letter matches'),
   });
   expect(await json('api/dead-letters/replay?topic=-a.dlq&origin=orders:0:1&group=billing', 'POST')).toEqual({
-    message: expect.stringContaining('Replayed 1 of 25'),
+    message: 'Replayed 1 dead letter.',
   });
   expect(await left()).toBe(deadLetters - 1);
   await json(`${discard}&all`, 'POST');

@@ -2,6 +2,7 @@ import { Writable } from 'node:stream';
 import { type ConnectionFlags, runDeadLetters } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { exitCodes } from '../model/session.ts';
+import { counted } from '../model/text.ts';
 import type { SourceFlags, Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
 import type { Change, Changes, DeadLetterSelector } from '../ui/routes.ts';
@@ -47,12 +48,13 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     const { environment, timeoutMs } = this.#sources.session;
     const timeout = Math.max(leastReplayTimeoutSeconds, timeoutMs / 1_000);
     const force = action === 'discard' && origin === undefined;
-    const options = Object.entries({ ...this.#kafkaFlags, origin, group, timeout, force }).flatMap(([name, value]) =>
-      value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
+    const options = Object.entries({ ...this.#kafkaFlags, origin, group, timeout, force, json: true }).flatMap(
+      ([name, value]) =>
+        value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
     );
-    let [message, error] = ['', ''];
+    let [counts, error] = ['', ''];
     const stdout = onEachLine((line) => {
-      message = line;
+      counts = line;
     });
     const stderr = onEachLine((line) => {
       if (/^error: /i.test(line)) error = line.slice('error: '.length);
@@ -62,8 +64,13 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     const run = runDeadLetters([...options, '--', action, topic], surroundings);
     this.#runs.set(topic, run);
     const exitCode = await run.finally(() => this.#runs.delete(topic));
-    if (exitCode === exitCodes.done) return { message };
-    throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error || message || 'It was interrupted.');
+    if (counts === '') throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error || 'It was interrupted.');
+    const { returned, discarded, withoutOrigin } = JSON.parse(counts);
+    const message = `${action === 'replay' ? 'Replayed' : 'Discarded'} ${counted(returned ?? discarded, 'dead letter')}.`;
+    if (withoutOrigin > 0)
+      throw new Refusal(409, `${message} Left ${withoutOrigin} without an original topic that exists.`);
+    if ((returned ?? discarded) === 0) throw new Refusal(409, 'No dead letter matches. It may be resolved already.');
+    return { message };
   }
 
   /** An interrupted run aborts its transaction, which would otherwise hold up the topic's consumers. */

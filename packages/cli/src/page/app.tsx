@@ -47,7 +47,11 @@ export function App(): VNode {
         </h1>
         <SearchBox search={search} onRepeat={refresh} />
         <div class="modes">
-          {settings?.allowsChanges === false && <Badge tone="plain">Read-only without --allow-changes</Badge>}
+          {settings?.allowsChanges === false && (
+            <Badge tone="plain">
+              Read-only<span class="wide"> without --allow-changes</span>
+            </Badge>
+          )}
           <Freshness report={report} />
         </div>
       </header>

@@ -1,3 +1,4 @@
+import type { JsonBytes } from '@sendonce/consumer/program';
 import { createContext, type VNode } from 'preact';
 import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { reasonOf } from '../model/text.ts';
@@ -9,6 +10,8 @@ import { visible } from './text.tsx';
 export interface Proposal {
   readonly verb: 'Retry' | 'Replay' | 'Discard';
   readonly subject: string;
+  /** The record key of a single event. */
+  readonly recordKey?: JsonBytes | undefined;
   readonly consequence: string;
   readonly target: 'outbox' | 'dead-letters';
   readonly query: Record<string, string>;
@@ -43,8 +46,19 @@ function Buttons({
   );
 }
 
-export function RowButtons({ database, id }: { readonly database: string; readonly id: string }): VNode {
-  const row = { subject: `row ${id} of ${visible(database)}`, target: 'outbox', query: { database, id } } as const;
+interface FailedRow {
+  readonly database: string;
+  readonly id: string;
+  readonly recordKey: JsonBytes;
+}
+
+export function RowButtons({ database, id, recordKey }: FailedRow): VNode {
+  const row = {
+    subject: `row ${id} of ${visible(database)}`,
+    recordKey,
+    target: 'outbox',
+    query: { database, id },
+  } as const;
   return (
     <Buttons
       proposals={[
@@ -68,12 +82,13 @@ export function RowButtons({ database, id }: { readonly database: string; readon
 interface DeadLetters {
   readonly topic: string;
   /** Without it, all of the topic. */
-  readonly one?: { readonly origin: string; readonly group: string | null };
+  readonly one?: { readonly origin: string; readonly group: string | null; readonly recordKey: JsonBytes };
 }
 
 export function DeadLetterButtons({ topic, one }: DeadLetters): VNode {
   const selected = {
     subject: one ? `the dead letter from ${visible(one.origin)}` : `all dead letters in ${topic}`,
+    recordKey: one?.recordKey,
     target: 'dead-letters',
     query: one ? { topic, origin: one.origin, ...(one.group && { group: one.group }) } : { topic, all: '' },
   } as const;
@@ -107,7 +122,7 @@ type Step = { readonly state: 'asking' | 'running' | 'done' | 'failed'; readonly
 
 /** Asks, makes the change, and shows its result. */
 export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps): VNode {
-  const { verb, subject, consequence, target, query } = proposal;
+  const { verb, subject, recordKey, consequence, target, query } = proposal;
   const dialog = useRef<HTMLDialogElement>(null);
   const close = useRef<HTMLButtonElement>(null);
   const [{ state, text }, setStep] = useState<Step>({ state: 'asking', text: consequence });
@@ -132,6 +147,11 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
         {verb} {subject}
         {state === 'asking' && '?'}
       </h2>
+      {recordKey != null && (
+        <p class="muted">
+          Key <code>{visible(recordKey)}</code>
+        </p>
+      )}
       <p role="status" class={{ asking: '', running: '', done: 'notice good', failed: 'notice bad' }[state]}>
         {visible(text, 2_000)}
       </p>

@@ -120,7 +120,7 @@ function rowOf({
         {value !== undefined && <Value bytes={value} />}
       </>,
       <Time iso={time} />,
-      from !== null && <DeadLetterButtons topic={topic} one={{ origin: from, group }} />,
+      from !== null && <DeadLetterButtons topic={topic} one={{ origin: from, group, recordKey: key }} />,
     ],
   };
 }

@@ -18,7 +18,7 @@ export function FailedRows({ outboxes }: { readonly outboxes: readonly OutboxSta
         </>,
         errorText(code, reason),
         <Time iso={since} />,
-        <RowButtons database={database} id={id} />,
+        <RowButtons database={database} id={id} recordKey={key} />,
       ],
     })),
   );

@@ -40,7 +40,7 @@ export function SearchBox({ search, onRepeat }: { readonly search: URLSearchPara
           ref={input}
           type="search"
           aria-label="Record key or business key"
-          placeholder="What happened to… (a key, such as order-42)"
+          placeholder="A key, such as order-42"
           autocomplete="off"
           autocapitalize="off"
           spellcheck={false}

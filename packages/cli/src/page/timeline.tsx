@@ -64,7 +64,7 @@ function Entry({ event }: { readonly event: FoundEvent }): VNode {
         {row && state === 'failed' && (
           <div class="failure">
             <p>{errorText(row.code, row.reason)}</p>
-            <RowButtons database={row.database} id={row.id} />
+            <RowButtons database={row.database} id={row.id} recordKey={key} />
           </div>
         )}
         {state === 'held-back' && <p>It waits until failed row {row?.heldBackBy} is retried or discarded.</p>}
@@ -84,7 +84,7 @@ function Entry({ event }: { readonly event: FoundEvent }): VNode {
               {outcome.state === 'dead-lettered' && (
                 <DeadLetterButtons
                   topic={outcome.position!.topic}
-                  one={{ origin: positionText(position!), group: outcome.group }}
+                  one={{ origin: positionText(position!), group: outcome.group, recordKey: key }}
                 />
               )}
             </div>

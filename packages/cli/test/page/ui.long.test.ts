@@ -125,7 +125,7 @@ test('a poison message, a failed row and a new event type are found by a hostile
   await page.getByRole('dialog').waitFor({ state: 'detached' });
 
   shop.fixBilling();
-  await confirm(page, /^Replay the dead letter/, 'Replayed 1 of 1');
+  await confirm(page, /^Replay the dead letter/, 'Replayed 1 dead letter.');
   await limitInvoices(1_000_000);
   await confirm(page, /^Retry row/, 'The relay will send 1 row again.');
   await shop.deployNewType();
@@ -139,7 +139,7 @@ test('a poison message, a failed row and a new event type are found by a hostile
     { topic: 'orders', key: Buffer.from([0xff, 0]), value: 'no JSON' },
   ]);
   await confirm(page, /^Discard row/, 'Discarded 1 row.');
-  await confirm(page, /^Discard the dead letter/, 'Discarded 1 of 1');
+  await confirm(page, /^Discard the dead letter/, 'Discarded 1 dead letter.');
   await page.getByText('No problems.').waitFor();
   expect(faults).toEqual([]);
 });
