@@ -25,7 +25,8 @@ import type { Driver } from './partition/driver.ts';
 import type { Partition } from './partition/partition.ts';
 import { PartitionFeed } from './partition/partition-feed.ts';
 import { type CommittedOffset, committedOf, lagOf, type PartitionLag } from './partition/partition-lag.ts';
-import type { Parts } from './partition/parts.ts';
+import { AssignmentWait } from './progress/assignment-wait.ts';
+import { EndOffsets } from './progress/end-offsets.ts';
 import { ProgressWatch } from './progress/progress-watch.ts';
 import { Seeker } from './start/seeker.ts';
 import { StartFinder } from './start/start-finder.ts';
@@ -62,7 +63,15 @@ const callerCheckMs = 250;
  */
 export class Consumer implements AsyncDisposable {
   readonly groupId: string;
-  readonly #parts: Parts & ResolvedOptions & { readonly subscription: Subscription };
+  readonly #options: ResolvedOptions;
+  readonly #observer: Observer;
+  readonly #errors: OngoingErrors;
+  readonly #supervisor: Supervisor;
+  readonly #cluster: ClusterView;
+  readonly #coordinator: Coordinator;
+  readonly #subscription: Subscription;
+  /** The assigned partitions by name. */
+  readonly #partitions = new Map<string, Partition>();
   readonly #trace = new HandlerTrace();
   readonly #membership: Membership;
   readonly #seeker: Seeker;
@@ -84,9 +93,9 @@ export class Consumer implements AsyncDisposable {
     given: ResolvedOptions,
     { commits = true, driver }: { readonly commits?: boolean; readonly driver?: Driver } = {},
   ) {
-    const partitions = new Map<string, Partition>();
+    const partitions = this.#partitions;
     const observer = new Observer(given);
-    const errors = new OngoingErrors({ ...given, observer, partitions });
+    const errors = new OngoingErrors({ runtime: given.runtime, observer, partitions });
     const wake = (): void => this.#wakeAll();
     const supervisor = new Supervisor({ runtime: given.runtime, errors, wake, stop: () => void this.close() });
     const options = { ...given, runtime: supervisor.runtime };
@@ -94,47 +103,102 @@ export class Consumer implements AsyncDisposable {
     const cluster = new ClusterView(transport, options.topics);
     const coordinator = new Coordinator(transport, groupId, runtime, options.requestTimeoutMs);
     const subscription = new Subscription({ ...options, cluster, coordinator, observer });
-    const parts = { ...options, observer, errors, supervisor, cluster, coordinator, partitions, subscription, driver };
-    const membership = new Membership(parts);
+    const membership = new Membership({ ...options, cluster, coordinator, driver, subscription });
     this.groupId = groupId;
-    this.#parts = parts;
+    this.#options = options;
+    this.#observer = observer;
+    this.#errors = errors;
+    this.#supervisor = supervisor;
+    this.#cluster = cluster;
+    this.#coordinator = coordinator;
+    this.#subscription = subscription;
     this.#membership = membership;
     this.#changes = new Condition(runtime);
-    this.#fetcher = new Fetcher(parts);
-    this.#starts = new StartFinder(parts);
-    this.#storeWatch = new StoreWatch(parts);
-    const pipeline = createPipeline({ ...parts, options, storeWatch: this.#storeWatch, trace: this.#trace });
-    const intervalMs = commits ? options.commitIntervalMs : null;
-    this.#committer = new Committer({ ...parts, membership, intervalMs, transactions: pipeline.transactionQueue });
+    this.#fetcher = new Fetcher({ options, cluster, errors, observer, partitions, supervisor });
+    this.#starts = new StartFinder({
+      ...options,
+      cluster,
+      coordinator,
+      driver,
+      errors,
+      observer,
+      partitions,
+      supervisor,
+    });
+    const storeWatch = new StoreWatch({ ...options, cluster, errors, observer, partitions });
+    this.#storeWatch = storeWatch;
+    const pipeline = createPipeline({
+      options,
+      cluster,
+      observer,
+      partitions,
+      storeWatch,
+      subscription,
+      trace: this.#trace,
+    });
+    this.#committer = new Committer({
+      groupId,
+      runtime,
+      cluster,
+      coordinator,
+      errors,
+      membership,
+      partitions,
+      supervisor,
+      intervalMs: commits ? options.commitIntervalMs : null,
+      transactions: pipeline.transactionQueue,
+    });
     const onRoom = (): void => this.#fetcher.wake();
     const work = createWork({
-      ...parts,
       options,
+      observer,
+      errors,
       pipeline,
-      unhandled: new UnhandledMessages(parts),
+      unhandled: new UnhandledMessages(runtime, observer, supervisor),
       committer: this.#committer,
       onRoom,
       onInternalError: (error) => supervisor.stop(error),
     });
     this.#assigned = new AssignedPartitions({
-      ...parts,
+      runtime,
+      delays: options.delays,
+      errors,
+      observer,
+      partitions,
+      supervisor,
       committer: this.#committer,
       budget: this.#fetcher.budget,
       work: (partition) => this.#trace.around(driver?.work(new PartitionFeed(partition, onRoom)) ?? work(partition)),
       // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
       onChange: coalesced(() => outsideCallers(() => supervisor.call(wake))),
     });
-    this.#seeker = new Seeker({ ...parts, assigned: this.#assigned });
+    this.#seeker = new Seeker({ ...options, cluster, errors, assigned: this.#assigned });
     this.#group = new GroupLoop({
-      ...parts,
+      ...options,
+      cluster,
+      driver,
+      errors,
       membership,
+      observer,
+      partitions,
+      subscription,
+      supervisor,
       assigned: this.#assigned,
       onJoined: () => {
         this.#changes.notify();
         this.#progress.describeGroupIfWaiting();
       },
     });
-    this.#progress = new ProgressWatch({ ...parts, membership, fetcher: this.#fetcher });
+    this.#progress = new ProgressWatch({
+      runtime,
+      errors,
+      stalls: new OngoingErrors({ runtime, observer, partitions }),
+      partitions,
+      supervisor,
+      fetcher: this.#fetcher,
+      endOffsets: new EndOffsets({ ...options, cluster, supervisor }),
+      assignmentWait: new AssignmentWait({ membership, coordinator }),
+    });
     options.hooks.started({ groupId, health: () => this.health() });
     // Progress within a driver's batch is not visible here.
     const watches = driver === undefined ? [() => this.#progress.run(), () => this.#storeWatch.run()] : [];
@@ -151,12 +215,12 @@ export class Consumer implements AsyncDisposable {
   health(): ConsumerHealth {
     return healthOf({
       state: this.#state,
-      stopReason: this.#parts.supervisor.stopReason,
-      topics: this.#parts.subscription.mainTopics,
+      stopReason: this.#supervisor.stopReason,
+      topics: this.#subscription.mainTopics,
       ...this.#progress.sample(),
-      errors: this.#parts.errors.all,
-      incidents: this.#parts.errors.incidents,
-      wallClockMs: this.#parts.runtime.wallClockMs(),
+      errors: this.#errors.all,
+      incidents: this.#errors.incidents,
+      wallClockMs: this.#options.runtime.wallClockMs(),
     });
   }
 
@@ -175,11 +239,11 @@ export class Consumer implements AsyncDisposable {
     // would collide with the caller's next one.
     const uncommitted = this.#assigned.list.filter(
       ({ commits: { committedTo, initialCount } }) =>
-        committedTo < 0 && (initialCount !== null || this.#parts.transactions),
+        committedTo < 0 && (initialCount !== null || this.#options.transactions),
     );
     if (uncommitted.length === 0) return;
     const committing = outsideCallers(() => this.#committer.commit(uncommitted));
-    await within(commitMaxMs, committing, this.#parts.runtime);
+    await within(commitMaxMs, committing, this.#options.runtime);
   }
 
   /**
@@ -211,9 +275,10 @@ export class Consumer implements AsyncDisposable {
    * those of other members. Offsets in transactions that are still open do not count yet.
    */
   async committed(): Promise<CommittedOffset[]> {
-    await this.#parts.subscription.update();
-    await this.#parts.cluster.refresh();
-    return committedOf(this.#parts, this.#parts.subscription.topics);
+    await this.#subscription.update();
+    await this.#cluster.refresh();
+    const lookup = { groupId: this.#options.groupId, cluster: this.#cluster, coordinator: this.#coordinator };
+    return committedOf(lookup, this.#subscription.topics);
   }
 
   /**
@@ -221,7 +286,8 @@ export class Consumer implements AsyncDisposable {
    * offsets.
    */
   async lag(): Promise<PartitionLag[]> {
-    return lagOf(this.#parts, await this.committed());
+    const { transport, isolation } = this.#options;
+    return lagOf({ transport, isolation, cluster: this.#cluster }, await this.committed());
   }
 
   /**
@@ -233,14 +299,14 @@ export class Consumer implements AsyncDisposable {
     const deadlines = this.#assigned.closeDeadlines;
     const limitMs = this.#timeoutOf(options);
     if (!Number.isNaN(limitMs)) deadlines.limitTo(limitMs);
-    else if (this.#closing === null) deadlines.limitDrainTo(this.#parts.drainTimeoutMs);
+    else if (this.#closing === null) deadlines.limitDrainTo(this.#options.drainTimeoutMs);
     if (this.#closing === null) {
       // Set first: hooks and abort listeners run during the first step, and may call close() again.
       const closed = Promise.withResolvers<void>();
       this.#closing = closed.promise;
       closed.resolve(outsideCallers(() => this.#close()));
     }
-    for (let waitMs = 0; !(await within(waitMs, this.#closing, this.#parts.runtime)); waitMs = callerCheckMs) {
+    for (let waitMs = 0; !(await within(waitMs, this.#closing, this.#options.runtime)); waitMs = callerCheckMs) {
       if (!this.#trace.isAwaitingCaller()) continue;
       // The handler may go on to exit the process.
       const committing = outsideCallers(() => this.#committer.commit(this.#assigned.list));
@@ -257,12 +323,12 @@ export class Consumer implements AsyncDisposable {
     if (this.#isClosed) return 'closed';
     if (this.#closing !== null) return 'closing';
     // During a cooperative rebalance it keeps working on the partitions that it retains.
-    return this.#membership.current.state === 'stable' || this.#parts.partitions.size > 0 ? 'ready' : 'joining';
+    return this.#membership.current.state === 'stable' || this.#partitions.size > 0 ? 'ready' : 'joining';
   }
 
   /** Every partition state change wakes all of them: one that missed a change could stall for ever. */
   #wakeAll(): void {
-    this.#parts.supervisor.watch(this.#starts.locate());
+    this.#supervisor.watch(this.#starts.locate());
     this.#fetcher.wake();
     this.#committer.schedule();
     this.#changes.notify();
@@ -273,7 +339,7 @@ export class Consumer implements AsyncDisposable {
     try {
       checkFields('consumer.close', options, ['timeoutMs']);
     } catch (error) {
-      this.#parts.observer.warn(`${textOf(error)} The consumer closes regardless.`, 'SENDONCE_IGNORED_OPTION');
+      this.#observer.warn(`${textOf(error)} The consumer closes regardless.`, 'SENDONCE_IGNORED_OPTION');
     }
     return Math.max(0, options?.timeoutMs ?? Number.NaN);
   }
@@ -285,16 +351,16 @@ export class Consumer implements AsyncDisposable {
     this.#changes.notify();
     await this.#assigned
       .release(this.#assigned.list, Number.POSITIVE_INFINITY)
-      .catch((error: unknown) => this.#parts.supervisor.report(error));
-    this.#parts.supervisor.close();
+      .catch((error: unknown) => this.#supervisor.report(error));
+    this.#supervisor.close();
     const leaving = this.#membership.leave(Math.min(leaveMaxMs, end.leftMs)).catch((error: unknown) => {
       const what = `Cannot leave the group, so this member's partitions wait until its session expires: ${textOf(error)}`;
-      this.#parts.observer.warn(what, 'SENDONCE_LEAVE_FAILED', { err: error });
+      this.#observer.warn(what, 'SENDONCE_LEAVE_FAILED', { err: error });
     });
     await end.wait(leaving);
-    await end.wait(Promise.allSettled([this.#parts.transport.close(), this.#running]));
+    await end.wait(Promise.allSettled([this.#options.transport.close(), this.#running]));
     this.#isClosed = true;
-    this.#parts.hooks.closed();
+    this.#options.hooks.closed();
   }
 }
 

@@ -1,12 +1,36 @@
+import type { ClusterView } from './cluster/cluster-view.ts';
 import { GroupError } from './group/group-errors.ts';
+import type { Membership } from './group/membership.ts';
 import { nameOf } from './model/topic-partition.ts';
 import { clusterSource, eventLoopSource, groupSource, topicSourceOf } from './observe/error-sources.ts';
+import type { Observer } from './observe/observer.ts';
+import type { OngoingErrors } from './observe/ongoing-errors.ts';
+import type { Supervisor } from './observe/supervisor.ts';
+import type { ResolvedOptions } from './options.ts';
+import type { AssignedPartitions } from './partition/assigned-partitions.ts';
 import type { Driver } from './partition/driver.ts';
+import type { Partition } from './partition/partition.ts';
+import type { Subscription } from './subscription.ts';
 import { backoffMs } from './time/backoff.ts';
 import { Condition } from './time/condition.ts';
-import { type GroupParts, TopicWatch } from './topic-watch.ts';
+import { TopicWatch } from './topic-watch.ts';
 
-type GroupLoopParts = GroupParts & { readonly driver?: Driver | undefined; readonly onJoined: () => void };
+interface Dependencies
+  extends Pick<
+    ResolvedOptions,
+    'runtime' | 'metadataMaxAgeMs' | 'drainTimeoutMs' | 'heartbeatIntervalMs' | 'sessionTimeoutMs'
+  > {
+  readonly assigned: AssignedPartitions;
+  readonly cluster: ClusterView;
+  readonly driver: Driver | undefined;
+  readonly errors: OngoingErrors;
+  readonly membership: Membership;
+  readonly observer: Observer;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly subscription: Subscription;
+  readonly supervisor: Supervisor;
+  readonly onJoined: () => void;
+}
 
 /** Errors that end sooner, as in a coordinator change, are not reported. */
 const graceMs = 10_000;
@@ -20,7 +44,7 @@ const longestRetryMs = 2_000;
  * stops it (rules H1, H5).
  */
 export class GroupLoop {
-  readonly #parts: GroupLoopParts;
+  readonly #deps: Dependencies;
   readonly #topics: TopicWatch;
   readonly #wakeUp: Condition;
   #isClosing = false;
@@ -34,10 +58,10 @@ export class GroupLoop {
   /** When the coordinator last confirmed this membership. */
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(parts: GroupLoopParts) {
-    this.#parts = parts;
-    this.#topics = new TopicWatch({ ...parts, rejoin: () => this.#rejoin() });
-    this.#wakeUp = new Condition(parts.runtime);
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.#topics = new TopicWatch({ ...deps, rejoin: () => this.#rejoin() });
+    this.#wakeUp = new Condition(deps.runtime);
   }
 
   /** Each ends once this and the supervisor are closed, and can be run again after an error. */
@@ -46,7 +70,7 @@ export class GroupLoop {
   }
 
   async #stayInGroup(): Promise<void> {
-    const { errors, onJoined, runtime, sessionTimeoutMs, supervisor } = this.#parts;
+    const { errors, onJoined, runtime, sessionTimeoutMs, supervisor } = this.#deps;
     for (let failures = 0; this.#mayJoin; ) {
       if (this.#fencedBy !== null) {
         errors.failed(groupSource, this.#fencedBy);
@@ -78,7 +102,7 @@ export class GroupLoop {
 
   /** A closing member still completes a join that it has begun: until then it sends no heartbeats, and its commits may be rejected. */
   get #mayJoin(): boolean {
-    const { membership, partitions } = this.#parts;
+    const { membership, partitions } = this.#deps;
     const { state } = membership.current;
     return !this.#isClosing || (partitions.size > 0 && (state === 'joining' || state === 'syncing'));
   }
@@ -86,9 +110,9 @@ export class GroupLoop {
   /** Joins the group and applies the assignment. */
   async #join(): Promise<void> {
     const { assigned, cluster, drainTimeoutMs, errors, membership, observer, partitions, runtime, subscription } =
-      this.#parts;
+      this.#deps;
     this.#isRejoinDue = false;
-    if (this.#parts.driver !== undefined) await this.#awaitDriver(this.#parts.driver);
+    if (this.#deps.driver !== undefined) await this.#awaitDriver(this.#deps.driver);
     else if (!membership.current.keepsPartitions) await assigned.release(assigned.list, drainTimeoutMs);
     if (subscription.hasPatterns) await this.#topics.matchBeforeJoin();
     if (!this.#mayJoin) return;
@@ -117,7 +141,7 @@ export class GroupLoop {
 
   /** Without a time limit: a driver's handlers commit by themselves, and must not do that in a later generation. */
   async #awaitDriver(driver: Driver): Promise<void> {
-    const { assigned } = this.#parts;
+    const { assigned } = this.#deps;
     await assigned.release(assigned.list, Number.POSITIVE_INFINITY);
     await driver.beforeJoin();
     // Heartbeats have kept reporting the rebalance that it is about to join.
@@ -127,7 +151,7 @@ export class GroupLoop {
   /** Sends heartbeats, independently of handlers. */
   async #sendHeartbeats(): Promise<void> {
     const { assigned, drainTimeoutMs, errors, heartbeatIntervalMs, membership, runtime, sessionTimeoutMs, supervisor } =
-      this.#parts;
+      this.#deps;
     for (let failures = 0; !supervisor.isClosed; ) {
       // A failed heartbeat is retried early: a new coordinator may have a rebalance pending.
       const pauseMs = failures === 0 ? heartbeatIntervalMs : backoffMs(failures, heartbeatIntervalMs, runtime);
@@ -170,23 +194,23 @@ export class GroupLoop {
    * with the old epoch are rejected.
    */
   #updateEpoch(): void {
-    const generationId = this.#parts.membership.current.generation;
-    for (const partition of this.#parts.assigned.list) partition.confirmOwner({ ...partition.group, generationId });
+    const generationId = this.#deps.membership.current.generation;
+    for (const partition of this.#deps.assigned.list) partition.confirmOwner({ ...partition.group, generationId });
   }
 
   /** Whether the coordinator has not confirmed this membership for `ms`. */
   #isUnconfirmedFor(ms: number): boolean {
-    return this.#parts.runtime.monotonicMs() - this.#confirmedAtMs >= ms;
+    return this.#deps.runtime.monotonicMs() - this.#confirmedAtMs >= ms;
   }
 
   #hold(): void {
-    for (const partition of this.#parts.assigned.list) partition.hold();
+    for (const partition of this.#deps.assigned.list) partition.hold();
   }
 
   #wasFrozen(lateMs: number): void {
     this.#hold();
-    this.#parts.observer.event({ type: 'frozen', durationMs: lateMs });
-    this.#parts.errors.happened(
+    this.#deps.observer.event({ type: 'frozen', durationMs: lateMs });
+    this.#deps.errors.happened(
       eventLoopSource,
       `The event loop was blocked for ${(lateMs / 1_000).toFixed(1)} s, longer than sessionTimeoutMs, so this consumer's partitions may have been reassigned. Move CPU-heavy handlers to a worker thread.`,
       'SENDONCE_CONSUMER_FROZEN',
@@ -197,7 +221,7 @@ export class GroupLoop {
     if (!(error instanceof GroupError)) return;
     const isOut = error.action === 'lost' || error.action === 'fenced';
     if (error.action === 'fenced') this.#fencedBy = error;
-    if (isOut) this.#parts.assigned.lose(error.message);
+    if (isOut) this.#deps.assigned.lose(error.message);
     if (isOut || error.action === 'rejoin') this.#rejoin();
   }
 

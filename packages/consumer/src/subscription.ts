@@ -6,7 +6,8 @@ import type { Observer } from './observe/observer.ts';
 import type { ResolvedOptions } from './options.ts';
 import { committedOffsets } from './partition/start-offsets.ts';
 
-interface SubscriptionParts extends ResolvedOptions {
+interface Dependencies
+  extends Pick<ResolvedOptions, 'groupId' | 'transport' | 'topics' | 'patterns' | 'delays' | 'from' | 'onFailure'> {
   readonly cluster: ClusterView;
   readonly coordinator: Coordinator;
   readonly observer: Observer;
@@ -14,7 +15,7 @@ interface SubscriptionParts extends ResolvedOptions {
 
 /** The topics that the consumer reads: those that it names, its retry topics, and those that currently match its patterns. */
 export class Subscription implements SubscribedTopics {
-  readonly #parts: SubscriptionParts;
+  readonly #deps: Dependencies;
   /** Dead-letter topics, which no pattern matches. */
   readonly #excluded = new Set<string>();
   #matched: ReadonlySet<string> = new Set();
@@ -22,21 +23,21 @@ export class Subscription implements SubscribedTopics {
   #initial: ReadonlySet<string> | null = null;
   #updating: Promise<void> | null = null;
 
-  constructor(parts: SubscriptionParts) {
-    this.#parts = parts;
-    if (parts.onFailure.deadLetterTopic !== undefined) this.#excluded.add(parts.onFailure.deadLetterTopic);
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    if (deps.onFailure.deadLetterTopic !== undefined) this.#excluded.add(deps.onFailure.deadLetterTopic);
   }
 
   get topics(): readonly string[] {
-    return [...this.#parts.topics, ...this.#matched];
+    return [...this.#deps.topics, ...this.#matched];
   }
 
   get mainTopics(): readonly string[] {
-    return this.topics.filter((topic) => !this.#parts.delays.some((delay) => delay.topic === topic));
+    return this.topics.filter((topic) => !this.#deps.delays.some((delay) => delay.topic === topic));
   }
 
   get hasPatterns(): boolean {
-    return this.#parts.patterns.length > 0;
+    return this.#deps.patterns.length > 0;
   }
 
   /** Whether the patterns have been matched at least once. */
@@ -46,7 +47,7 @@ export class Subscription implements SubscribedTopics {
 
   /** Whether only a pattern subscribes to the topic. */
   isMatched(topic: string): boolean {
-    return !this.#parts.topics.includes(topic);
+    return !this.#deps.topics.includes(topic);
   }
 
   /** Matches the patterns against the cluster's topics. Concurrent callers share one request. */
@@ -63,7 +64,7 @@ export class Subscription implements SubscribedTopics {
     if (this.#excluded.has(topic)) return;
     this.#excluded.add(topic);
     this.#match([...this.#matched]);
-    this.#parts.observer.warn(
+    this.#deps.observer.warn(
       `Topic "${topic}" matches a pattern, but holds dead letters of this group, so it is not read. Set the deadLetterTopic property of onFailure, or narrow the pattern. To read it all the same, name it in topics.`,
       'SENDONCE_DEAD_LETTERS_MATCHED',
       { topic },
@@ -71,14 +72,14 @@ export class Subscription implements SubscribedTopics {
   }
 
   async #update(): Promise<void> {
-    const { transport, patterns } = this.#parts;
+    const { transport, patterns } = this.#deps;
     const found = await matchingTopics(transport, patterns);
     const wasEmpty = this.isKnown && this.#matched.size === 0;
     this.#initial ??= new Set(await this.#initialOf(found));
     this.#match(found);
     if (wasEmpty || this.mainTopics.length > 0) return;
     const what = `No topic matches ${patterns.join(' or ')} yet. Check the pattern, and this user's Describe ACLs.`;
-    this.#parts.observer.warn(what, 'SENDONCE_NO_MATCHING_TOPIC');
+    this.#deps.observer.warn(what, 'SENDONCE_NO_MATCHING_TOPIC');
   }
 
   /**
@@ -86,7 +87,7 @@ export class Subscription implements SubscribedTopics {
    * running. That cannot be determined later, since the members of a new group commit one topic after another.
    */
   async #initialOf(found: readonly string[]): Promise<readonly string[]> {
-    const { coordinator, from, groupId } = this.#parts;
+    const { coordinator, from, groupId } = this.#deps;
     if (from === 'earliest') return found;
     const commits = await committedOffsets({ coordinator, groupId }, 'all');
     const committed = new Set(Array.from(commits.values(), ({ topic }) => topic));
@@ -97,6 +98,6 @@ export class Subscription implements SubscribedTopics {
     const matched = found.filter((topic) => this.isMatched(topic) && !this.#excluded.has(topic));
     this.#matched = new Set(matched);
     const created = matched.filter((topic) => !this.#initial?.has(topic));
-    this.#parts.cluster.subscribe(this.topics, created);
+    this.#deps.cluster.subscribe(this.topics, created);
   }
 }

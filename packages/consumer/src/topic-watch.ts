@@ -1,22 +1,28 @@
 import { SendonceError, within } from '@sendonce/kafka-protocol/common';
+import type { ClusterView } from './cluster/cluster-view.ts';
 import type { Membership } from './group/membership.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import { clusterSource, topicSourceOf } from './observe/error-sources.ts';
+import type { Observer } from './observe/observer.ts';
+import type { OngoingErrors } from './observe/ongoing-errors.ts';
+import type { Supervisor } from './observe/supervisor.ts';
 import type { ResolvedOptions } from './options.ts';
 import type { AssignedPartitions } from './partition/assigned-partitions.ts';
-import type { Parts } from './partition/parts.ts';
+import type { Partition } from './partition/partition.ts';
 import type { Subscription } from './subscription.ts';
 import { Condition } from './time/condition.ts';
 
-export interface GroupParts
-  extends Parts,
-    Pick<ResolvedOptions, 'drainTimeoutMs' | 'heartbeatIntervalMs' | 'sessionTimeoutMs'> {
-  readonly membership: Membership;
-  readonly subscription: Subscription;
+interface Dependencies extends Pick<ResolvedOptions, 'runtime' | 'metadataMaxAgeMs'> {
   readonly assigned: AssignedPartitions;
+  readonly cluster: ClusterView;
+  readonly errors: OngoingErrors;
+  readonly membership: Membership;
+  readonly observer: Observer;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly subscription: Subscription;
+  readonly supervisor: Supervisor;
+  readonly rejoin: () => void;
 }
-
-type TopicWatchParts = GroupParts & { readonly rejoin: () => void };
 
 /** Errors that end sooner are not reported. */
 const graceMs = 10_000;
@@ -27,22 +33,22 @@ const matchMaxMs = 1_000;
 
 /** Follows the topics' metadata, and has the member rejoin or partitions replaced when topics or the cluster change. */
 export class TopicWatch {
-  readonly #parts: TopicWatchParts;
+  readonly #deps: Dependencies;
   readonly #due: Condition;
   /** The topics that are reported as unreadable. */
   #unreadable: readonly string[] = [];
   #clusterId: string | undefined;
 
-  constructor(parts: TopicWatchParts) {
-    this.#parts = parts;
-    this.#due = new Condition(parts.runtime);
-    parts.cluster.onUpdate(() => this.#compare());
-    parts.supervisor.onClose(() => this.#due.notify());
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.#due = new Condition(deps.runtime);
+    deps.cluster.onUpdate(() => this.#compare());
+    deps.supervisor.onClose(() => this.#due.notify());
   }
 
   /** Another member may have started the rebalance for a new topic. Subscribing to it now saves a second one. */
   async matchBeforeJoin(): Promise<void> {
-    const { cluster, runtime, subscription } = this.#parts;
+    const { cluster, runtime, subscription } = this.#deps;
     const updating = subscription.update();
     if (!subscription.isKnown) await updating;
     else await within(matchMaxMs, Promise.allSettled([updating]), runtime);
@@ -52,7 +58,7 @@ export class TopicWatch {
 
   /** Refreshes at once if a topic is missing, or may have changed since the assignment that a static leader inherited. */
   watchGroupTopics(): void {
-    const { cluster, membership } = this.#parts;
+    const { cluster, membership } = this.#deps;
     const { assignedCounts } = membership.current;
     cluster.watch(assignedCounts.keys());
     const known = cluster.partitionCounts;
@@ -64,7 +70,7 @@ export class TopicWatch {
    * extended or deleted.
    */
   async run(): Promise<void> {
-    const { cluster, errors, membership, metadataMaxAgeMs, rejoin, subscription, supervisor } = this.#parts;
+    const { cluster, errors, membership, metadataMaxAgeMs, rejoin, subscription, supervisor } = this.#deps;
     for (let waitMs = 0; !supervisor.isClosed; ) {
       if (waitMs > 0) await this.#due.wait(waitMs);
       if (supervisor.isClosed) return;
@@ -94,13 +100,13 @@ export class TopicWatch {
 
   /** Call after each join, with the member's full assignment. */
   confirmAssignment(assignment: readonly TopicPartition[]): void {
-    for (const each of assignment) this.#parts.partitions.get(nameOf(each))?.confirmAssignment();
+    for (const each of assignment) this.#deps.partitions.get(nameOf(each))?.confirmAssignment();
     this.#compare();
   }
 
   /** Reports unreadable topics, and returns whether there are any. */
   #reportTopicErrors(): boolean {
-    const { cluster, errors, subscription } = this.#parts;
+    const { cluster, errors, subscription } = this.#deps;
     const { faults } = cluster;
     // A deleted topic no longer matches a pattern.
     const subscribed = new Set(subscription.topics);
@@ -115,7 +121,7 @@ export class TopicWatch {
 
   /** Binds each assigned partition to one incarnation of its topic, and replaces it when the topic or the cluster is another one. */
   #compare(): void {
-    const { assigned, cluster, membership, rejoin } = this.#parts;
+    const { assigned, cluster, membership, rejoin } = this.#deps;
     const from = this.#clusterId;
     this.#clusterId = cluster.clusterId;
     for (const partition of assigned.list) {
@@ -132,7 +138,7 @@ export class TopicWatch {
   }
 
   #clusterChanged(from: string, to: string): void {
-    const { errors, observer, rejoin } = this.#parts;
+    const { errors, observer, rejoin } = this.#deps;
     rejoin();
     observer.event({ type: 'cluster-changed', from, to });
     errors.happened(

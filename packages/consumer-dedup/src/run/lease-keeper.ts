@@ -7,17 +7,13 @@ import { businessKeysOf, type Claim, type LeaseCalls } from './lease-calls.ts';
 /** Renewing this often allows two failed renewals before a lease expires. */
 const renewalsPerLease = 3;
 
-export interface LeaseParts {
-  readonly calls: LeaseCalls;
-  readonly settings: Settings;
-}
-
 /**
  * Renews the leases of one claim request. Aborts the signal if a lease was taken over, or if the
  * store has been unreachable for so long that one may have been.
  */
 export class LeaseKeeper {
-  readonly #parts: LeaseParts;
+  readonly #calls: LeaseCalls;
+  readonly #settings: Settings;
   readonly #claims: readonly Claim[];
   readonly #abort = new AbortController();
   /** Measured from before the request was sent, so never later than the expiry in the store. */
@@ -25,10 +21,11 @@ export class LeaseKeeper {
   #timer: NodeJS.Timeout;
   #isStopped = false;
 
-  constructor(parts: LeaseParts, claims: readonly Claim[], claimSentMs: number) {
-    this.#parts = parts;
+  constructor(calls: LeaseCalls, settings: Settings, claims: readonly Claim[], claimSentMs: number) {
+    this.#calls = calls;
+    this.#settings = settings;
     this.#claims = claims;
-    this.#heldUntilMs = claimSentMs + parts.settings.leaseMs;
+    this.#heldUntilMs = claimSentMs + settings.leaseMs;
     this.#timer = this.#schedule();
   }
 
@@ -45,7 +42,7 @@ export class LeaseKeeper {
     const untilEndMs = Math.max(0, this.#heldUntilMs - performance.now());
     // A renewal that fails, for whatever reason, is repeated until the lease expires.
     const renew = (): void => void this.#renew().catch(() => {});
-    const timer = setTimeoutAfterIo(Math.min(this.#parts.settings.leaseMs / renewalsPerLease, untilEndMs), renew);
+    const timer = setTimeoutAfterIo(Math.min(this.#settings.leaseMs / renewalsPerLease, untilEndMs), renew);
     // The handler keeps the process alive, or nothing should.
     return timer.unref();
   }
@@ -56,15 +53,15 @@ export class LeaseKeeper {
     if (sentMs >= this.#heldUntilMs) return this.#lose(this.#claims.filter(({ isFinished }) => !isFinished));
     // The next renewal does not wait for a response that may never come.
     this.#timer = this.#schedule();
-    const responses = await this.#parts.calls.renew(this.#claims);
+    const responses = await this.#calls.renew(this.#claims);
     this.#lose(this.#claims.filter(({ isFinished }, index) => responses[index] !== true && !isFinished));
-    this.#heldUntilMs = Math.max(this.#heldUntilMs, sentMs + this.#parts.settings.leaseMs);
+    this.#heldUntilMs = Math.max(this.#heldUntilMs, sentMs + this.#settings.leaseMs);
   }
 
   #lose(lost: readonly Claim[]): void {
     if (this.#isStopped || lost.length === 0) return;
     this.stop();
-    const { namespace, hooks } = this.#parts.settings;
+    const { namespace, hooks } = this.#settings;
     callHook(hooks, hooks.onLeaseLost, () => ({ namespace, keys: businessKeysOf(lost) }));
     this.#abort.abort(
       new LeaseLostError(

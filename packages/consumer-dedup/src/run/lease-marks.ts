@@ -1,6 +1,6 @@
 import { DedupConfigError } from '../model/errors.ts';
-import type { Claim } from './lease-calls.ts';
-import type { LeaseParts } from './lease-keeper.ts';
+import type { Settings } from '../options.ts';
+import type { Claim, LeaseCalls } from './lease-calls.ts';
 import { encodeResult } from './runner.ts';
 
 /** What one call of a batch handler marks as done. Marks that are made while a request is in flight share the next one. */
@@ -9,15 +9,17 @@ export class LeaseMarks {
   readonly results = new Map<Claim, unknown>();
   /** What `markDone` has thrown for a result: the handler has not reached its other messages then. */
   readonly errors = new Set<unknown>();
-  readonly #parts: LeaseParts;
+  readonly #calls: LeaseCalls;
+  readonly #settings: Settings;
   readonly #byMessage: ReadonlyMap<unknown, Claim>;
   readonly #queued: Claim[] = [];
   #sent: Promise<void> = Promise.resolve();
   #isStoreDown = false;
   #isEnded = false;
 
-  constructor(parts: LeaseParts, claims: readonly Claim[]) {
-    this.#parts = parts;
+  constructor(calls: LeaseCalls, settings: Settings, claims: readonly Claim[]) {
+    this.#calls = calls;
+    this.#settings = settings;
     this.#byMessage = new Map(claims.map((claim) => [claim.group.message, claim]));
   }
 
@@ -37,7 +39,7 @@ export class LeaseMarks {
     this.results.set(claim, result);
     if (this.#queued.push(claim) === 1) this.#sent = this.#sent.then(() => this.#send());
     try {
-      if (this.#parts.settings.keepResult) claim.result = encodeResult(result);
+      if (this.#settings.keepResult) claim.result = encodeResult(result);
     } catch (error) {
       this.errors.add(error);
       throw error;
@@ -49,7 +51,7 @@ export class LeaseMarks {
     const claims = this.#queued.splice(0);
     // The runner sends the rest when the handler has ended: each mark would otherwise wait for its own timeout.
     if (this.#isStoreDown) return;
-    await this.#parts.calls.complete(claims).catch(() => {
+    await this.#calls.complete(claims).catch(() => {
       this.#isStoreDown = true;
     });
   }

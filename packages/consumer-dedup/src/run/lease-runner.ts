@@ -9,7 +9,7 @@ import type { Settings } from '../options.ts';
 import { type Found, failed, type GroupOutcome, type KeyGroup, repeatOf } from './batch-plan.ts';
 import { callHandler } from './handler-call.ts';
 import { businessKeysOf, type Claim, claimOf, LeaseCalls } from './lease-calls.ts';
-import { LeaseKeeper, type LeaseParts } from './lease-keeper.ts';
+import { LeaseKeeper } from './lease-keeper.ts';
 import { LeaseMarks } from './lease-marks.ts';
 import { callsOf, HeldBack } from './lease-order.ts';
 import { encodeResult, type Job, type Runner } from './runner.ts';
@@ -27,14 +27,16 @@ interface Failure {
 
 /** Claim under a lease, run the handler while renewing it, mark as done (rule D4). */
 export class LeaseRunner implements Runner<Context> {
-  readonly #parts: LeaseParts;
+  readonly #calls: LeaseCalls;
+  readonly #settings: Settings;
 
   constructor(store: LeaseStore, settings: Settings) {
-    this.#parts = { calls: new LeaseCalls(store, settings), settings };
+    this.#calls = new LeaseCalls(store, settings);
+    this.#settings = settings;
   }
 
   run<M, R>(job: Job<M, R, Context>): Promise<Found<M, R>> {
-    return new LeaseRun(this.#parts, job).run() as Promise<Found<M, R>>;
+    return new LeaseRun(this.#calls, this.#settings, job).run() as Promise<Found<M, R>>;
   }
 }
 
@@ -42,7 +44,8 @@ const warnedOfRepeats = new WeakSet<Settings>();
 
 /** One job, until each of its groups has an outcome. */
 class LeaseRun {
-  readonly #parts: LeaseParts;
+  readonly #calls: LeaseCalls;
+  readonly #settings: Settings;
   readonly #job: Job<unknown, unknown, Context>;
   readonly #found: Found<unknown, unknown> = new Map();
   /** The groups that another consumer held at the last claim, with their remaining lease time in milliseconds. */
@@ -50,8 +53,9 @@ class LeaseRun {
   /** Claims that were released without reaching the handler, which the store counts as attempts too. */
   #unused: Map<Group, number> | null = null;
 
-  constructor(parts: LeaseParts, job: Job<unknown, unknown, Context>) {
-    this.#parts = parts;
+  constructor(calls: LeaseCalls, settings: Settings, job: Job<unknown, unknown, Context>) {
+    this.#calls = calls;
+    this.#settings = settings;
     this.#job = job;
   }
 
@@ -60,7 +64,7 @@ class LeaseRun {
     const { groups, isolate } = this.#job;
     let [open, requested] = [groups, groups];
     let sentMs = performance.now();
-    const deadlineMs = sentMs + this.#parts.settings.waitMs;
+    const deadlineMs = sentMs + this.#settings.waitMs;
     for (let pollMs = firstPollMs; ; pollMs = Math.min(2 * pollMs, maxPollMs)) {
       const claims = await this.#claim(open, requested);
       const failure = claims.length === 0 ? null : await this.#handle(claims, sentMs);
@@ -91,7 +95,8 @@ class LeaseRun {
 
   /** Claims `requested`, a subset of `open`. Resolves with the claims whose turn it is. */
   async #claim(open: readonly Group[], requested: readonly Group[]): Promise<readonly Claim[]> {
-    const { calls, settings } = this.#parts;
+    const calls = this.#calls;
+    const settings = this.#settings;
     const { namespace, hooks } = settings;
     let responses: Awaited<ReturnType<LeaseStore['claim']>>;
     try {
@@ -128,7 +133,7 @@ class LeaseRun {
 
   /** Resolves with the failure after which no other message is handled, if any. */
   async #handle(claims: readonly Claim[], claimSentMs: number): Promise<Failure | null> {
-    const keeper = new LeaseKeeper(this.#parts, claims, claimSentMs);
+    const keeper = new LeaseKeeper(this.#calls, this.#settings, claims, claimSentMs);
     try {
       const calls = callsOf(claims, ({ group, lease }) => lease.attempt > 1 + (this.#unused?.get(group) ?? 0));
       const failure = await this.#invokeEach(calls, keeper.signal);
@@ -164,8 +169,9 @@ class LeaseRun {
 
   /** Runs the handler and completes what is done. Resolves with what it threw, unless all is done. */
   async #invoke(claims: readonly Claim[], signal: AbortSignal): Promise<Failure | null> {
-    const { calls, settings } = this.#parts;
-    const marks = this.#job.isBatch ? new LeaseMarks(this.#parts, claims) : null;
+    const calls = this.#calls;
+    const settings = this.#settings;
+    const marks = this.#job.isBatch ? new LeaseMarks(this.#calls, this.#settings, claims) : null;
     const fences = claims.map(({ fence }) => fence);
     const attempts = claims.map(({ lease }) => lease.attempt);
     const groups = claims.map(({ group }) => group);
@@ -208,11 +214,11 @@ class LeaseRun {
   #giveUp(claims: readonly Claim[], { reason, cause }: Failure): Promise<void> {
     const open = claims.filter(({ group }) => !this.#found.has(group));
     for (const { group } of open) this.#found.set(group, failed(group, reason, cause));
-    return this.#parts.calls.release(open);
+    return this.#calls.release(open);
   }
 
   #reportThrown(claims: readonly Claim[], markedCount: number, error: unknown): void {
-    const { settings } = this.#parts;
+    const settings = this.#settings;
     const { namespace, hooks } = settings;
     const details = { ...claims[0]!.group.source, err: error };
     if (markedCount === claims.length) {

@@ -3,7 +3,7 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { withTimeout } from '@sendonce/postgres';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { Claim } from './lease-calls.ts';
-import { LeaseKeeper, type LeaseParts } from './lease-keeper.ts';
+import { LeaseKeeper } from './lease-keeper.ts';
 
 /** Resolves in the very turn in which a response has come to lie in the socket, with what resolves when it is read. */
 async function responseInSocket(): Promise<{ readonly read: Promise<unknown> }> {
@@ -53,7 +53,7 @@ test('D4: nor is a lease lost whose renewal was acknowledged', async () => {
   };
   const claim = { key: Buffer.from('a'), fence: 1, group: {} } as Claim;
   const settings = { leaseMs, hooks: { onLeaseLost: () => ended.resolve('lost') } };
-  const keeper = new LeaseKeeper({ calls: { renew }, settings } as unknown as LeaseParts, [claim], performance.now());
+  const keeper = new LeaseKeeper({ renew } as never, settings as never, [claim], performance.now());
   vi.advanceTimersByTime(30);
   expect(await ended.promise).toBe('renewed again');
   keeper.stop();

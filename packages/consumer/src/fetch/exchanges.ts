@@ -1,6 +1,9 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { Observer } from '../observe/observer.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
 import { BrokerState } from './broker-state.ts';
 import { backlogWaitMs, type PlannedFetch } from './fetch-plan.ts';
 import {
@@ -14,7 +17,18 @@ import { type FetchTarget, isIncremental, sessionErrors, withoutSession } from '
 import type { Attempt, FetchState } from './fetch-state.ts';
 import { lateAfterMs, type Recovery } from './recovery.ts';
 
-interface ExchangeParts extends Parts {
+export interface ExchangeOptions {
+  readonly runtime: Runtime;
+  readonly transport: ProtocolTransport;
+  readonly isolation: 'read_committed' | 'read_uncommitted';
+  readonly rack: string | undefined;
+  readonly requestTimeoutMs: number | undefined;
+  readonly metadataMaxAgeMs: number;
+}
+
+interface Dependencies extends ExchangeOptions {
+  readonly observer: Observer;
+  readonly supervisor: Supervisor;
   readonly recovery: Recovery;
   readonly onEnded: () => void;
 }
@@ -31,14 +45,14 @@ const withoutRackMs = 30_000;
 
 /** Sends the fetcher's requests, and applies their responses to the partitions. */
 export class Exchanges {
-  readonly #parts: ExchangeParts;
+  readonly #deps: Dependencies;
   readonly #brokers = new Map<number, BrokerState>();
   /** Counts the times that a partition got records. */
   #served = 0;
   readonly #filled: Partition[] = [];
 
-  constructor(parts: ExchangeParts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   brokerOf(brokerId: number): BrokerState {
@@ -56,7 +70,7 @@ export class Exchanges {
 
   /** Asks a new leader whether it has the partitions' positions (KIP-320). Does nothing if no connection is free. */
   validate(brokerId: number, states: readonly FetchState[]): void {
-    const { recovery, supervisor, transport } = this.#parts;
+    const { recovery, supervisor, transport } = this.#deps;
     const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
       const leaders = states.map(({ leader }) => leader);
       const queries = states.map(({ partition: { topic, partition, fetching }, leader }) => ({
@@ -77,7 +91,7 @@ export class Exchanges {
   fetch(planned: PlannedFetch<FetchState>): void {
     const states = planned.partitions.map(({ candidate }) => candidate);
     const exchange = this.#exchange(planned, states, (attempts, options) => this.#fetch(planned, attempts, options));
-    this.#parts.supervisor.watch(exchange);
+    this.#deps.supervisor.watch(exchange);
   }
 
   /** Runs one request on a free connection, with its timeout. Never rejects. */
@@ -86,7 +100,7 @@ export class Exchanges {
     states: readonly FetchState[],
     request: (attempts: readonly Attempt[], options: RequestOptions) => Promise<void>,
   ): Promise<void> {
-    const { onEnded, recovery, requestTimeoutMs, runtime } = this.#parts;
+    const { onEnded, recovery, requestTimeoutMs, runtime } = this.#deps;
     const broker = this.brokerOf(use.brokerId);
     const sentAtMs = runtime.monotonicMs();
     const connection = broker.acquire(use, sentAtMs);
@@ -125,7 +139,7 @@ export class Exchanges {
     attempts: readonly Attempt[],
     options: RequestOptions,
   ): Promise<void> {
-    const { isolation, rack = '', recovery, runtime, transport } = this.#parts;
+    const { isolation, rack = '', recovery, runtime, transport } = this.#deps;
     const { brokerId, maxWaitMs, minBytes, maxBytes } = planned;
     const broker = this.brokerOf(brokerId);
     const targets = planned.partitions.map(({ candidate, maxBytes, reservedBytes }, index): Requested => {
@@ -175,7 +189,7 @@ export class Exchanges {
   }
 
   #apply(targets: readonly Requested[], response: FetchResponse, isIncremental: boolean, maxWaitMs: number): void {
-    const { recovery, runtime } = this.#parts;
+    const { recovery, runtime } = this.#deps;
     const nowMs = runtime.monotonicMs();
     const withoutBatches: (readonly [Requested, PartitionResponse])[] = [];
     let hadBatches = false;
@@ -222,7 +236,7 @@ export class Exchanges {
 
   #noteOffsets({ partition }: FetchState, response: PartitionResponse, nowMs: number): void {
     const { highWatermark, lastStableOffset } = response;
-    const isStableOnly = this.#parts.isolation === 'read_committed' && lastStableOffset >= 0n;
+    const isStableOnly = this.#deps.isolation === 'read_committed' && lastStableOffset >= 0n;
     const readableTo = Number(isStableOnly ? lastStableOffset : highWatermark);
     partition.fetching.noteEnds({ highWatermark: Number(highWatermark), readableTo }, nowMs);
   }
@@ -231,13 +245,13 @@ export class Exchanges {
     partition.confirmTopic(nowMs);
     // The position is in this leader's log, so the next leader can validate it even if no record comes.
     partition.fetching.epochs.assume(partition.fetching.validatedBy?.epoch ?? -1);
-    this.#parts.recovery.succeeded(partition);
+    this.#deps.recovery.succeeded(partition);
   }
 
   /** The leader is asked again after `metadataMaxAgeMs`, since the follower may fall behind. */
   #followRedirect({ state, brokerId }: Attempt, preferred: number): void {
     if (preferred < 0 || preferred === brokerId || brokerId !== state.leader.brokerId) return;
-    state.replica = { brokerId: preferred, untilMs: this.#parts.runtime.monotonicMs() + this.#parts.metadataMaxAgeMs };
+    state.replica = { brokerId: preferred, untilMs: this.#deps.runtime.monotonicMs() + this.#deps.metadataMaxAgeMs };
   }
 
   #failAll(attempts: readonly Attempt[], atLeader: (state: FetchState) => void): void {
@@ -251,12 +265,12 @@ export class Exchanges {
       return;
     }
     state.replica = null;
-    this.brokerOf(state.leader.brokerId).withoutRackUntilMs = this.#parts.runtime.monotonicMs() + withoutRackMs;
+    this.brokerOf(state.leader.brokerId).withoutRackUntilMs = this.#deps.runtime.monotonicMs() + withoutRackMs;
   }
 
   #reportThrottle(brokerId: number, throttleMs: number): void {
-    this.#parts.observer.event({ type: 'throttled', brokerId, throttleMs });
-    this.#parts.observer.warn(
+    this.#deps.observer.event({ type: 'throttled', brokerId, throttleMs });
+    this.#deps.observer.warn(
       `Broker ${brokerId} throttles this consumer for ${throttleMs} ms because it exceeds a quota (consumer_byte_rate or request_percentage). It continues at the allowed rate; raise the quota if lag grows.`,
       'SENDONCE_THROTTLED',
     );

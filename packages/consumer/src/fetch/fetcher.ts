@@ -1,9 +1,13 @@
 import type { TimerHandle } from '@sendonce/kafka-protocol/common';
-import { MemoryBudget } from '../partition/memory-budget.ts';
+import type { ClusterView } from '../cluster/cluster-view.ts';
+import { fetchSourceOf } from '../observe/error-sources.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
+import { MemoryBudget, type MemoryLimits } from '../partition/memory-budget.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
-import { Exchanges } from './exchanges.ts';
-import { type Connections, planFetches } from './fetch-plan.ts';
+import { type ExchangeOptions, Exchanges } from './exchanges.ts';
+import { type Connections, type PlanOptions, planFetches } from './fetch-plan.ts';
 import { type FetchFacts, FetchState } from './fetch-state.ts';
 import { Recovery } from './recovery.ts';
 
@@ -14,9 +18,18 @@ import { Recovery } from './recovery.ts';
 const poolStuckAfterMs = 2_000;
 const evictEveryMs = 500;
 
+interface Dependencies {
+  readonly options: MemoryLimits & PlanOptions & ExchangeOptions;
+  readonly cluster: ClusterView;
+  readonly errors: OngoingErrors;
+  readonly observer: Observer;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly supervisor: Supervisor;
+}
+
 /** Finds the partitions that can be fetched, has the scheduler plan their requests, and sends those (rule H7). */
 export class Fetcher {
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   readonly budget: MemoryBudget;
   readonly #recovery: Recovery;
   readonly #exchanges: Exchanges;
@@ -27,23 +40,24 @@ export class Fetcher {
   #poolExhaustedAtMs: number | null = null;
   #isScheduled = false;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    const { options, cluster, errors, observer, supervisor } = deps;
+    this.#deps = deps;
     const wake = (): void => this.wake();
-    this.budget = new MemoryBudget(parts, wake);
-    this.#recovery = new Recovery({ ...parts, onRetry: wake });
-    this.#exchanges = new Exchanges({ ...parts, recovery: this.#recovery, onEnded: wake });
-    parts.cluster.onUpdate(wake);
-    parts.supervisor.onClose(() => this.#wakeIn(Number.POSITIVE_INFINITY));
+    this.budget = new MemoryBudget(options, wake);
+    this.#recovery = new Recovery({ runtime: options.runtime, cluster, errors, supervisor, onRetry: wake });
+    this.#exchanges = new Exchanges({ ...options, observer, supervisor, recovery: this.#recovery, onEnded: wake });
+    cluster.onUpdate(wake);
+    supervisor.onClose(() => this.#wakeIn(Number.POSITIVE_INFINITY));
   }
 
   /** Call when partitions, their buffers or their leaders change. Calls in one event-loop turn are coalesced. */
   wake(): void {
-    if (this.#isScheduled || this.#parts.supervisor.isClosed) return;
+    if (this.#isScheduled || this.#deps.supervisor.isClosed) return;
     this.#isScheduled = true;
-    this.#parts.runtime.endOfTurn(() => {
+    this.#deps.options.runtime.endOfTurn(() => {
       this.#isScheduled = false;
-      if (!this.#parts.supervisor.isClosed) this.#dispatch();
+      if (!this.#deps.supervisor.isClosed) this.#dispatch();
     });
   }
 
@@ -52,8 +66,26 @@ export class Fetcher {
     return { ...state.factsAt(nowMs), isWaitingToFetch: this.#waitingForMemory.has(state) };
   }
 
+  /** How long a broker may hold back available records to reach `fetchMinBytes`. */
+  get holdBackMs(): number {
+    const { fetchMaxWaitMs, fetchMinBytes } = this.#deps.options;
+    return fetchMinBytes > 1 ? fetchMaxWaitMs : 0;
+  }
+
+  /** The leader has responded to another request. No fetch will show that while the partition takes no records. */
+  noteLeaderResponded(partition: Partition, nowMs: number): void {
+    const { isPaused, fetching } = partition;
+    if (
+      isPaused ||
+      fetching.isSuspended ||
+      fetching.evictedForMs > 0 ||
+      this.factsOf(partition, nowMs).isWaitingToFetch
+    )
+      this.#deps.errors.ended(fetchSourceOf(partition));
+  }
+
   #dispatch(): void {
-    const nowMs = this.#parts.runtime.monotonicMs();
+    const nowMs = this.#deps.options.runtime.monotonicMs();
     const { candidates, unvalidated, nextInMs } = this.#survey(nowMs);
     for (const [brokerId, states] of Map.groupBy(unvalidated, (state) => state.brokerId))
       this.#exchanges.validate(brokerId, states);
@@ -63,11 +95,11 @@ export class Fetcher {
         connections.set(brokerId, this.#exchanges.brokerOf(brokerId).connectionsAt(nowMs));
       return connections.get(brokerId)!;
     };
-    const { fetches, waitingForMemory } = planFetches(candidates, connectionsOf, this.budget, this.#parts);
+    const { fetches, waitingForMemory } = planFetches(candidates, connectionsOf, this.budget, this.#deps.options);
     for (const planned of fetches) this.#exchanges.fetch(planned);
     this.#waitingForMemory = new Set(waitingForMemory);
     const isMemoryShort = waitingForMemory.length > 0 || this.budget.isAnyWaitingToDecompress;
-    if (isMemoryShort) for (const partition of this.#parts.partitions.values()) partition.evictIfIdle(nowMs);
+    if (isMemoryShort) for (const partition of this.#deps.partitions.values()) partition.evictIfIdle(nowMs);
     // Nothing wakes the fetcher when a partition stalls or a paused one's handler returns, after which it can be evicted.
     this.#wakeIn(isMemoryShort ? Math.min(nextInMs, evictEveryMs) : nextInMs);
     this.#recovery.proceed();
@@ -82,12 +114,12 @@ export class Fetcher {
     this.#poolExhaustedAtMs = this.budget.canFetchBatch ? null : (this.#poolExhaustedAtMs ?? nowMs);
     const stuckInMs = (this.#poolExhaustedAtMs ?? Number.POSITIVE_INFINITY) + poolStuckAfterMs - nowMs;
     let nextInMs = stuckInMs > 0 ? stuckInMs : Number.POSITIVE_INFINITY;
-    for (const partition of this.#parts.partitions.values()) {
+    for (const partition of this.#deps.partitions.values()) {
       if (partition.state !== 'running' || partition.isPaused || partition.fetching.isSuspended) continue;
       if (this.#recovery.isPostponed(partition)) continue;
       const state = this.#stateOf(partition);
       state.isPoolStuck = stuckInMs <= 0;
-      state.route(this.#parts.cluster.leaderAndEpochOf(partition), nowMs);
+      state.route(this.#deps.cluster.leaderAndEpochOf(partition), nowMs);
       if (state.brokerId < 0) {
         if (!state.isInFlight) this.#recovery.hasNoLeader(partition);
         continue;
@@ -103,8 +135,8 @@ export class Fetcher {
   }
 
   #wakeIn(ms: number): void {
-    if (this.#timer !== null) this.#parts.runtime.cancel(this.#timer);
-    this.#timer = ms === Number.POSITIVE_INFINITY ? null : this.#parts.runtime.schedule(ms, () => this.wake());
+    if (this.#timer !== null) this.#deps.options.runtime.cancel(this.#timer);
+    this.#timer = ms === Number.POSITIVE_INFINITY ? null : this.#deps.options.runtime.schedule(ms, () => this.wake());
   }
 
   #stateOf(partition: Partition): FetchState {

@@ -1,15 +1,23 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { SendonceError, within } from '@sendonce/kafka-protocol/common';
-import type { Leader } from '../cluster/cluster-view.ts';
+import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
 import { clusterSource, fetchSourceOf } from '../observe/error-sources.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
 import { confirmTopics } from '../partition/confirm-topics.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
 import { backoffMs } from '../time/backoff.ts';
 import type { EpochEnd } from './fetch-request.ts';
 
-type RecoveryParts = Parts & { readonly onRetry: () => void };
+interface Dependencies {
+  readonly runtime: Runtime;
+  readonly cluster: ClusterView;
+  readonly errors: OngoingErrors;
+  readonly supervisor: Supervisor;
+  readonly onRetry: () => void;
+}
 
 const longestPauseMs = 1_000;
 /** Errors that end sooner, as in a leader change, are not reported. */
@@ -24,14 +32,14 @@ const staleLeaderTries = 30;
  * refresh, and does not block the others.
  */
 export class Recovery {
-  readonly #parts: RecoveryParts;
+  readonly #deps: Dependencies;
   /** Consecutive failures per partition. */
   readonly #failures = new Map<Partition, number>();
   readonly #needsMetadata = new Set<Partition>();
   #isFindingLeaders = false;
 
-  constructor(parts: RecoveryParts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   isPostponed(partition: Partition): boolean {
@@ -48,18 +56,18 @@ export class Recovery {
       if (partition.state !== 'gone') continue;
       this.#failures.delete(partition);
       this.#needsMetadata.delete(partition);
-      this.#parts.errors.forget(fetchSourceOf(partition));
+      this.#deps.errors.forget(fetchSourceOf(partition));
     }
-    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) this.#parts.supervisor.watch(this.#findLeaders());
+    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) this.#deps.supervisor.watch(this.#findLeaders());
   }
 
   succeeded(partition: Partition): void {
-    if (this.#failures.size > 0 && this.#failures.delete(partition)) this.#parts.errors.ended(fetchSourceOf(partition));
+    if (this.#failures.size > 0 && this.#failures.delete(partition)) this.#deps.errors.ended(fetchSourceOf(partition));
   }
 
   refused(partition: Partition, errorCode: number): void {
     const reason =
-      this.#parts.cluster.faultOf(partition.topic) ?? `The broker returned ${protocolErrorName(errorCode)}.`;
+      this.#deps.cluster.faultOf(partition.topic) ?? `The broker returned ${protocolErrorName(errorCode)}.`;
     this.invalid(partition, reason);
   }
 
@@ -68,9 +76,9 @@ export class Recovery {
   }
 
   failed(partition: Partition, error: unknown): void {
-    if (this.#parts.supervisor.isClosed || partition.state !== 'running') return;
+    if (this.#deps.supervisor.isClosed || partition.state !== 'running') return;
     this.#postpone(partition);
-    this.#parts.errors.failed(fetchSourceOf(partition), error, graceMs);
+    this.#deps.errors.failed(fetchSourceOf(partition), error, graceMs);
   }
 
   /** Applies the leader's response to the validation of the partition's position. */
@@ -102,11 +110,11 @@ export class Recovery {
   /** For a fetch that named topics instead of their IDs, as before Kafka 3.1: after a gap, its response may come from a recreated topic. */
   async confirmAfterGap(partitions: readonly Partition[], sentAtMs: number): Promise<void> {
     if (partitions.some((partition) => partition.topicId !== undefined && partition.isTopicUnconfirmed(sentAtMs)))
-      await confirmTopics(this.#parts, partitions);
+      await confirmTopics(this.#deps, partitions);
   }
 
   async refreshMetadata(): Promise<void> {
-    const { cluster, errors, supervisor } = this.#parts;
+    const { cluster, errors, supervisor } = this.#deps;
     try {
       await cluster.refresh();
       errors.ended(clusterSource);
@@ -124,7 +132,7 @@ export class Recovery {
 
   /** Refreshes metadata with exponential backoff, so that a leaderless partition costs almost nothing. */
   async #findLeaders(): Promise<void> {
-    const { cluster, onRetry, runtime, supervisor } = this.#parts;
+    const { cluster, onRetry, runtime, supervisor } = this.#deps;
     this.#isFindingLeaders = true;
     try {
       let failures = 0;

@@ -9,7 +9,13 @@ import {
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, keepOwners, protocolNames } from './assignment.ts';
 import { GroupError, groupActionFor } from './group-errors.ts';
-import { areSameTopics, type GroupMember, type MemberParts, type MemberState, nextState } from './group-member.ts';
+import {
+  areSameTopics,
+  type GroupMember,
+  type MemberDependencies,
+  type MemberState,
+  nextState,
+} from './group-member.ts';
 import {
   type Assignment,
   decodeAssignment,
@@ -48,7 +54,7 @@ function includesAll(partitions: readonly TopicPartition[], wanted: readonly Top
  */
 export class ClassicMember implements GroupMember {
   readonly groupProtocol = 'classic';
-  readonly #parts: MemberParts;
+  readonly #deps: MemberDependencies;
   #state: MemberState = 'outside';
   #memberId = '';
   #generation = -1;
@@ -73,8 +79,8 @@ export class ClassicMember implements GroupMember {
   /** The topics of its last JoinGroup. */
   #subscribed: readonly string[] = [];
 
-  constructor(parts: MemberParts) {
-    this.#parts = parts;
+  constructor(deps: MemberDependencies) {
+    this.#deps = deps;
   }
 
   get state(): MemberState {
@@ -102,11 +108,11 @@ export class ClassicMember implements GroupMember {
   }
 
   get mustRejoin(): boolean {
-    return this.#hasDeferred || !areSameTopics(this.#subscribed, this.#parts.subscription.topics);
+    return this.#hasDeferred || !areSameTopics(this.#subscribed, this.#deps.subscription.topics);
   }
 
   async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
-    const { coordinator, driver, groupId, groupInstanceId } = this.#parts;
+    const { coordinator, driver, groupId, groupInstanceId } = this.#deps;
     this.#become('joining');
     const joined = await this.#join(owned);
     this.#become('syncing');
@@ -151,7 +157,7 @@ export class ClassicMember implements GroupMember {
   }
 
   async heartbeat(): Promise<boolean> {
-    const { coordinator, groupId, groupInstanceId, sessionTimeoutMs } = this.#parts;
+    const { coordinator, groupId, groupInstanceId, sessionTimeoutMs } = this.#deps;
     const { memberId, generation } = this;
     const { body } = await coordinator.request(
       heartbeat,
@@ -162,18 +168,18 @@ export class ClassicMember implements GroupMember {
     // no prompt.
     if (this.#state !== 'stable' || generation !== this.#generation) return false;
     if (groupActionFor(body.errorCode) === 'rejoin') {
-      this.#parts.driver?.onHeartbeat(true);
+      this.#deps.driver?.onHeartbeat(true);
       return true;
     }
     this.#check(body.errorCode, 'Heartbeat');
     if (++this.#heartbeatsSinceJoin >= strayJoinHeartbeats) this.#strayJoins = 0;
     this.#mayReclaim = true;
-    this.#parts.driver?.onHeartbeat(false);
+    this.#deps.driver?.onHeartbeat(false);
     return this.mustRejoin;
   }
 
   async leave(timeoutMs: number): Promise<void> {
-    const { coordinator, groupId, groupInstanceId } = this.#parts;
+    const { coordinator, groupId, groupInstanceId } = this.#deps;
     const { memberId } = this;
     this.#lose();
     if (memberId === '' || groupInstanceId !== null) return;
@@ -193,7 +199,7 @@ export class ClassicMember implements GroupMember {
 
   async #join(owned: readonly TopicPartition[]) {
     const { coordinator, driver, groupId, groupInstanceId, subscription, sessionTimeoutMs, rebalanceTimeoutMs } =
-      this.#parts;
+      this.#deps;
     this.#subscribed = subscription.topics;
     const metadata = encodeSubscription({ topics: this.#subscribed, owned, generation: this.#generation });
     const request = {
@@ -232,7 +238,7 @@ export class ClassicMember implements GroupMember {
   /** Only the leader is sent the subscriptions. During a rebalance the coordinator shows none, and the last result stands. */
   async #describeMembers(): Promise<void> {
     try {
-      const { body } = await this.#parts.coordinator.request(describeGroups, { groups: [this.#parts.groupId] });
+      const { body } = await this.#deps.coordinator.request(describeGroups, { groups: [this.#deps.groupId] });
       const { groupState, members } = body.groups[0]!;
       if (groupState === 'Stable')
         this.#areAllCooperative = !members.some(({ memberMetadata }) => mayBeEager(memberMetadata));
@@ -249,7 +255,7 @@ export class ClassicMember implements GroupMember {
   ): Promise<{ memberId: string; assignment: Buffer }[]> {
     checkGroupSize(members.length, 0);
     const subscribers = members.map(({ memberId, metadata }) => decodeSubscription(memberId, metadata));
-    this.#assignedCounts = await this.#parts.cluster.countPartitions([
+    this.#assignedCounts = await this.#deps.cluster.countPartitions([
       ...new Set(subscribers.flatMap(({ topics }) => topics)),
     ]);
     // Cooperative members joined without revoking, and the coordinator accepts no commit before this assignment is out. They keep their
@@ -272,7 +278,7 @@ export class ClassicMember implements GroupMember {
 
   /** @throws {GroupError} */
   #check(errorCode: number, request: string): void {
-    const action = this.#parts.coordinator.actionFor(errorCode);
+    const action = this.#deps.coordinator.actionFor(errorCode);
     if (action === 'none') return;
     if (action === 'fenced' && this.#excusesFencing()) this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
     if (action === 'lost' || action === 'fenced') {

@@ -3,7 +3,13 @@ import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import { GroupError } from './group-errors.ts';
-import { areSameTopics, type GroupMember, type MemberParts, type MemberState, nextState } from './group-member.ts';
+import {
+  areSameTopics,
+  type GroupMember,
+  type MemberDependencies,
+  type MemberState,
+  nextState,
+} from './group-member.ts';
 
 const idBytes = 16;
 /** The special member epochs for joining and leaving. */
@@ -23,7 +29,7 @@ export class ConsumerMember implements GroupMember {
   readonly keepsPartitions = true;
   readonly assignedCounts: ReadonlyMap<string, number> = new Map();
   readonly memberId: string;
-  readonly #parts: MemberParts;
+  readonly #deps: MemberDependencies;
   #state: MemberState = 'outside';
   #epoch = -1;
   #subscribed: readonly string[] = [];
@@ -39,9 +45,9 @@ export class ConsumerMember implements GroupMember {
   /** Whether it has asked for the `range` assignor of its own accord, or the broker has none. */
   #range: 'unasked' | 'asked' | 'unsupported' = 'unasked';
 
-  constructor(parts: MemberParts) {
-    this.#parts = parts;
-    const bytes = Array.from({ length: idBytes }, () => Math.floor(parts.runtime.random() * 256));
+  constructor(deps: MemberDependencies) {
+    this.#deps = deps;
+    const bytes = Array.from({ length: idBytes }, () => Math.floor(deps.runtime.random() * 256));
     this.memberId = Buffer.from(bytes).toString('base64url');
   }
 
@@ -60,10 +66,10 @@ export class ConsumerMember implements GroupMember {
   async join(owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
     this.#state = nextState(this.#state, 'joining');
     if (this.#isEpochRefused) {
-      await this.#sendLeave(this.#parts.sessionTimeoutMs);
+      await this.#sendLeave(this.#deps.sessionTimeoutMs);
       this.#isEpochRefused = false;
     }
-    const serverAssignor = this.#parts.serverAssignor ?? (await this.#chooseAssignor());
+    const serverAssignor = this.#deps.serverAssignor ?? (await this.#chooseAssignor());
     // It was closed meanwhile.
     if (this.#state === 'outside') return [];
     this.#subscribed = this.#allowedTopics;
@@ -71,7 +77,7 @@ export class ConsumerMember implements GroupMember {
     try {
       await this.#send({
         memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
-        rebalanceTimeoutMs: this.#parts.rebalanceTimeoutMs,
+        rebalanceTimeoutMs: this.#deps.rebalanceTimeoutMs,
         subscribedTopicNames: this.#subscribed,
         serverAssignor,
         topicPartitions: this.#byIds(owned),
@@ -106,8 +112,8 @@ export class ConsumerMember implements GroupMember {
    * reported.
    */
   get #allowedTopics(): readonly string[] {
-    const { topics } = this.#parts.subscription;
-    const allowed = topics.filter((topic) => !this.#parts.cluster.isForbidden(topic));
+    const { topics } = this.#deps.subscription;
+    const allowed = topics.filter((topic) => !this.#deps.cluster.isForbidden(topic));
     return allowed.length > 0 ? allowed : topics;
   }
 
@@ -117,10 +123,10 @@ export class ConsumerMember implements GroupMember {
    */
   async #chooseAssignor(): Promise<string | null> {
     if (this.#range === 'unsupported') return null;
-    const { topics, mainTopics } = this.#parts.subscription;
+    const { topics, mainTopics } = this.#deps.subscription;
     const isUnknown = (counts: ReadonlyMap<string, number>) => mainTopics.some((topic) => !counts.has(topic));
-    if (mainTopics.length > 1 && isUnknown(this.#parts.cluster.partitionCounts)) await this.#parts.cluster.refresh();
-    const counts = this.#parts.cluster.partitionCounts;
+    if (mainTopics.length > 1 && isUnknown(this.#deps.cluster.partitionCounts)) await this.#deps.cluster.refresh();
+    const counts = this.#deps.cluster.partitionCounts;
     if (topics.length < 2 || mainTopics.filter((topic) => counts.get(topic) === 1).length > 1)
       return this.#range === 'asked' ? 'uniform' : null;
     this.#range = 'asked';
@@ -128,7 +134,7 @@ export class ConsumerMember implements GroupMember {
   }
 
   async #sendLeave(timeoutMs: number): Promise<void> {
-    const { coordinator, groupId, groupInstanceId: instanceId } = this.#parts;
+    const { coordinator, groupId, groupInstanceId: instanceId } = this.#deps;
     const { memberId } = this;
     const memberEpoch = instanceId === null ? leaving : leavingTemporarily;
     await coordinator.deliver(timeoutMs, (options) =>
@@ -138,9 +144,9 @@ export class ConsumerMember implements GroupMember {
 
   /** Resolves with whether the response changed the target assignment. */
   async #send(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
-    const { coordinator, groupId, groupInstanceId: instanceId } = this.#parts;
+    const { coordinator, groupId, groupInstanceId: instanceId } = this.#deps;
     const { memberId } = this;
-    const timeoutMs = coordinator.heartbeatTimeoutMs(this.#parts.sessionTimeoutMs);
+    const timeoutMs = coordinator.heartbeatTimeoutMs(this.#deps.sessionTimeoutMs);
     const { body } = await coordinator
       .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId }, { timeoutMs })
       .catch((error) => {
@@ -149,7 +155,7 @@ export class ConsumerMember implements GroupMember {
         throw new GroupError(protocolErrorCodes.UNSUPPORTED_VERSION, 'ConsumerGroupHeartbeat');
       });
     // The response does not name the topic.
-    if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#parts.cluster.refresh();
+    if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#deps.cluster.refresh();
     this.#check(body);
     this.#epoch = body.memberEpoch;
     if (body.assignment === null) return false;
@@ -159,7 +165,7 @@ export class ConsumerMember implements GroupMember {
 
   /** @throws {GroupError} */
   #check({ errorCode }: HeartbeatResponse): void {
-    const action = this.#parts.coordinator.actionFor(errorCode);
+    const action = this.#deps.coordinator.actionFor(errorCode);
     if (action === 'none') return;
     // A coordinator that timed out waiting for its replicas may still have written the change.
     this.#mayHaveMissed = true;
@@ -176,17 +182,17 @@ export class ConsumerMember implements GroupMember {
 
   #byIds(owned: readonly TopicPartition[]) {
     return groupByTopic(owned).map(({ topic, partitions }) => ({
-      topicId: this.#parts.cluster.topicIdOf(topic),
+      topicId: this.#deps.cluster.topicIdOf(topic),
       partitions: partitions.map(({ partition }) => partition),
     }));
   }
 
   /** Assignments name topics by ID, and a new topic may not be in the metadata yet. */
   async #named({ topicPartitions }: Assignment): Promise<readonly TopicPartition[]> {
-    if (topicPartitions.some(({ topicId }) => this.#parts.cluster.topicNameOf(topicId) === undefined))
-      await this.#parts.cluster.refresh();
+    if (topicPartitions.some(({ topicId }) => this.#deps.cluster.topicNameOf(topicId) === undefined))
+      await this.#deps.cluster.refresh();
     const named = topicPartitions.map(({ topicId, partitions }) => {
-      const topic = this.#parts.cluster.topicNameOf(topicId);
+      const topic = this.#deps.cluster.topicNameOf(topicId);
       if (topic === undefined)
         throw new SendonceError(`The assignment contains topic ID ${topicId}, which is not in the metadata yet.`, {
           code: 'TOPIC_UNKNOWN',
@@ -194,7 +200,7 @@ export class ConsumerMember implements GroupMember {
         });
       return { topic, partitions };
     });
-    const subscribed = new Set(this.#parts.subscription.topics);
+    const subscribed = new Set(this.#deps.subscription.topics);
     return sanitizedPartitions(named.filter(({ topic }) => subscribed.has(topic)));
   }
 }

@@ -56,7 +56,8 @@ export interface MemberListener {
   onHeartbeat(isGroupRebalancing: boolean): void;
 }
 
-export interface MemberParts {
+/** The same for both protocols, since one member can replace the other. */
+export interface MemberDependencies {
   readonly coordinator: Coordinator;
   readonly cluster: ClusterView;
   readonly runtime: Runtime;

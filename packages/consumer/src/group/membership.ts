@@ -5,14 +5,14 @@ import type { TopicPartition } from '../model/topic-partition.ts';
 import { ClassicMember } from './classic-member.ts';
 import { ConsumerMember } from './consumer-member.ts';
 import { GroupError } from './group-errors.ts';
-import type { GroupMember, GroupProtocol, MemberParts } from './group-member.ts';
+import type { GroupMember, GroupProtocol, MemberDependencies } from './group-member.ts';
 
 interface DescribedGroup {
   readonly errorCode: number;
   readonly members: readonly unknown[];
 }
 
-interface MembershipOptions extends Omit<MemberParts, 'groupInstanceId' | 'rebalanceTimeoutMs'> {
+interface MembershipOptions extends Omit<MemberDependencies, 'groupInstanceId' | 'rebalanceTimeoutMs'> {
   readonly groupProtocol: GroupProtocol | 'auto';
   readonly groupInstanceId: string | undefined;
   readonly drainTimeoutMs: number;
@@ -31,17 +31,17 @@ const rebalanceGraceMs = 30_000;
  * With several topics it starts an empty group as classic: none of the broker's assignors balances both each topic and the totals.
  */
 export class Membership {
-  readonly #parts: MemberParts;
+  readonly #deps: MemberDependencies;
   readonly #isAuto: boolean;
   #current: GroupMember;
   #hasLeft = false;
 
-  constructor({ groupProtocol, groupInstanceId, drainTimeoutMs, ...parts }: MembershipOptions) {
+  constructor({ groupProtocol, groupInstanceId, drainTimeoutMs, ...deps }: MembershipOptions) {
     // A driver's handlers are waited for until the coordinator removes the member.
-    const rebalanceTimeoutMs = drainTimeoutMs + (parts.driver === undefined ? rebalanceGraceMs : 0);
-    this.#parts = { ...parts, groupInstanceId: groupInstanceId ?? null, rebalanceTimeoutMs };
+    const rebalanceTimeoutMs = drainTimeoutMs + (deps.driver === undefined ? rebalanceGraceMs : 0);
+    this.#deps = { ...deps, groupInstanceId: groupInstanceId ?? null, rebalanceTimeoutMs };
     this.#isAuto = groupProtocol === 'auto';
-    this.#current = new (groupProtocol === 'classic' ? ClassicMember : ConsumerMember)(this.#parts);
+    this.#current = new (groupProtocol === 'classic' ? ClassicMember : ConsumerMember)(this.#deps);
   }
 
   /** A join may replace it. */
@@ -51,20 +51,20 @@ export class Membership {
 
   /** Its `generationId` is -1 outside the group. */
   get identity(): GroupMetadata {
-    const { groupId, groupInstanceId } = this.#parts;
+    const { groupId, groupInstanceId } = this.#deps;
     return { groupId, memberId: this.#current.memberId, generationId: this.#current.generation, groupInstanceId };
   }
 
   async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
     const isOpen = this.#mayFallBack && this.#current.generation < 0;
-    if (isOpen && (await this.#prefersClassic())) this.#current = new ClassicMember(this.#parts);
+    if (isOpen && (await this.#prefersClassic())) this.#current = new ClassicMember(this.#deps);
     if (this.#hasLeft) return [];
     try {
       return await this.#current.join(owned, loseAll);
     } catch (error) {
       if (!this.#needsClassic(error)) throw error;
       if (owned.length > 0) loseAll('the coordinator no longer supports the consumer group protocol (KIP-848).');
-      this.#current = new ClassicMember(this.#parts);
+      this.#current = new ClassicMember(this.#deps);
       return this.join([], loseAll);
     }
   }
@@ -94,7 +94,7 @@ export class Membership {
   }
 
   async #prefersClassic(): Promise<boolean> {
-    const { coordinator, groupId, subscription } = this.#parts;
+    const { coordinator, groupId, subscription } = this.#deps;
     try {
       const classic = await coordinator.request(describeGroups, { groups: [groupId] });
       if (this.#hasMembers(classic.body.groups[0], 'DescribeGroups')) return true;
@@ -114,7 +114,7 @@ export class Membership {
    */
   #hasMembers(group: DescribedGroup | undefined, request: string): boolean {
     if (group === undefined) return false;
-    const action = this.#parts.coordinator.actionFor(group.errorCode);
+    const action = this.#deps.coordinator.actionFor(group.errorCode);
     if (action === 'rediscover' || action === 'retry') throw new GroupError(group.errorCode, request);
     return group.members.length > 0;
   }

@@ -2,13 +2,14 @@
 // is committed nor the record that is retried or dead-lettered.
 
 import { allEnded, ConfigError, runWrapped } from '@sendonce/kafka-protocol/common';
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import { type Failure, type FailureAction, retryForever } from '../model/failure-policy.ts';
 import type { BatchMarks, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, decodedCopyOf, deepCopyOf, shallowCopyOf } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { ResolvedOptions } from '../options.ts';
-import { CallHost, type CallHostParts, wantsCallHost } from './call-host.ts';
-import type { AttemptFailure, Delivery, MiddlewareParts, Step } from './delivery.ts';
+import { CallHost, wantsCallHost } from './call-host.ts';
+import type { AttemptFailure, Delivery, Step } from './delivery.ts';
 import { withContext } from './delivery-context.ts';
 import type { HandlerTrace } from './handler-trace.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
@@ -26,13 +27,13 @@ export function callDirectly(options: ResolvedOptions): (message: ConsumerMessag
 }
 
 /** The last step. */
-export function callHandler(parts: CallHostParts): Step {
-  const { options } = parts;
+export function callHandler(options: ResolvedOptions, cluster: ClusterView): Step {
   const { handle, handleBatch } = options;
   const copyOf = copierOf(options);
   if (wantsCallHost(handle)) {
     const withHost: (message: ConsumerMessage, context: MessageContext, host: CallHost) => unknown = handle!;
-    return (delivery) => withHost(copyOf(delivery.messages[0]!), delivery.context, new CallHost(delivery, parts));
+    return (delivery) =>
+      withHost(copyOf(delivery.messages[0]!), delivery.context, new CallHost(delivery, options, cluster));
   }
   if (handle !== undefined) return ({ messages, context }) => handle(copyOf(messages[0]!), context);
   return async (delivery) => {
@@ -55,12 +56,11 @@ export function callHandler(parts: CallHostParts): Step {
 /** Calls `onFailure` for the failed attempt of one message. */
 export type PolicyCall = (delivery: Delivery, failure: AttemptFailure) => Promise<FailureAction>;
 
-interface PolicyParts extends MiddlewareParts {
-  readonly trace: HandlerTrace;
-  readonly transactionQueue: TransactionQueue | undefined;
-}
-
-export function callPolicy({ options, trace, transactionQueue }: PolicyParts): PolicyCall {
+export function callPolicy(
+  options: ResolvedOptions,
+  trace: HandlerTrace,
+  transactionQueue: TransactionQueue | undefined,
+): PolicyCall {
   const { onFailure, groupId, delays } = options;
   return (delivery, { error, watch }) => {
     const message = delivery.messages[0]!;

@@ -1,9 +1,10 @@
 import { guarded, runWrapped } from '@sendonce/kafka-protocol/common';
 import type { AttemptWatch } from '../model/watch.ts';
-import { AttemptFailure, type MiddlewareParts, type Step } from './delivery.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { AttemptFailure, type Step } from './delivery.ts';
 
 /** Reports each attempt to `onAttempt`, and runs it inside the returned watch. */
-export function attemptHooks(next: Step, { options: { hooks, handleBatch } }: MiddlewareParts): Step {
+export function attemptHooks(next: Step, { hooks, handleBatch }: ResolvedOptions): Step {
   if (!hooks.mayWatch) return next;
   const isBatch = handleBatch !== undefined;
   return (delivery) => {

@@ -5,13 +5,13 @@ import { type DecodedMessage, deepCopyOf } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { ResolvedOptions } from '../options.ts';
-import { AttemptFailure, type MiddlewareParts, type Step } from './delivery.ts';
+import { AttemptFailure, type Step } from './delivery.ts';
 
 /**
  * Decodes the values for each attempt. An invalid value is a poison message; during an outage the message waits. An event of an unknown
  * type waits too, or is left out before it can claim a key.
  */
-export function decoding(next: Step, { options }: MiddlewareParts): Step {
+export function decoding(next: Step, options: ResolvedOptions): Step {
   if (options.decode === undefined) return next;
   return async (delivery) => {
     if (delivery.runShared) return next(delivery);
@@ -50,7 +50,7 @@ function failureOf(cause: unknown, message: DecodedMessage): unknown {
 }
 
 /** A deduplicator may retry a transaction or a failed batch within one attempt. The handler may have changed the values by then. */
-export function renewedValues(next: Step, { options }: MiddlewareParts): Step {
+export function renewedValues(next: Step, options: ResolvedOptions): Step {
   if (options.decode === undefined || options.dedup === undefined) return next;
   const delivered = new WeakSet<DecodedMessage>();
   return async (delivery) => {

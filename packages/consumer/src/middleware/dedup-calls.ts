@@ -2,30 +2,33 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import { positionIn, retryPrefix } from '../failure/dead-letter-record.ts';
 import type { DedupOutcome, MessageDeduplicator, ReadPosition } from '../model/deduplicator.ts';
 import { shallowCopyOf } from '../model/message.ts';
+import type { ResolvedOptions } from '../options.ts';
 import { readerOf } from '../partition/reading.ts';
 import type { StoreWatch } from '../store/store-watch.ts';
-import type { Delivery, MiddlewareParts } from './delivery.ts';
+import type { Delivery } from './delivery.ts';
 import { OffsetGuard } from './offset-guard.ts';
-
-export interface DedupParts extends MiddlewareParts {
-  readonly cluster: ClusterView;
-  readonly storeWatch: StoreWatch;
-}
 
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 type Outcomes = Promise<readonly DedupOutcome[]>;
 
 /** Surrounds each call of a deduplicator: says where the messages were read, shows the call to health, and guards stored offsets. */
 export class DedupCalls {
-  readonly #parts: DedupParts;
+  readonly #options: ResolvedOptions;
+  readonly #cluster: ClusterView;
   readonly #guard: OffsetGuard | null;
   /** A deduplicator written for an earlier release gets only the fields that it knows. */
   readonly #takesHints: boolean;
 
-  constructor(dedup: MessageDeduplicator<object, object>, parts: DedupParts) {
-    this.#parts = parts;
+  constructor(
+    dedup: MessageDeduplicator<object, object>,
+    options: ResolvedOptions,
+    cluster: ClusterView,
+    storeWatch: StoreWatch,
+  ) {
+    this.#options = options;
+    this.#cluster = cluster;
     this.#takesHints = 'shareTransaction' in dedup;
-    this.#guard = dedup.commitsOffsets ? new OffsetGuard(dedup, parts.storeWatch, parts.options.runtime) : null;
+    this.#guard = dedup.commitsOffsets ? new OffsetGuard(dedup, storeWatch, options.runtime) : null;
   }
 
   async run(delivery: Delivery, call: (at: ReadPosition) => Outcomes): Outcomes {
@@ -40,7 +43,7 @@ export class DedupCalls {
   }
 
   #positionOf({ partition: assigned, messages, following }: Delivery): ReadPosition {
-    const { options } = this.#parts;
+    const options = this.#options;
     const { topic, partition, topicId, commits, fetching } = assigned;
     const { reading, checkpoint } = commits;
     // If the offset stops at an earlier message, a later epoch of the same log verifies it too.
@@ -56,15 +59,12 @@ export class DedupCalls {
       // The original gets its decoded value later, and a deduplicator must not think that it has read that.
       at.next = following && options.decode ? shallowCopyOf(following) : following;
     }
-    return withOrigin(at, this.#parts);
+    return withOrigin(at, this.#options, this.#cluster);
   }
 }
 
 /** In a retry topic, adds how to find where a message came from. */
-export function withOrigin(
-  at: Mutable<ReadPosition>,
-  { options, cluster }: Pick<DedupParts, 'options' | 'cluster'>,
-): ReadPosition {
+export function withOrigin(at: Mutable<ReadPosition>, options: ResolvedOptions, cluster: ClusterView): ReadPosition {
   if (options.delays.some((delay) => delay.topic === at.topic)) {
     at.originalTopic = { header: `${retryPrefix}topic` };
     at.originalPosition = (message) => positionIn(message, retryPrefix, (name) => cluster.topicIdOf(name));

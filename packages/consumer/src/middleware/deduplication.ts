@@ -1,8 +1,12 @@
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { DedupOutcome, MessageDeduplicator } from '../model/deduplicator.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
-import { DedupCalls, type DedupParts } from './dedup-calls.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { StoreWatch } from '../store/store-watch.ts';
+import { DedupCalls } from './dedup-calls.ts';
 import { AttemptFailure, type Delivery, type Step } from './delivery.ts';
 import { withContext, withEither } from './delivery-context.ts';
 import { isDone } from './offset-guard.ts';
@@ -17,14 +21,23 @@ type Refused = Exclude<DedupOutcome, { readonly status: 'processed' | 'duplicate
  *
  * The deduplicator gets shallow copies, since the application's key functions may assign to them.
  */
-export function deduplication(next: Step, parts: DedupParts): Step {
-  const { dedup, handle } = parts.options;
+export function deduplication(
+  next: Step,
+  options: ResolvedOptions,
+  cluster: ClusterView,
+  observer: Observer,
+  storeWatch: StoreWatch,
+): Step {
+  const { dedup, handle } = options;
   if (dedup === undefined) return next;
-  return (handle === undefined ? ofBatches : ofMessages)(next, dedup, parts);
+  const calls = new DedupCalls(dedup, options, cluster, storeWatch);
+  const report: Report = (message, outcome) => reportIfDuplicate(message, outcome, observer, storeWatch);
+  return (handle === undefined ? ofBatches : ofMessages)(next, dedup, calls, report);
 }
 
-function ofMessages(next: Step, dedup: MessageDeduplicator<object, object>, parts: DedupParts): Step {
-  const calls = new DedupCalls(dedup, parts);
+type Report = (message: ConsumerMessage, outcome: DedupOutcome) => void;
+
+function ofMessages(next: Step, dedup: MessageDeduplicator<object, object>, calls: DedupCalls, report: Report): Step {
   const process = async (delivery: Delivery): Promise<DedupOutcome> => {
     const copy = copyWithDecodedValue(delivery.messages[0]!);
     const handler = (_: unknown, claim: object): Promise<void> => runClaimed(next, delivery, [copy], claim);
@@ -34,13 +47,12 @@ function ofMessages(next: Step, dedup: MessageDeduplicator<object, object>, part
     const message = delivery.messages[0]!;
     const outcome = await (delivery.runShared?.((copy, claim) => runClaimed(next, delivery, [copy], claim)) ??
       process(delivery));
-    reportIfDuplicate(message, outcome, parts);
+    report(message, outcome);
     if (!isDone(outcome)) throw failureOf(outcome, message);
   };
 }
 
-function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, parts: DedupParts): Step {
-  const calls = new DedupCalls(dedup, parts);
+function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, calls: DedupCalls, report: Report): Step {
   /** Finished messages of failed batches. If they are submitted again, they are not reported as duplicates. */
   const finished = new WeakSet<ConsumerMessage>();
   return async (delivery) => {
@@ -52,8 +64,7 @@ function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, parts
       return runClaimed(next, delivery, fresh, claim);
     };
     const outcomes = await calls.run(delivery, (at) => dedup.processBatch(copies, handler, { at }));
-    for (const [index, message] of messages.entries())
-      if (!finished.has(message)) reportIfDuplicate(message, outcomes[index]!, parts);
+    for (const [index, message] of messages.entries()) if (!finished.has(message)) report(message, outcomes[index]!);
     const refused = outcomes.find((outcome) => !isDone(outcome));
     if (refused === undefined) return;
     for (const message of messages.filter((_, index) => isDone(outcomes[index]!))) {
@@ -85,11 +96,16 @@ async function runClaimed(next: Step, given: Delivery, messages: Delivery['messa
   }
 }
 
-function reportIfDuplicate(message: ConsumerMessage, outcome: DedupOutcome, parts: DedupParts): void {
+function reportIfDuplicate(
+  message: ConsumerMessage,
+  outcome: DedupOutcome,
+  observer: Observer,
+  storeWatch: StoreWatch,
+): void {
   if (outcome.status !== 'duplicate') return;
   const { topic, partition, offset } = message;
-  parts.observer.event({ type: 'message-duplicate', topic, partition, offset, first: outcome.first.source });
-  parts.storeWatch.namespace.skipped();
+  observer.event({ type: 'message-duplicate', topic, partition, offset, first: outcome.first.source });
+  storeWatch.namespace.skipped();
 }
 
 function isHandlerFailure(outcome: DedupOutcome): boolean {

@@ -2,8 +2,6 @@ import type { DedupOutcome } from '../model/deduplicator.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { AttemptWatch } from '../model/watch.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 
 /** One attempt on its way to the handler. A middleware that changes it passes on a copy. */
@@ -24,12 +22,6 @@ export interface Delivery {
 
 /** Returns, or resolves, once the messages are handled. */
 export type Step = (delivery: Delivery) => unknown;
-
-/** What every middleware can use. */
-export interface MiddlewareParts {
-  readonly options: ResolvedOptions;
-  readonly observer: Observer;
-}
 
 const outages = new WeakSet<object>();
 

@@ -1,9 +1,10 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
+import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { MiddlewareParts, Step } from './delivery.ts';
+import type { Step } from './delivery.ts';
 
 /** An attempt holds a slot of `maxConcurrentHandlers` while it runs, and not during the backoff before a retry. */
-export function handlerLimit(next: Step, { options, limit }: MiddlewareParts & { limit: HandlerLimit }): Step {
+export function handlerLimit(next: Step, options: ResolvedOptions, limit: HandlerLimit): Step {
   if (options.maxConcurrentHandlers === Number.POSITIVE_INFINITY) return next;
   return (delivery) => (delivery.runShared ? next(delivery) : limit.run(delivery.partition, () => next(delivery)));
 }

@@ -1,4 +1,5 @@
-import type { MiddlewareParts, Step } from './delivery.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Step } from './delivery.ts';
 
 let tracesCreated = 0;
 
@@ -29,7 +30,7 @@ export class HandlerTrace {
 }
 
 /** A trace normally reaches the partition's worker, at no cost per message. With these options it may end earlier, so each call is traced. */
-export function handlerTrace(next: Step, { options, trace }: MiddlewareParts & { trace: HandlerTrace }): Step {
+export function handlerTrace(next: Step, options: ResolvedOptions, trace: HandlerTrace): Step {
   if (options.concurrency === 1 && options.dedup === undefined && options.transactions === undefined) return next;
   return (delivery) => trace.around(next(delivery));
 }

@@ -1,7 +1,9 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { BatchMarks } from '../model/handler.ts';
-import type { MiddlewareParts, Step } from './delivery.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Step } from './delivery.ts';
 import { withContext } from './delivery-context.ts';
 
 const ignored: BatchMarks['markDone'] = () => Promise.resolve();
@@ -13,14 +15,14 @@ const unsupported: BatchMarks['markDone'] = () => {
 };
 
 /** Gives `handleBatch` its `markDone`. With a deduplicator the marks are kept in its store; without one, in memory. */
-export function marks(next: Step, parts: MiddlewareParts): Step {
-  const { handleBatch, dedup, transactions } = parts.options;
+export function marks(next: Step, options: ResolvedOptions, observer: Observer): Step {
+  const { handleBatch, dedup, transactions } = options;
   if (handleBatch === undefined) return next;
   if (transactions !== undefined) return (delivery) => next(withContext(delivery, { markDone: ignored }));
-  return dedup === undefined ? marksInMemory(next, parts) : marksInStore(next, parts);
+  return dedup === undefined ? marksInMemory(next, options, observer) : marksInStore(next, observer);
 }
 
-function marksInStore(next: Step, { observer }: MiddlewareParts): Step {
+function marksInStore(next: Step, observer: Observer): Step {
   return async (delivery) => {
     const { messages, context, done } = delivery;
     const { markDone: markInStore = unsupported } = context as Partial<BatchMarks>;
@@ -50,7 +52,7 @@ function marksInStore(next: Step, { observer }: MiddlewareParts): Step {
   };
 }
 
-function marksInMemory(next: Step, { observer, options }: MiddlewareParts): Step {
+function marksInMemory(next: Step, options: ResolvedOptions, observer: Observer): Step {
   return async (delivery) => {
     const { messages, done } = delivery;
     let isRunning = true;

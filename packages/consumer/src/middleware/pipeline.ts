@@ -1,9 +1,14 @@
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Partition } from '../partition/partition.ts';
+import type { StoreWatch } from '../store/store-watch.ts';
 import { callDirectly, callHandler, callPolicy, type PolicyCall } from './application.ts';
 import { attemptHooks } from './attempt-hooks.ts';
 import { wantsCallHost } from './call-host.ts';
 import { decoding, renewedValues } from './decoding.ts';
-import type { DedupParts } from './dedup-calls.ts';
+import { DedupCalls } from './dedup-calls.ts';
 import { deduplication } from './deduplication.ts';
 import type { Delivery, Step } from './delivery.ts';
 import { HandlerLimit, handlerLimit } from './handler-limit.ts';
@@ -11,38 +16,21 @@ import { type HandlerTrace, handlerTrace } from './handler-trace.ts';
 import { marks } from './marks.ts';
 import { TransactionSharing } from './shared-transaction.ts';
 import { ownDeadLetterCheck, type PatternMatches, retryTopicCheck } from './topic-checks.ts';
-import { type QueueParts, TransactionQueue } from './transaction-queue.ts';
+import { TransactionQueue } from './transaction-queue.ts';
 import { transactions } from './transactions.ts';
 
-interface PipelineParts extends DedupParts, QueueParts {
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly cluster: ClusterView;
+  readonly observer: Observer;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly storeWatch: StoreWatch;
   readonly subscription: PatternMatches;
   readonly trace: HandlerTrace;
 }
 
-interface AllParts extends PipelineParts {
-  readonly limit: HandlerLimit;
-  readonly transactionQueue: TransactionQueue | undefined;
-}
-
 /** Wraps the steps that follow it. Returns `next` itself if the options leave it nothing to do. */
-type Middleware = (next: Step, parts: AllParts) => Step;
-
-/** An attempt's way to the handler, outermost first. */
-const middleware: readonly Middleware[] = [
-  handlerLimit,
-  ownDeadLetterCheck,
-  attemptHooks,
-  // Another handler's message must not be decoded, or claim a key.
-  retryTopicCheck,
-  // Before a key is claimed or a transaction begins.
-  decoding,
-  transactions,
-  // May run the rest several times, or not at all.
-  deduplication,
-  handlerTrace,
-  marks,
-  renewedValues,
-];
+type Middleware = (next: Step) => Step;
 
 /** How workers reach the application's handler and failure policy. */
 export interface Pipeline {
@@ -56,16 +44,37 @@ export interface Pipeline {
   readonly transactionQueue: TransactionQueue | undefined;
 }
 
-export function createPipeline(given: PipelineParts): Pipeline {
-  const { options } = given;
-  const transactionQueue = options.transactions && new TransactionQueue(options.transactions, given);
-  const parts = { ...given, transactionQueue, limit: new HandlerLimit(options.maxConcurrentHandlers) };
-  const last = callHandler(parts);
-  const run = middleware.reduceRight((next, wrap) => wrap(next, parts), last);
+export function createPipeline(deps: Dependencies): Pipeline {
+  const { options, cluster, observer, partitions, storeWatch, subscription, trace } = deps;
+  const { dedup, runtime, transport } = options;
+  const transactionQueue =
+    options.transactions && new TransactionQueue(options.transactions, { runtime, transport, cluster, partitions });
+  const limit = new HandlerLimit(options.maxConcurrentHandlers);
+  /** An attempt's way to the handler, outermost first. */
+  const middleware: readonly Middleware[] = [
+    (next) => handlerLimit(next, options, limit),
+    (next) => ownDeadLetterCheck(next, options, subscription),
+    (next) => attemptHooks(next, options),
+    // Another handler's message must not be decoded, or claim a key.
+    (next) => retryTopicCheck(next, options),
+    // Before a key is claimed or a transaction begins.
+    (next) => decoding(next, options),
+    (next) => transactions(next, options, observer, transactionQueue),
+    // May run the rest several times, or not at all.
+    (next) => deduplication(next, options, cluster, observer, storeWatch),
+    (next) => handlerTrace(next, options, trace),
+    (next) => marks(next, options, observer),
+    (next) => renewedValues(next, options),
+  ];
+  const last = callHandler(options, cluster);
+  const run = middleware.reduceRight((next, wrap) => wrap(next), last);
   const runOne: Pipeline['runOne'] =
     run === last && !wantsCallHost(options.handle)
       ? callDirectly(options)
       : (message, template, following) => run({ ...template, messages: [message], following });
-  const sharing = options.messagesPerTransaction > 1 ? new TransactionSharing(run, parts) : undefined;
-  return { run, runOne, sharing, callPolicy: callPolicy(parts), transactionQueue };
+  const sharing =
+    options.messagesPerTransaction > 1
+      ? new TransactionSharing(run, new DedupCalls(dedup!, options, cluster, storeWatch), options, observer, limit)
+      : undefined;
+  return { run, runOne, sharing, callPolicy: callPolicy(options, trace, transactionQueue), transactionQueue };
 }

@@ -1,7 +1,9 @@
 import type { DedupOutcome, SharedDedupCall, SharedDedupTransaction, SharingHazard } from '../model/deduplicator.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
 import { decodeValue } from './decoding.ts';
-import { DedupCalls, type DedupParts } from './dedup-calls.ts';
+import type { DedupCalls } from './dedup-calls.ts';
 import type { Delivery, Step } from './delivery.ts';
 import type { HandlerLimit } from './handler-limit.ts';
 import { isDone } from './offset-guard.ts';
@@ -22,8 +24,6 @@ export interface SharedResult {
   readonly attempts: PendingAttempt[];
 }
 
-type SharingParts = DedupParts & { readonly limit: HandlerLimit };
-
 /**
  * The option `messagesPerTransaction`. Each message takes its own way through the pipeline, and waits in the deduplication step for the
  * commit while the next one starts. The transaction commits all that have started, or none. A failure in it counts against no message, since
@@ -31,19 +31,24 @@ type SharingParts = DedupParts & { readonly limit: HandlerLimit };
  */
 export class TransactionSharing {
   readonly #run: Step;
-  readonly #parts: SharingParts;
+  readonly #options: ResolvedOptions;
+  readonly #observer: Observer;
+  readonly #limit: HandlerLimit;
   readonly #calls: DedupCalls;
   readonly #stop = new SharingStop();
 
-  constructor(run: Step, parts: SharingParts) {
+  constructor(run: Step, calls: DedupCalls, options: ResolvedOptions, observer: Observer, limit: HandlerLimit) {
     this.#run = run;
-    this.#parts = parts;
-    this.#calls = new DedupCalls(parts.options.dedup!, parts);
+    this.#options = options;
+    this.#observer = observer;
+    this.#limit = limit;
+    this.#calls = calls;
   }
 
   /** Runs as many of the messages as it can in one transaction, which takes one handler slot. Never rejects. */
   async share(given: Delivery, size: ClaimSize): Promise<SharedResult> {
-    const { options, limit } = this.#parts;
+    const options = this.#options;
+    const limit = this.#limit;
     const { runtime } = options;
     const result = { isCommitted: false, attempts: [] };
     if (given.messages.length === 1 || this.#stop.isStopped) return result;
@@ -71,7 +76,8 @@ export class TransactionSharing {
   }
 
   #noteHazard(hazard: SharingHazard, { partition: { topic, partition } }: Delivery): void {
-    const { options, observer } = this.#parts;
+    const options = this.#options;
+    const observer = this.#observer;
     const warning = this.#stop.note(hazard, options.runtime.monotonicMs());
     if (warning !== null) observer.warn(warning, 'SENDONCE_SHARING_STOPPED', { topic, partition });
   }
@@ -83,7 +89,7 @@ export class TransactionSharing {
     for (const message of delivery.messages) {
       try {
         // An earlier transaction may have ended before this message.
-        if (!('decodedValue' in message)) await decodeValue(message, this.#parts.options);
+        if (!('decodedValue' in message)) await decodeValue(message, this.#options);
       } catch {
         break;
       }
@@ -94,7 +100,7 @@ export class TransactionSharing {
   }
 
   #whileWanted({ partition }: Delivery): () => boolean {
-    const { runtime } = this.#parts.options;
+    const { runtime } = this.#options;
     const { pass } = partition;
     const endMs = runtime.monotonicMs() + longestSharingMs;
     return () => !pass.isCancelled && !partition.isPaused && runtime.monotonicMs() < endMs;
@@ -130,7 +136,7 @@ export class TransactionSharing {
         return [await finishing];
       });
     try {
-      return (await this.#parts.limit.run(delivery.partition, finish))[0]!;
+      return (await this.#limit.run(delivery.partition, finish))[0]!;
     } finally {
       // It got no slot, or the stored offset could not be checked. The deduplicator's hooks still expect an outcome.
       if (finishing === undefined) await call.finish(null);

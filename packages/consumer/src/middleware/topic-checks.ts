@@ -4,10 +4,10 @@ import { retryForever } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { Delivery, MiddlewareParts, Step } from './delivery.ts';
+import type { Delivery, Step } from './delivery.ts';
 
 /** Rejects the messages in a retry topic that are not this handler's. They are dead-lettered with the reason. */
-export function retryTopicCheck(next: Step, { options }: MiddlewareParts): Step {
+export function retryTopicCheck(next: Step, options: ResolvedOptions): Step {
   if (options.delays.length === 0) return next;
   const retryTopics = new Set(options.delays.map(({ topic }) => topic));
   return (delivery) => {
@@ -50,8 +50,8 @@ export interface PatternMatches {
  * A pattern may match a dead-letter topic that the failure policy does not declare, as when it wraps another. Its messages would fail and be
  * dead-lettered again, for ever. The first one ends the subscription to that topic, and stays uncommitted.
  */
-export function ownDeadLetterCheck(next: Step, parts: MiddlewareParts & { subscription: PatternMatches }): Step {
-  const { patterns, onFailure, groupId } = parts.options;
+export function ownDeadLetterCheck(next: Step, options: ResolvedOptions, subscription: PatternMatches): Step {
+  const { patterns, onFailure, groupId } = options;
   // Any producer can write these headers, so they are trusted only if the policy names no such topic.
   if (patterns.length === 0 || onFailure === retryForever || onFailure.deadLetterTopic !== undefined) return next;
   const isOwn = ({ topic, headers }: ConsumerMessage): boolean =>
@@ -59,9 +59,9 @@ export function ownDeadLetterCheck(next: Step, parts: MiddlewareParts & { subscr
     headers.get(`${deadLetterPrefix}group`)?.toString() === groupId &&
     // It may have been copied back to its origin, with all its headers.
     headers.get(`${deadLetterPrefix}topic`)?.toString() !== topic &&
-    parts.subscription.isMatched(topic);
+    subscription.isMatched(topic);
   const refuse = async ({ partition: { topic, signal } }: Delivery): Promise<void> => {
-    parts.subscription.exclude(topic);
+    subscription.exclude(topic);
     if (!signal.aborted) await once(signal, 'abort');
     throw signal.reason;
   };

@@ -5,24 +5,28 @@ import { noteCommitFailure } from '../failure/unknown-commit.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
+import type { ResolvedOptions } from '../options.ts';
 import { confirmTopics } from '../partition/confirm-topics.ts';
 import type { RunningTransaction } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
 import type { Delivery } from './delivery.ts';
 
-export type QueueParts = Pick<Parts, 'cluster' | 'partitions' | 'runtime' | 'transport'>;
+interface Dependencies extends Pick<ResolvedOptions, 'runtime' | 'transport'> {
+  readonly cluster: ClusterView;
+  readonly partitions: ReadonlyMap<string, Partition>;
+}
+
 type Work = (tx: OffsetTransaction) => Promise<unknown>;
 
 /** The option `transactions`. Partitions run concurrently, but a single producer has one transaction at a time, so they queue for it. */
 export class TransactionQueue implements TransactionRunner {
   readonly #runner: TransactionRunner;
-  readonly #parts: QueueParts;
+  readonly #deps: Dependencies;
   #tail: Promise<unknown> = Promise.resolve();
 
-  constructor(runner: TransactionRunner, parts: QueueParts) {
+  constructor(runner: TransactionRunner, deps: Dependencies) {
     this.#runner = runner;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /** For the consumer's own commits. */
@@ -61,7 +65,7 @@ export class TransactionQueue implements TransactionRunner {
   /** Writes a failed message to another topic and commits its offset atomically, so that a crash cannot duplicate or lose it. */
   async move(delivery: Delivery, record: MovedRecord): Promise<void> {
     // Checked first: a transaction that waits for a missing topic blocks the other partitions.
-    const cluster = new ClusterView(this.#parts.transport, [record.topic]);
+    const cluster = new ClusterView(this.#deps.transport, [record.topic]);
     await cluster.refresh();
     const fault = cluster.faultOf(record.topic);
     if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
@@ -70,8 +74,8 @@ export class TransactionQueue implements TransactionRunner {
 
   /** TxnOffsetCommit names the topic. With the consumer protocol, a recreated one may already have another owner, whose offset it would overwrite. */
   async #requireSameTopic(partition: Partition): Promise<void> {
-    const { cluster, partitions, runtime } = this.#parts;
-    if (partition.isTopicUnconfirmed(runtime.monotonicMs())) await confirmTopics(this.#parts, [...partitions.values()]);
+    const { cluster, partitions, runtime } = this.#deps;
+    if (partition.isTopicUnconfirmed(runtime.monotonicMs())) await confirmTopics(this.#deps, [...partitions.values()]);
     if (partition.incarnation === cluster.incarnationOf(partition.topic)) return;
     throw new SendonceError(`Topic "${partition.topic}" was recreated, so the offset of its message is void.`, {
       code: 'TOPIC_UNKNOWN',

@@ -4,7 +4,9 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import type { OffsetTransaction } from '../model/transaction-runner.ts';
-import { AttemptFailure, type Delivery, type MiddlewareParts, type Step } from './delivery.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { AttemptFailure, type Delivery, type Step } from './delivery.ts';
 import { withContext, withEither } from './delivery-context.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
 
@@ -23,9 +25,10 @@ interface Run {
 /** Runs the handler in a transaction that also commits the consumed offsets (rule X7). */
 export function transactions(
   next: Step,
-  parts: MiddlewareParts & { transactionQueue: TransactionQueue | undefined },
+  options: ResolvedOptions,
+  observer: Observer,
+  transactionQueue: TransactionQueue | undefined,
 ): Step {
-  const { transactionQueue, options } = parts;
   if (transactionQueue === undefined) return next;
   /** Handlers that have outlived their transactions and still run, by the first message of the call. */
   const outliving = new WeakMap<ConsumerMessage, Promise<void>>();
@@ -33,7 +36,7 @@ export function transactions(
     const first = delivery.messages[0]!;
     let ended = outliving.get(first);
     outliving.delete(first);
-    if (ended !== undefined) await awaitEarlier(ended, delivery, parts);
+    if (ended !== undefined) await awaitEarlier(ended, delivery, options, observer);
     let run: Run | undefined;
     try {
       await transactionQueue.commitWith(delivery, async (tx) => {
@@ -63,8 +66,13 @@ async function runIn(run: Run, delivery: Delivery, next: Step): Promise<void> {
 }
 
 /** Keeps a retry from overlapping the previous attempt, unless that seems to hang for ever. */
-async function awaitEarlier(earlier: Promise<void>, delivery: Delivery, parts: MiddlewareParts): Promise<void> {
-  const { drainTimeoutMs, runtime } = parts.options;
+async function awaitEarlier(
+  earlier: Promise<void>,
+  delivery: Delivery,
+  options: ResolvedOptions,
+  observer: Observer,
+): Promise<void> {
+  const { drainTimeoutMs, runtime } = options;
   const revoked = delivery.context.signal;
   revoked.throwIfAborted();
   const ended = Promise.withResolvers<unknown>();
@@ -75,7 +83,7 @@ async function awaitEarlier(earlier: Promise<void>, delivery: Delivery, parts: M
   revoked.throwIfAborted();
   if (isOver) return;
   const { topic, partition, offset } = delivery.messages[0]!;
-  parts.observer.warn(
+  observer.warn(
     `The handler of offset ${offset} of ${nameOf(delivery.partition)} still runs ${drainTimeoutMs} ms after its transaction was aborted. The message is retried beside it. Make the handler observe context.signal.`,
     'SENDONCE_HANDLER_ABANDONED',
     { topic, partition, offset },

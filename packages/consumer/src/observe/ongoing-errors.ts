@@ -28,7 +28,7 @@ interface Known extends OngoingError {
   reportedAtMs: number | null;
 }
 
-interface ErrorParts {
+interface Dependencies {
   readonly runtime: Runtime;
   readonly observer: Observer;
   readonly partitions: ReadonlyMap<string, { readonly handling: { readonly handledTo: number } }>;
@@ -46,13 +46,13 @@ export interface Incident {
  * periodically (rule H1).
  */
 export class OngoingErrors {
-  readonly #parts: ErrorParts;
+  readonly #deps: Dependencies;
   readonly #known = new Map<string, Known>();
   /** The latest per source, oldest first. */
   readonly #incidents = new Map<string, Incident>();
 
-  constructor(parts: ErrorParts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   /**
@@ -60,7 +60,7 @@ export class OngoingErrors {
    * the failing message's; by default the partition's position is logged.
    */
   failed(source: string, error: unknown, graceMs = 0, offset?: bigint): void {
-    this.#note(source, error, this.#known.get(source)?.sinceMs ?? this.#parts.runtime.monotonicMs(), graceMs, offset);
+    this.#note(source, error, this.#known.get(source)?.sinceMs ?? this.#deps.runtime.monotonicMs(), graceMs, offset);
   }
 
   /** As {@link failed}, for a problem that began before it was noticed. */
@@ -86,7 +86,7 @@ export class OngoingErrors {
 
   /** `outcome` replaces the report of a recovery, where the work was given up. */
   ended(source: string, outcome?: string): void {
-    const { observer, runtime } = this.#parts;
+    const { observer, runtime } = this.#deps;
     const known = this.#known.get(source);
     if (known === undefined) return;
     this.#known.delete(source);
@@ -102,8 +102,8 @@ export class OngoingErrors {
   /** Logs an incident, and keeps it for `health()`. */
   happened(source: string, reason: string, code: string, error?: unknown): void {
     this.#incidents.delete(source);
-    this.#incidents.set(source, { source, atMs: this.#parts.runtime.monotonicMs(), reason });
-    this.#parts.observer.warn(reason, code, { ...this.#detailsOf(source), err: error });
+    this.#incidents.set(source, { source, atMs: this.#deps.runtime.monotonicMs(), reason });
+    this.#deps.observer.warn(reason, code, { ...this.#detailsOf(source), err: error });
   }
 
   /** Drops an error without reporting a recovery. */
@@ -133,11 +133,11 @@ export class OngoingErrors {
   /** Whether the error has outlasted its grace period. */
   isLasting(source: string): boolean {
     const known = this.#known.get(source);
-    return known !== undefined && this.#parts.runtime.monotonicMs() >= known.graceEndMs;
+    return known !== undefined && this.#deps.runtime.monotonicMs() >= known.graceEndMs;
   }
 
   #report(ongoing: Known): void {
-    const { observer, runtime } = this.#parts;
+    const { observer, runtime } = this.#deps;
     const { source, sinceMs, reason, error, offset, reportedAtMs } = ongoing;
     const nowMs = runtime.monotonicMs();
     if (reportedAtMs !== null && nowMs - reportedAtMs < repeatAfterMs) return;
@@ -151,7 +151,7 @@ export class OngoingErrors {
   #detailsOf(source: string): LogDetails {
     const { topic, partition } = locationOf(source);
     if (topic === undefined || partition === undefined) return { topic };
-    const offset = this.#parts.partitions.get(nameOf({ topic, partition }))?.handling.handledTo ?? -1;
+    const offset = this.#deps.partitions.get(nameOf({ topic, partition }))?.handling.handledTo ?? -1;
     return { topic, partition, offset: offset < 0 ? undefined : offset };
   }
 }

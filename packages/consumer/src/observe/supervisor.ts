@@ -9,7 +9,7 @@ const longestPauseMs = 2_000;
 /** An internal error that has not recurred for this long is over. */
 const quietMs = 10_000;
 
-interface SupervisorParts {
+interface Dependencies {
   readonly runtime: Runtime;
   readonly errors: OngoingErrors;
   /** Starts whatever work is due. */
@@ -24,7 +24,7 @@ interface SupervisorParts {
 export class Supervisor {
   /** For all of the consumer's parts: an error in one of its callbacks is reported, and the consumer is woken again. */
   readonly runtime: Runtime;
-  readonly #parts: SupervisorParts;
+  readonly #deps: Dependencies;
   readonly #closing: Condition;
   readonly #closeListeners: (() => void)[] = [];
   /** Errors since the last quiet period. */
@@ -34,8 +34,8 @@ export class Supervisor {
   #isClosed = false;
   #stopReason: string | null = null;
 
-  constructor(parts: SupervisorParts) {
-    const { runtime } = parts;
+  constructor(deps: Dependencies) {
+    const { runtime } = deps;
     this.runtime = {
       monotonicMs: () => runtime.monotonicMs(),
       wallClockMs: () => runtime.wallClockMs(),
@@ -44,7 +44,7 @@ export class Supervisor {
       cancel: (timer) => runtime.cancel(timer),
       endOfTurn: (callback) => runtime.endOfTurn(() => this.call(callback)),
     };
-    this.#parts = parts;
+    this.#deps = deps;
     this.#closing = new Condition(runtime);
   }
 
@@ -95,7 +95,7 @@ export class Supervisor {
 
   /** The first error is an incident. One that recurs is ongoing, and fails readiness. */
   report(cause: unknown): void {
-    const { errors } = this.#parts;
+    const { errors } = this.#deps;
     const error = internalError('It continues.', cause);
     if (this.#failures++ === 0) errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
     else if (!this.#isClosed) errors.failed(consumerSource, error);
@@ -112,8 +112,8 @@ export class Supervisor {
     if (this.#stopReason !== null) return;
     const error = internalError('It has stopped, so that no message is skipped. Restart it.', cause);
     this.#stopReason = error.message;
-    this.#parts.errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
-    this.#parts.stop();
+    this.#deps.errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
+    this.#deps.stop();
   }
 
   close(): void {
@@ -129,7 +129,7 @@ export class Supervisor {
     this.#isWakeDue = true;
     await this.#backOff();
     this.#isWakeDue = false;
-    if (!this.#isClosed) this.call(() => this.#parts.wake());
+    if (!this.#isClosed) this.call(() => this.#deps.wake());
   }
 
   async #backOff(): Promise<void> {

@@ -6,7 +6,6 @@ import type { Supervisor } from './supervisor.ts';
 
 const summaryAfterMs = 60_000;
 
-type UnhandledParts = { readonly runtime: Runtime; readonly observer: Observer; readonly supervisor: Supervisor };
 type Action = 'dead-lettered' | 'skipped';
 
 interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offset'> {
@@ -20,16 +19,20 @@ interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offse
  * a minute, so that every one is counted (rule H1).
  */
 export class UnhandledMessages {
-  readonly #parts: UnhandledParts;
+  readonly #runtime: Runtime;
+  readonly #observer: Observer;
+  readonly #supervisor: Supervisor;
   /** Runs for a minute after each line. */
   #timer: TimerHandle | null = null;
   #counts = new Map<Action, number>();
   /** The latest that is not logged yet. */
   #last: Unhandled | null = null;
 
-  constructor(parts: UnhandledParts) {
-    this.#parts = parts;
-    parts.supervisor.onClose(() => this.#summarize());
+  constructor(runtime: Runtime, observer: Observer, supervisor: Supervisor) {
+    this.#runtime = runtime;
+    this.#observer = observer;
+    this.#supervisor = supervisor;
+    supervisor.onClose(() => this.#summarize());
   }
 
   report({ topic, partition, offset }: ConsumerMessage, action: Action, error: unknown, reason: string): void {
@@ -42,7 +45,7 @@ export class UnhandledMessages {
   }
 
   #summarize(): void {
-    if (this.#timer !== null) this.#parts.runtime.cancel(this.#timer);
+    if (this.#timer !== null) this.#runtime.cancel(this.#timer);
     const last = this.#last;
     const counts = Array.from(this.#counts, ([action, count]) => `${count} more ${action}`).join(' and ');
     this.#timer = null;
@@ -52,7 +55,9 @@ export class UnhandledMessages {
   }
 
   #warn(subject: string, { action, error, reason, ...at }: Unhandled): void {
-    const { observer, runtime, supervisor } = this.#parts;
+    const observer = this.#observer;
+    const runtime = this.#runtime;
+    const supervisor = this.#supervisor;
     if (!supervisor.isClosed) this.#timer = runtime.schedule(summaryAfterMs, () => this.#summarize());
     const line = `${subject} at offset ${at.offset} of ${nameOf(at)} was ${action}: ${reason}`;
     observer.warn(line, 'SENDONCE_PUT_ASIDE', { ...at, err: error });

@@ -1,20 +1,29 @@
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Incarnation } from '../cluster/incarnations.ts';
 import type { GroupMetadata } from '../model/handler.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { fetchSourceOf, groupSource, sourceOf } from '../observe/error-sources.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
 import { CloseDeadlines } from '../time/close-deadlines.ts';
 import { Condition } from '../time/condition.ts';
 import type { Committer } from './committer.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { Partition } from './partition.ts';
-import type { Parts } from './parts.ts';
 
 const lastCommitMs = 2_000;
 /** The retry interval for commits, which are briefly rejected during a rebalance. */
 const commitAgainMs = 100;
 
-interface AssignedParts extends Parts {
+interface Dependencies {
+  readonly runtime: Runtime;
+  readonly delays: readonly RetryTopic[];
+  readonly errors: OngoingErrors;
+  readonly observer: Observer;
+  readonly supervisor: Supervisor;
   /** Changed only here. */
   readonly partitions: Map<string, Partition>;
   readonly committer: Committer;
@@ -26,7 +35,7 @@ interface AssignedParts extends Parts {
 
 /** This member's partitions and their workers, from assignment until they are revoked or lost. */
 export class AssignedPartitions {
-  readonly #parts: AssignedParts;
+  readonly #deps: Dependencies;
   /** They also cut short a revocation that is in progress. */
   readonly closeDeadlines: CloseDeadlines;
   /** Running workers by partition name, including those of lost partitions. */
@@ -36,18 +45,18 @@ export class AssignedPartitions {
   /** Whether partitions start paused. */
   #isPaused = false;
 
-  constructor(parts: AssignedParts) {
-    this.#parts = parts;
-    this.closeDeadlines = new CloseDeadlines(parts.runtime);
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.closeDeadlines = new CloseDeadlines(deps.runtime);
   }
 
   get list(): readonly Partition[] {
-    return [...this.#parts.partitions.values()];
+    return [...this.#deps.partitions.values()];
   }
 
   /** @throws {SendonceError} if it is not assigned, or is being revoked. */
   require(which: TopicPartition): Partition {
-    const partition = this.#parts.partitions.get(nameOf(which));
+    const partition = this.#deps.partitions.get(nameOf(which));
     if (partition?.isActive) return partition;
     throw new SendonceError(
       `Partition ${nameOf(which)} is not assigned to this consumer. Check consumer.assignment first.`,
@@ -63,9 +72,9 @@ export class AssignedPartitions {
 
   /** `group` is this member's identity in the generation that assigned them. */
   take(taken: readonly TopicPartition[], group: GroupMetadata): void {
-    const { onChange, partitions, supervisor, work } = this.#parts;
+    const { onChange, partitions, supervisor, work } = this.#deps;
     for (const each of taken) {
-      const partition = new Partition(each, group, this.#parts);
+      const partition = new Partition(each, group, this.#deps);
       if (this.#isPaused) partition.setPaused(true);
       partitions.set(partition.name, partition);
       supervisor.watch(this.#commitStartOfNewTopic(partition));
@@ -86,7 +95,7 @@ export class AssignedPartitions {
   async #commitStartOfNewTopic(partition: Partition): Promise<void> {
     while (partition.state === 'starting') await partition.wait();
     if (partition.commits.initialCount === 0 && partition.commits.committedTo < 0)
-      await this.#parts.committer.commit(this.list);
+      await this.#deps.committer.commit(this.list);
   }
 
   /**
@@ -97,10 +106,10 @@ export class AssignedPartitions {
     const { isActive, name } = old;
     old.leave();
     if (!isActive) return;
-    for (const source of [sourceOf(old), fetchSourceOf(old)]) this.#parts.errors.ended(source);
+    for (const source of [sourceOf(old), fetchSourceOf(old)]) this.#deps.errors.ended(source);
     const ending = this.#working.get(name)?.ended;
     this.take([old], old.group);
-    const partition = this.#parts.partitions.get(name)!;
+    const partition = this.#deps.partitions.get(name)!;
     partition.succeed(old, incarnation, awaitsAssignment);
     // Its last transaction may overwrite the commit of the new start position.
     if (old.handling.isBusy && old.commits.isInTransactions) void ending?.then(() => partition.commitAgain());
@@ -111,8 +120,8 @@ export class AssignedPartitions {
    * them, and commits what has finished.
    */
   async release(names: readonly TopicPartition[], timeoutMs: number): Promise<void> {
-    const { observer, runtime } = this.#parts;
-    const released = names.map((each) => this.#parts.partitions.get(nameOf(each))).filter((each) => each !== undefined);
+    const { observer, runtime } = this.#deps;
+    const released = names.map((each) => this.#deps.partitions.get(nameOf(each))).filter((each) => each !== undefined);
     if (released.length === 0) return;
     const { drain, commit } = this.closeDeadlines;
     const startMs = runtime.monotonicMs();
@@ -128,7 +137,7 @@ export class AssignedPartitions {
     const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
     await commit.wait(this.#commitAll(released, runtime.monotonicMs() + leftMs), leftMs);
     // Some may have been lost meanwhile, or revoked by a concurrent call.
-    const left = released.filter((partition) => this.#parts.partitions.get(partition.name) === partition);
+    const left = released.filter((partition) => this.#deps.partitions.get(partition.name) === partition);
     if (left.length === 0) return;
     this.#drop(left);
     observer.event({ type: 'partitions-revoked', partitions: left.map(plain) });
@@ -138,7 +147,7 @@ export class AssignedPartitions {
     const busy = released.filter((each) => this.#working.has(each.name) && !this.#undrained.has(each));
     if (busy.length === 0) return;
     for (const partition of busy) this.#undrained.add(partition);
-    this.#parts.errors.happened(
+    this.#deps.errors.happened(
       groupSource,
       `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. Make handlers observe context.signal, check that a dead-letter or retry topic accepts writes, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
       'SENDONCE_DRAIN_TIMEOUT',
@@ -146,7 +155,7 @@ export class AssignedPartitions {
   }
 
   async #commitAll(partitions: readonly Partition[], endMs: number): Promise<void> {
-    const { committer, runtime } = this.#parts;
+    const { committer, runtime } = this.#deps;
     for (;;) {
       const action = await committer.commit(partitions);
       if (action === 'none' || action === 'lost' || action === 'refused') return;
@@ -160,8 +169,8 @@ export class AssignedPartitions {
     const lost = this.list;
     if (lost.length === 0) return;
     this.#drop(lost);
-    this.#parts.observer.event({ type: 'partitions-lost', partitions: lost.map(plain), reason });
-    this.#parts.errors.happened(
+    this.#deps.observer.event({ type: 'partitions-lost', partitions: lost.map(plain), reason });
+    this.#deps.errors.happened(
       groupSource,
       `The consumer lost ${lost.length} partition${lost.length === 1 ? '' : 's'}: ${reason} Messages that were handled but not committed will be redelivered.`,
       'SENDONCE_PARTITIONS_LOST',
@@ -171,8 +180,8 @@ export class AssignedPartitions {
   #drop(partitions: readonly Partition[]): void {
     for (const partition of partitions) {
       partition.leave();
-      this.#parts.partitions.delete(partition.name);
-      this.#parts.errors.forget(sourceOf(partition));
+      this.#deps.partitions.delete(partition.name);
+      this.#deps.errors.forget(sourceOf(partition));
     }
   }
 }

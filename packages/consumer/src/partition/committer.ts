@@ -1,15 +1,19 @@
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
+import type { ClusterView } from '../cluster/cluster-view.ts';
+import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupErrorText } from '../group/group-errors.ts';
 import type { Membership } from '../group/membership.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { sourceOf } from '../observe/error-sources.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import { confirmTopics } from './confirm-topics.ts';
 import type { Partition } from './partition.ts';
-import type { Parts } from './parts.ts';
 import { storeCheckpoints } from './store-checkpoints.ts';
 import { commitInTransaction } from './transactional-commit.ts';
 
@@ -17,7 +21,14 @@ import { commitInTransaction } from './transactional-commit.ts';
 // Preventing it would cost a rebalance per broken connection. With `transactions` redelivery would duplicate output, so
 // there are no plain commits.
 
-interface CommitterParts extends Parts {
+interface Dependencies {
+  readonly groupId: string;
+  readonly runtime: Runtime;
+  readonly cluster: ClusterView;
+  readonly coordinator: Coordinator;
+  readonly errors: OngoingErrors;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly supervisor: Supervisor;
   /** The coordinator accepts a commit only while the member's identity is current. */
   readonly membership: Membership;
   readonly intervalMs: number | null;
@@ -48,7 +59,7 @@ const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
  * commits nothing.
  */
 export class Committer {
-  readonly #parts: CommitterParts;
+  readonly #deps: Dependencies;
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
@@ -57,23 +68,23 @@ export class Committer {
   /** Partitions whose records wait for a commit that fails. */
   readonly #blocked = new WeakSet<Partition>();
 
-  constructor(parts: CommitterParts) {
-    this.#parts = parts;
-    if (parts.intervalMs !== null) void parts.supervisor.keepRunning(() => this.#renew());
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    if (deps.intervalMs !== null) void deps.supervisor.keepRunning(() => this.#renew());
   }
 
   /** Schedules a commit. Called for each message, so it is free while one is already scheduled. */
   schedule(): void {
-    if (!this.#isScheduled && this.#parts.intervalMs !== null) this.#commitLater(this.#parts.intervalMs);
+    if (!this.#isScheduled && this.#deps.intervalMs !== null) this.#commitLater(this.#deps.intervalMs);
   }
 
   /** Commits these partitions now, and resolves with the action for the response. Never rejects. */
   async commit(partitions: readonly Partition[]): Promise<GroupAction> {
-    const { errors, intervalMs, runtime, transactions } = this.#parts;
+    const { errors, intervalMs, runtime, transactions } = this.#deps;
     if (intervalMs === null) return 'none';
     const nowMs = runtime.monotonicMs();
     if (partitions.some((partition) => this.#needsCommit(partition) && partition.isTopicUnconfirmed(nowMs)))
-      await confirmTopics(this.#parts, partitions);
+      await confirmTopics(this.#deps, partitions);
     while (this.#committing !== null) await Promise.allSettled([this.#committing]);
     const dirty = partitions.filter((partition) => this.#needsCommit(partition));
     if (dirty.length === 0) {
@@ -93,11 +104,11 @@ export class Committer {
   }
 
   get #assigned(): Partition[] {
-    return [...this.#parts.partitions.values()];
+    return [...this.#deps.partitions.values()];
   }
 
   async #renew(): Promise<void> {
-    const { partitions, supervisor, transactions } = this.#parts;
+    const { partitions, supervisor, transactions } = this.#deps;
     for (;;) {
       await supervisor.sleep(renewEveryMs);
       if (supervisor.isClosed) return;
@@ -113,29 +124,29 @@ export class Committer {
     // Where handlers run their own transactions, plain commits cannot be avoided. What a late one may overwrite is committed repeatedly.
     const mayBeMovedBack =
       this.#unacknowledgedIn !== null && commits.isInTransactions === true && commits.isCommittable;
-    return (commits.isDirty || mayBeMovedBack) && !this.#parts.cluster.isMissing(topic);
+    return (commits.isDirty || mayBeMovedBack) && !this.#deps.cluster.isMissing(topic);
   }
 
   #commitLater(intervalMs: number): void {
-    this.#parts.supervisor.watch(this.#commitSoon(intervalMs));
+    this.#deps.supervisor.watch(this.#commitSoon(intervalMs));
   }
 
   async #commitSoon(intervalMs: number): Promise<void> {
     this.#isScheduled = true;
-    const waitMs = this.#lastMs + intervalMs - this.#parts.runtime.monotonicMs();
-    if (waitMs > 0) await this.#parts.supervisor.sleep(waitMs);
-    else await new Promise<void>((resolve) => this.#parts.runtime.endOfTurn(resolve));
+    const waitMs = this.#lastMs + intervalMs - this.#deps.runtime.monotonicMs();
+    if (waitMs > 0) await this.#deps.supervisor.sleep(waitMs);
+    else await new Promise<void>((resolve) => this.#deps.runtime.endOfTurn(resolve));
     this.#isScheduled = false;
     const action = await this.commit(this.#assigned);
     if (this.#isScheduled) return;
     const open = this.#assigned.filter((partition) => this.#needsCommit(partition));
     if (open.some(({ commits }) => commits.isDirty))
-      this.#commitLater(Math.max(this.#parts.intervalMs ?? 0, action === 'none' ? 0 : retryMs));
+      this.#commitLater(Math.max(this.#deps.intervalMs ?? 0, action === 'none' ? 0 : retryMs));
     else if (open.length > 0) this.#commitLater(Math.max(intervalMs, repeatMs));
   }
 
   async #transact(transactions: TransactionRunner, partitions: readonly Partition[]): Promise<GroupAction> {
-    const { errors, membership } = this.#parts;
+    const { errors, membership } = this.#deps;
     const memberOf = () => (membership.current.generation < 0 ? null : membership.identity);
     try {
       if (memberOf() !== null) await commitInTransaction(transactions, partitions, memberOf);
@@ -158,8 +169,8 @@ export class Committer {
     // Taken first, so that the checkpoints cover them.
     const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition)]));
     if (partitions.every(({ commits }) => commits.checkpoint === null)) return this.#send(partitions, offsets, 'none');
-    return storeCheckpoints(partitions, this.#parts.runtime).then(({ stored, error }) => {
-      if (error !== null) this.#parts.errors.failed(source, error, graceMs);
+    return storeCheckpoints(partitions, this.#deps.runtime).then(({ stored, error }) => {
+      if (error !== null) this.#deps.errors.failed(source, error, graceMs);
       // A revocation does not wait for the database: the next owner finds duplicates.
       const action = error === null ? 'none' : 'refused';
       return stored.length === 0 ? action : this.#send(stored, offsets, action);
@@ -171,7 +182,7 @@ export class Committer {
     offsets: Map<string, ReturnType<typeof commitOf>>,
     atBest: GroupAction,
   ): Promise<GroupAction> {
-    const { coordinator, errors, groupId, membership } = this.#parts;
+    const { coordinator, errors, groupId, membership } = this.#deps;
     const { memberId, generationId: generation, groupInstanceId } = membership.identity;
     // Without a generation it would be accepted as a standalone commit once the group is empty.
     if (generation < 0) return 'lost';

@@ -1,6 +1,5 @@
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import type { Parts } from './parts.ts';
-import { committedOffsets, offsetsAt } from './start-offsets.ts';
+import { committedOffsets, type GroupLookup, type LogLookup, offsetsAt } from './start-offsets.ts';
 
 /** The group's committed offset for a partition, whichever member owns it. */
 export interface CommittedOffset extends TopicPartition {
@@ -17,9 +16,12 @@ export interface PartitionLag extends CommittedOffset {
 }
 
 /** The committed offsets of all partitions of `topics`, as the cached metadata knows them. */
-export async function committedOf(parts: Parts, topics: readonly string[]): Promise<CommittedOffset[]> {
-  const all = topics.flatMap((topic) => parts.cluster.partitionsOf(topic));
-  const request = () => committedOffsets(parts, all, { isStable: false });
+export async function committedOf(
+  lookup: Required<GroupLookup>,
+  topics: readonly string[],
+): Promise<CommittedOffset[]> {
+  const all = topics.flatMap((topic) => lookup.cluster.partitionsOf(topic));
+  const request = () => committedOffsets(lookup, all, { isStable: false });
   // It shares its connection with commits, and fails with one that times out.
   const offsets = await request().catch(request);
   return all.map((partition) => {
@@ -28,8 +30,8 @@ export async function committedOf(parts: Parts, topics: readonly string[]): Prom
   });
 }
 
-export async function lagOf(parts: Parts, all: readonly CommittedOffset[]): Promise<PartitionLag[]> {
-  const [earliest, ends] = await Promise.all([offsetsAt(parts, all, 'earliest'), offsetsAt(parts, all, 'latest')]);
+export async function lagOf(lookup: LogLookup, all: readonly CommittedOffset[]): Promise<PartitionLag[]> {
+  const [earliest, ends] = await Promise.all([offsetsAt(lookup, all, 'earliest'), offsetsAt(lookup, all, 'latest')]);
   return all.flatMap((partition): PartitionLag[] => {
     const end = ends.get(nameOf(partition));
     const first = earliest.get(nameOf(partition));

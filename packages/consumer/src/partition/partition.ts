@@ -32,7 +32,7 @@ const transitions: Readonly<Record<PartitionState, readonly PartitionState[]>> =
 /** How long evidence that a topic is still the same one counts. */
 const confirmedForMs = 1_000;
 
-interface PartitionParts {
+interface Dependencies {
   readonly delays: readonly RetryTopic[];
   readonly runtime: Runtime;
   readonly budget: MemoryBudget;
@@ -56,7 +56,7 @@ export class Partition implements TopicPartition {
   readonly commits: CommitState = new CommitState(this);
   /** In a retry topic, how long after it was written a message is due. */
   readonly #delayMs: number;
-  readonly #parts: PartitionParts;
+  readonly #deps: Dependencies;
   readonly #changed: Condition;
   readonly #revocation = new AbortController();
   readonly #abandonment = new AbortController();
@@ -72,17 +72,17 @@ export class Partition implements TopicPartition {
   #isHeld = false;
   #awaitsAssignment = false;
 
-  constructor({ topic, partition }: TopicPartition, group: GroupMetadata, parts: PartitionParts) {
+  constructor({ topic, partition }: TopicPartition, group: GroupMetadata, deps: Dependencies) {
     this.topic = topic;
     this.partition = partition;
     this.name = nameOf(this);
-    this.triesBefore = parts.delays.findIndex((each) => each.topic === topic) + 1;
-    this.#delayMs = parts.delays[this.triesBefore - 1]?.afterMs ?? 0;
-    this.#parts = parts;
+    this.triesBefore = deps.delays.findIndex((each) => each.topic === topic) + 1;
+    this.#delayMs = deps.delays[this.triesBefore - 1]?.afterMs ?? 0;
+    this.#deps = deps;
     this.#group = group;
-    this.#changed = new Condition(parts.runtime);
-    this.buffer = new BatchBuffer(parts.budget, () => this.wake());
-    this.fetching = new FetchingState(this.buffer, parts.runtime);
+    this.#changed = new Condition(deps.runtime);
+    this.buffer = new BatchBuffer(deps.budget, () => this.wake());
+    this.fetching = new FetchingState(this.buffer, deps.runtime);
     this.handling = new HandlingState(this.buffer);
   }
 
@@ -225,7 +225,7 @@ export class Partition implements TopicPartition {
   commitAgain(): void {
     if (this.#state === 'gone') return;
     this.commits.invalidate();
-    this.#parts.onChange();
+    this.#deps.onChange();
   }
 
   setPaused(isPaused: boolean): void {
@@ -281,7 +281,7 @@ export class Partition implements TopicPartition {
     const batch = this.buffer.next;
     if (this.isPaused) return Number.POSITIVE_INFINITY;
     if (batch === undefined) return this.fetching.evictedForMs || Number.POSITIVE_INFINITY;
-    return this.#delayMs === 0 ? 0 : untilDueMs(batch, this.#delayMs, this.#parts.runtime.wallClockMs());
+    return this.#delayMs === 0 ? 0 : untilDueMs(batch, this.#delayMs, this.#deps.runtime.wallClockMs());
   }
 
   /** Its next messages are not due yet. */
@@ -327,7 +327,7 @@ export class Partition implements TopicPartition {
     // A paused partition must not keep its turn. Its worker queues again if it still needs to.
     if (this.isPaused) this.buffer.budget.stopWaiting(this.buffer.account);
     this.wake();
-    this.#parts.onChange();
+    this.#deps.onChange();
   }
 
   #become(next: PartitionState): void {

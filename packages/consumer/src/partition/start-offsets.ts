@@ -24,7 +24,7 @@ function timestampOf(position: StartPosition): bigint {
   return position === 'earliest' ? -2n : BigInt(Math.max(0, position.getTime()));
 }
 
-interface GroupLookup {
+export interface GroupLookup {
   readonly coordinator: Coordinator;
   readonly groupId: string;
   /** With it, offsets that were committed for a deleted topic of the same name are omitted. */
@@ -95,7 +95,7 @@ async function dropOfDeletedTopics(offsets: Map<string, GroupOffset>, cluster: C
   }
 }
 
-interface LogLookup {
+export interface LogLookup {
   readonly transport: ProtocolTransport;
   readonly cluster: ClusterView;
   readonly isolation: 'read_committed' | 'read_uncommitted';

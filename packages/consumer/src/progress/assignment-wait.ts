@@ -1,9 +1,9 @@
 import { consumerGroupDescribe } from '@sendonce/kafka-protocol';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import type { Coordinator } from '../group/coordinator.ts';
+import { type Description, descriptionOf } from '../group/group-description.ts';
 import { groupActionFor } from '../group/group-errors.ts';
 import type { Membership } from '../group/membership.ts';
-import { type Description, descriptionOf } from './group-description.ts';
 import type { StandstillSample } from './partition-progress.ts';
 import type { Explanation } from './standstill.ts';
 

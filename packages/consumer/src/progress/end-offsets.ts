@@ -1,6 +1,9 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import type { Parts } from '../partition/parts.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
 import { listOffsetsAt } from '../partition/start-offsets.ts';
 import type { PartitionProgress } from './partition-progress.ts';
 
@@ -15,21 +18,29 @@ interface Tracked extends TopicPartition {
 
 type OnFound = (partition: Tracked) => void;
 
+interface Dependencies {
+  readonly runtime: Runtime;
+  readonly transport: ProtocolTransport;
+  readonly isolation: 'read_committed' | 'read_uncommitted';
+  readonly cluster: ClusterView;
+  readonly supervisor: Supervisor;
+}
+
 /**
  * Looks up the end offsets of partitions for which fetches have reported no new ones. Such a partition is idle, or is not being fetched, and
  * asking independently of the fetcher tells which.
  */
 export class EndOffsets {
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   readonly #busyBrokers = new Set<number>();
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   /** Calls `onFound` after each broker's response. A failure leaves the end offsets to expire. */
   lookUp(partitions: readonly Tracked[], onFound: OnFound): void {
-    const { cluster, runtime, supervisor } = this.#parts;
+    const { cluster, runtime, supervisor } = this.#deps;
     const nowMs = runtime.monotonicMs();
     const due = partitions.filter(({ progress }) => nowMs - progress.endsAtMs >= lookUpEveryMs);
     for (const [brokerId, led] of Map.groupBy(due, (partition) => cluster.leaderOf(partition)))
@@ -44,7 +55,7 @@ export class EndOffsets {
     const unsettled = led.filter((each, index) => {
       const highWatermark = watermarks.get(nameOf(each));
       return (
-        this.#parts.isolation === 'read_committed' &&
+        this.#deps.isolation === 'read_committed' &&
         highWatermark !== undefined &&
         highWatermark !== before[index]!.readableTo
       );
@@ -64,13 +75,13 @@ export class EndOffsets {
       }
     }
     // Nothing else notices that the leader of a paused partition has moved.
-    if (isAnyMissing) await this.#parts.cluster.refresh().catch(() => {});
+    if (isAnyMissing) await this.#deps.cluster.refresh().catch(() => {});
   }
 
   /** By partition name. Omits those without a result; never rejects. */
-  async #request(brokerId: number, led: Tracked[], isolation: Parts['isolation']): Promise<Map<string, number>> {
+  async #request(brokerId: number, led: Tracked[], isolation: Dependencies['isolation']): Promise<Map<string, number>> {
     if (brokerId < 0 || led.length === 0) return new Map();
-    const lookup = { transport: this.#parts.transport, isolation };
+    const lookup = { transport: this.#deps.transport, isolation };
     // The fetcher reports unreachable brokers.
     const listed = await listOffsetsAt(lookup, brokerId, led, 'latest', requestOptions).catch(() => []);
     const found = listed.filter(({ errorCode, offset }) => errorCode === protocolErrorCodes.NONE && offset >= 0);

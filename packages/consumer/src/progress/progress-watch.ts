@@ -1,6 +1,6 @@
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Fetcher } from '../fetch/fetcher.ts';
-import type { Membership } from '../group/membership.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import {
   assignmentSource,
@@ -10,41 +10,44 @@ import {
   sourceOf,
   startSource,
 } from '../observe/error-sources.ts';
-import { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
-import { AssignmentWait } from './assignment-wait.ts';
-import { EndOffsets } from './end-offsets.ts';
+import type { AssignmentWait } from './assignment-wait.ts';
+import type { EndOffsets } from './end-offsets.ts';
 import { PartitionProgress, type StandstillSample } from './partition-progress.ts';
 import { type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts';
 import type { PartitionFacts } from './standstill.ts';
 
 const checkEveryMs = 5_000;
 
-type ProgressParts = Parts & { readonly fetcher: Fetcher; readonly membership: Membership };
+interface Dependencies {
+  readonly runtime: Runtime;
+  readonly errors: OngoingErrors;
+  /** Apart from the errors, whose sources end their own. */
+  readonly stalls: OngoingErrors;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly supervisor: Supervisor;
+  readonly fetcher: Fetcher;
+  readonly endOffsets: EndOffsets;
+  readonly assignmentWait: AssignmentWait;
+}
 
 /**
  * Gathers the facts from which health is decided, and reports stalls (rule H1). It samples positions periodically, so it adds no cost per
  * message. Also repeats the reports of ongoing errors.
  */
 export class ProgressWatch {
-  readonly #parts: ProgressParts;
-  /** Apart from the errors, whose sources end their own. */
-  readonly #stalls: OngoingErrors;
-  readonly #endOffsets: EndOffsets;
-  readonly #assignmentWait: AssignmentWait;
+  readonly #deps: Dependencies;
   /** By partition name, so that a standstill outlasts being revoked and assigned again. */
   readonly #progress = new Map<string, PartitionProgress>();
 
-  constructor(parts: ProgressParts) {
-    this.#parts = parts;
-    this.#stalls = new OngoingErrors(parts);
-    this.#endOffsets = new EndOffsets(parts);
-    this.#assignmentWait = new AssignmentWait(parts);
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   async run(): Promise<void> {
-    const { supervisor } = this.#parts;
+    const { supervisor } = this.#deps;
     this.sample();
     while (!supervisor.isClosed) {
       await supervisor.sleep(checkEveryMs);
@@ -54,16 +57,16 @@ export class ProgressWatch {
 
   /** After a join. A member without partitions, or one that has waited for them, cannot leave its health open until the next check. */
   describeGroupIfWaiting(): void {
-    const { partitions, runtime, supervisor } = this.#parts;
+    const { assignmentWait, partitions, runtime, supervisor } = this.#deps;
     const nowMs = runtime.monotonicMs();
-    const wait = this.#assignmentWait.sample(partitions.size, nowMs);
+    const wait = assignmentWait.sample(partitions.size, nowMs);
     if (wait !== null && (partitions.size === 0 || nowMs - wait.sinceMs >= checkEveryMs))
-      supervisor.watch(this.#assignmentWait.describe());
+      supervisor.watch(assignmentWait.describe());
   }
 
   /** Emits nothing, so hooks may call it. */
   sample(): ProgressSample {
-    const { partitions, runtime, supervisor } = this.#parts;
+    const { partitions, runtime, supervisor } = this.#deps;
     const nowMs = runtime.monotonicMs();
     return {
       nowMs,
@@ -74,8 +77,8 @@ export class ProgressWatch {
 
   /** A member that is refused by its group, or whose topics are missing, is not merely waiting. */
   #assignmentStandstill(nowMs: number): StandstillSample | null {
-    const { errors, partitions } = this.#parts;
-    const standstill = this.#assignmentWait.sample(partitions.size, nowMs);
+    const { assignmentWait, errors, partitions } = this.#deps;
+    const standstill = assignmentWait.sample(partitions.size, nowMs);
     if (standstill === null) return null;
     const isCause = (source: string): boolean =>
       source === groupSource || (standstill.cause === 'unassigned' && locationOf(source).topic !== undefined);
@@ -84,7 +87,7 @@ export class ProgressWatch {
   }
 
   #check(): void {
-    const { errors, fetcher, partitions, runtime, supervisor } = this.#parts;
+    const { assignmentWait, endOffsets, errors, fetcher, partitions, runtime, supervisor } = this.#deps;
     for (const name of this.#progress.keys()) if (!partitions.has(name)) this.#progress.delete(name);
     const sample = this.sample();
     const tracked = Array.from(partitions.values(), ({ topic, partition, name }) => ({
@@ -92,50 +95,39 @@ export class ProgressWatch {
       partition,
       progress: this.#progress.get(name)!,
     }));
-    this.#endOffsets.lookUp(tracked, (found) => {
+    endOffsets.lookUp(tracked, (found) => {
       const partition = partitions.get(nameOf(found));
       if (partition === undefined) return;
-      const { isPaused, fetching } = partition;
       const nowMs = runtime.monotonicMs();
-      // Its leader has responded, and no fetch will show that while the partition takes no records.
-      if (
-        isPaused ||
-        fetching.isSuspended ||
-        fetching.evictedForMs > 0 ||
-        fetcher.factsOf(partition, nowMs).isWaitingToFetch
-      )
-        errors.ended(fetchSourceOf(partition));
+      fetcher.noteLeaderResponded(partition, nowMs);
       this.#sampleOf(partition, nowMs);
     });
-    supervisor.watch(this.#assignmentWait.describe());
+    supervisor.watch(assignmentWait.describe());
     this.#report(sample);
     errors.remind();
   }
 
   #report(sample: ProgressSample): void {
-    const { errors } = this.#parts;
-    const stalls = stallsOf(sample);
-    const sources = new Set(stalls.map(({ source }) => source));
-    for (const { source } of this.#stalls.all) {
+    const { errors, stalls } = this.#deps;
+    const current = stallsOf(sample);
+    const sources = new Set(current.map(({ source }) => source));
+    for (const { source } of stalls.all) {
       if (sources.has(source)) continue;
       // If an error has taken over, nothing has recovered.
       if (errors.isLasting(source) || (source === assignmentSource && sample.standstill?.cause === 'error'))
-        this.#stalls.forget(source);
-      else this.#stalls.ended(source);
+        stalls.forget(source);
+      else stalls.ended(source);
     }
-    for (const { source, sinceMs, reason, code } of stalls) {
+    for (const { source, sinceMs, reason, code } of current) {
       // It is repeated only once a minute, and an error is costly to create.
-      if (this.#stalls.find(source)?.reason !== reason)
-        this.#stalls.stalled(source, new SendonceError(reason, { code }), sinceMs);
+      if (stalls.find(source)?.reason !== reason) stalls.stalled(source, new SendonceError(reason, { code }), sinceMs);
     }
-    this.#stalls.remind();
+    stalls.remind();
   }
 
   #sampleOf(partition: Partition, nowMs: number): PartitionSample {
-    const { errors, fetchMaxWaitMs, fetchMinBytes, fetcher } = this.#parts;
-    // How long a broker may hold back available records to reach `fetchMinBytes`.
-    const fetchWaitMs = fetchMinBytes > 1 ? fetchMaxWaitMs : 0;
-    const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs, fetchWaitMs);
+    const { errors, fetcher } = this.#deps;
+    const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs, fetcher.holdBackMs);
     this.#progress.set(partition.name, progress);
     progress.noteFetched(partition.fetching.ends, partition.fetching.endsAtMs);
     const { state, buffer, commits, handling } = partition;

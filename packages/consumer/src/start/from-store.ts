@@ -5,7 +5,6 @@ import { sourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
 import { type Creation, inheritFrom, isOfGroup, namespaceTag } from '../partition/reading.ts';
 import { type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
 import { byLeader, type Lookup, maySkip, startAt } from './start-at.ts';
@@ -46,12 +45,18 @@ export async function startFromStore(
 }
 
 /** Reads a running partition again from `offset`, because the database now has only `stored`. */
-export function rewind(parts: Parts, partition: Partition, offset: number, stored: EffectOffset | undefined): void {
+export function rewind(
+  lookup: Pick<Lookup, 'dedup' | 'errors' | 'groupId' | 'observer' | 'runtime'>,
+  partition: Partition,
+  offset: number,
+  stored: EffectOffset | undefined,
+): void {
   const reading = partition.commits.reading!;
   partition.restart();
   const position = { offset, leaderEpoch: partition.fetching.epochs.before(offset) };
-  startAt(parts, partition, position, inheritFrom(reading, stored));
-  if (!isOfLaterOwner(stored, reading, parts.groupId)) reportBehind(parts, partition, reading.storedTo, stored, offset);
+  startAt(lookup, partition, position, inheritFrom(reading, stored));
+  if (!isOfLaterOwner(stored, reading, lookup.groupId))
+    reportBehind(lookup, partition, reading.storedTo, stored, offset);
 }
 
 /** `null` if the database is unavailable. The partitions then wait: starting at the group's offsets would hide any loss. */
@@ -72,43 +77,43 @@ async function storedOffsets(lookup: Lookup, wanted: readonly Partition[]): Prom
 
 /** False if neither the group nor the database gives a position. */
 function resume(
-  parts: Parts,
+  lookup: Lookup,
   partition: Partition,
   ofGroup: GroupOffset | undefined,
   stored: EffectOffset | undefined,
   end: Position,
 ): boolean {
-  const { groupId, dedup } = parts;
+  const { groupId, dedup } = lookup;
   const reading = ofGroup?.reading ?? null;
   const inherited = inheritFrom(reading, stored);
   const created = reading?.created?.namespace === namespaceTag(dedup!.namespace) ? reading.created : null;
   if (stored === undefined) {
     if (ofGroup === undefined) return false;
     const offset = Math.min(created?.offset ?? ofGroup.offset, ofGroup.offset);
-    startAt(parts, partition, verifiable(offset, ofGroup, stored, end), inherited);
+    startAt(lookup, partition, verifiable(offset, ofGroup, stored, end), inherited);
     if (reading !== null && reading.storedTo > 0)
-      reportBehind(parts, partition, reading.storedTo, stored, created === null ? null : offset);
+      reportBehind(lookup, partition, reading.storedTo, stored, created === null ? null : offset);
     return true;
   }
   const offset = storedStart(stored, ofGroup, end, groupId);
   if (offset === null) return false;
-  const state = { ...inherited, created: created ?? uncommittedCreation(parts, partition, ofGroup) };
-  startAt(parts, partition, verifiable(offset, ofGroup, stored, end), state);
+  const state = { ...inherited, created: created ?? uncommittedCreation(lookup, partition, ofGroup) };
+  startAt(lookup, partition, verifiable(offset, ofGroup, stored, end), state);
   if (reading !== null && hasLost(stored, reading, ofGroup!.offset, groupId))
-    reportBehind(parts, partition, reading.storedTo, stored, offset);
+    reportBehind(lookup, partition, reading.storedTo, stored, offset);
   return true;
 }
 
 /** A row of which the group's commit does not know yet was created by a consumer that died before its next commit. */
-function uncommittedCreation(parts: Parts, { topic }: Partition, ofGroup: GroupOffset | undefined): Creation | null {
-  const isUnknown = ofGroup === undefined ? !maySkip(parts, topic) : ofGroup.reading?.storedTo === 0;
+function uncommittedCreation(lookup: Lookup, { topic }: Partition, ofGroup: GroupOffset | undefined): Creation | null {
+  const isUnknown = ofGroup === undefined ? !maySkip(lookup, topic) : ofGroup.reading?.storedTo === 0;
   if (!isUnknown) return null;
-  const atMs = Math.floor(parts.runtime.wallClockMs());
-  return { offset: ofGroup?.offset ?? 0, atMs, namespace: namespaceTag(parts.dedup!.namespace) };
+  const atMs = Math.floor(lookup.runtime.wallClockMs());
+  return { offset: ofGroup?.offset ?? 0, atMs, namespace: namespaceTag(lookup.dedup!.namespace) };
 }
 
 function reportBehind(
-  { observer, errors }: Parts,
+  { observer, errors }: Pick<Lookup, 'observer' | 'errors'>,
   { topic, partition, name }: Partition,
   had: number,
   stored: EffectOffset | undefined,

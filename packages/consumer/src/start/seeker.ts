@@ -1,13 +1,20 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { StartPosition } from '../model/topic-partition.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { ResolvedOptions } from '../options.ts';
 import type { AssignedPartitions } from '../partition/assigned-partitions.ts';
-import type { Parts } from '../partition/parts.ts';
 import { positionsAt } from '../partition/start-offsets.ts';
 import { maySkip, startAt } from './start-at.ts';
 
-type SeekerParts = Parts & { readonly assigned: AssignedPartitions };
+interface Dependencies
+  extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'transport' | 'isolation' | 'dedup' | 'delays' | 'from'> {
+  readonly assigned: AssignedPartitions;
+  readonly cluster: ClusterView;
+  readonly errors: OngoingErrors;
+}
 
 function isTarget(to: unknown): boolean {
   if (typeof to === 'bigint') return to >= 0n && to <= Number.MAX_SAFE_INTEGER;
@@ -21,25 +28,24 @@ function unresolved(name: string, reason: string): SendonceError {
 
 /** Moves assigned partitions. Of two seeks the later call wins, whichever lookup returns first. */
 export class Seeker {
-  readonly #parts: SeekerParts;
+  readonly #deps: Dependencies;
   /** By partition name, the number of the last call that took effect. */
   readonly #applied = new Map<string, number>();
   #calls = 0;
 
-  constructor(parts: SeekerParts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   /** A seek to an offset takes effect at once. */
   async seek(where: TopicPartition, to: bigint | StartPosition): Promise<void> {
-    const { assigned, cluster } = this.#parts;
+    const { assigned, cluster } = this.#deps;
     if (!isTarget(to))
       fail('to', 'an offset as a bigint from 0n to 2n ** 53n - 1n, "earliest", "latest" or a Date', to);
     const { incarnation } = assigned.require(where);
     const call = ++this.#calls;
     const name = nameOf(where);
-    const offset =
-      typeof to === 'bigint' ? Number(to) : (await positionsAt(this.#parts, [where], to)).get(name)?.offset;
+    const offset = typeof to === 'bigint' ? Number(to) : (await positionsAt(this.#deps, [where], to)).get(name)?.offset;
     if (call < (this.#applied.get(name) ?? 0)) return;
     if (offset === undefined) throw unresolved(name, 'its leader returned no offset');
     // It may have been revoked meanwhile.
@@ -50,8 +56,8 @@ export class Seeker {
     partition.restart();
     const { commits, handling, topic } = partition;
     // Committed without it, a seek in a new group would make the topic's other partitions look added.
-    if (handling.handledTo < 0 && commits.initialCount === null && maySkip(this.#parts, topic))
+    if (handling.handledTo < 0 && commits.initialCount === null && maySkip(this.#deps, topic))
       commits.noteInitialCount(cluster.firstCountOf(topic) ?? null);
-    startAt(this.#parts, partition, { offset, leaderEpoch: -1 });
+    startAt(this.#deps, partition, { offset, leaderEpoch: -1 });
   }
 }

@@ -1,14 +1,28 @@
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Incarnation } from '../cluster/incarnations.ts';
+import type { Coordinator } from '../group/coordinator.ts';
 import type { EffectOffset } from '../model/deduplicator.ts';
 import { sourceOf } from '../observe/error-sources.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Driver } from '../partition/driver.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
 import { type InheritedState, newReading } from '../partition/reading.ts';
 import { isOfLaterOwner } from './stored-start.ts';
 
 /** One round of start offset lookups. */
-export interface Lookup extends Parts {
+export interface Lookup
+  extends Pick<
+    ResolvedOptions,
+    'groupId' | 'runtime' | 'transport' | 'isolation' | 'dedup' | 'delays' | 'from' | 'onRemovedMessages'
+  > {
+  readonly cluster: ClusterView;
+  readonly coordinator: Coordinator;
+  readonly driver: Driver | undefined;
+  readonly errors: OngoingErrors;
+  readonly observer: Observer;
   readonly timeoutMs: number;
   /** The commits of earlier releases and other clients that partitions started at. */
   readonly untagged: WeakMap<Partition, Position>;
@@ -18,7 +32,7 @@ export interface Lookup extends Parts {
 
 /** Also resolves the partition's ongoing error, which concerned the old position. */
 export function startAt(
-  { dedup, groupId, runtime, errors }: Parts,
+  { dedup, groupId, runtime, errors }: Pick<Lookup, 'dedup' | 'groupId' | 'runtime' | 'errors'>,
   partition: Partition,
   position: Position,
   stored: InheritedState | null = partition.commits.reading,
@@ -34,17 +48,20 @@ export function startAt(
 }
 
 /** Whether the option `from` can skip records of the topic. A retry topic's are this group's own, whenever they were written. */
-export function maySkip({ delays, from }: Parts, topic: string): boolean {
+export function maySkip({ delays, from }: Pick<Lookup, 'delays' | 'from'>, topic: string): boolean {
   return from !== 'earliest' && !delays.some((delay) => delay.topic === topic);
 }
 
 /** A driver's `auto.offset.reset`. All records of a partition that was added since the consumer started are new to it. */
-export function resetPositionOf({ cluster, driver }: Parts, { topic, partition }: Partition): 'earliest' | 'latest' {
+export function resetPositionOf(
+  { cluster, driver }: Pick<Lookup, 'cluster' | 'driver'>,
+  { topic, partition }: Partition,
+): 'earliest' | 'latest' {
   const isAdded = partition >= (cluster.firstCountOf(topic) ?? Number.POSITIVE_INFINITY);
   return isAdded || driver === undefined ? 'earliest' : driver.resetPositionOf(topic);
 }
 
 /** One request per broker and topic, so that an unresponsive broker or unauthorized topic blocks no other. */
-export function byLeader({ cluster }: Parts, partitions: readonly Partition[]): Partition[][] {
+export function byLeader({ cluster }: Pick<Lookup, 'cluster'>, partitions: readonly Partition[]): Partition[][] {
   return [...Map.groupBy(partitions, (each) => `${cluster.leaderOf(each)} ${each.topic}`).values()];
 }

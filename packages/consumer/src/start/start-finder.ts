@@ -1,7 +1,7 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { sourceOf, startSource } from '../observe/error-sources.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
 import { committedOffsets } from '../partition/start-offsets.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
@@ -16,18 +16,23 @@ const longestPauseMs = 5_000;
 const initialTimeoutMs = 5_000;
 const maxTimeoutMs = 30_000;
 
+interface Dependencies extends Omit<Lookup, 'timeoutMs' | 'untagged' | 'reported'> {
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly supervisor: Supervisor;
+}
+
 /** Resolves start offsets: from the group's commit, the deduplicator's stored offset, or the `from` option. */
 export class StartFinder {
-  readonly #parts: Omit<Lookup, 'timeoutMs'>;
+  readonly #deps: Dependencies & Omit<Lookup, 'timeoutMs'>;
   readonly #wakeUp: Condition;
   /** Partitions whose last lookup failed. */
   #failing: ReadonlySet<Partition> = new Set();
   #isFinding = false;
 
-  constructor(parts: Parts) {
-    this.#parts = { ...parts, untagged: new WeakMap(), reported: new WeakSet() };
-    this.#wakeUp = new Condition(parts.runtime);
-    parts.supervisor.onClose(() => this.#wakeUp.notify());
+  constructor(deps: Dependencies) {
+    this.#deps = { ...deps, untagged: new WeakMap(), reported: new WeakSet() };
+    this.#wakeUp = new Condition(deps.runtime);
+    deps.supervisor.onClose(() => this.#wakeUp.notify());
   }
 
   /** Runs until every partition has started. */
@@ -36,14 +41,14 @@ export class StartFinder {
       if (this.#isAnyNew) this.#wakeUp.notify();
       return;
     }
-    const { cluster, errors, runtime, supervisor } = this.#parts;
+    const { cluster, errors, runtime, supervisor } = this.#deps;
     this.#isFinding = true;
     try {
       for (let failures = 0; ; ) {
         const starting = this.#starting;
         if (starting.length === 0 || supervisor.isClosed) break;
         const timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
-        const error = await findStarts({ ...this.#parts, timeoutMs }, starting);
+        const error = await findStarts({ ...this.#deps, timeoutMs }, starting);
         if (error === null) errors.ended(startSource);
         else if (!supervisor.isClosed) errors.failed(startSource, error, graceMs);
         this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
@@ -60,7 +65,7 @@ export class StartFinder {
   }
 
   get #starting(): Partition[] {
-    return [...this.#parts.partitions.values()].filter((each) => each.state === 'starting' && !each.awaitsAssignment);
+    return [...this.#deps.partitions.values()].filter((each) => each.state === 'starting' && !each.awaitsAssignment);
   }
 
   /** Whether a partition awaits its first lookup, which need not wait for the others' backoff. */

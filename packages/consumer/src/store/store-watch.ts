@@ -1,7 +1,10 @@
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { EffectOffset } from '../model/deduplicator.ts';
 import { nameOf } from '../model/topic-partition.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../partition/parts.ts';
 import { rewind } from '../start/from-store.ts';
 import { rewindOffset } from '../start/stored-start.ts';
 import { Condition } from '../time/condition.ts';
@@ -12,21 +15,28 @@ const timeoutMs = 30_000;
 /** A change that is this old has reached the replicas. If a row is missing later, the tables were replaced on purpose. */
 const replicatedAfterMs = 3_600_000;
 
+interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup'> {
+  readonly cluster: ClusterView;
+  readonly errors: OngoingErrors;
+  readonly observer: Observer;
+  readonly partitions: ReadonlyMap<string, Partition>;
+}
+
 /**
  * Rewinds partitions whose effects the database of a deduplicator has lost, as in a failover to a replica that lagged. Each transaction checks
  * its own partition; the periodic check is for partitions that are idle, paused or blocked.
  */
 export class StoreWatch {
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   /** Runs and closes with this watch. */
   readonly namespace: NamespaceWatch;
   readonly #wakeUp: Condition;
   #isClosed = false;
 
-  constructor(parts: Parts) {
-    this.#parts = parts;
-    this.namespace = new NamespaceWatch(parts);
-    this.#wakeUp = new Condition(parts.runtime);
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.namespace = new NamespaceWatch(deps);
+    this.#wakeUp = new Condition(deps.runtime);
   }
 
   async run(): Promise<void> {
@@ -34,11 +44,11 @@ export class StoreWatch {
   }
 
   async #checkPeriodically(): Promise<void> {
-    while (this.#parts.dedup?.commitsOffsets && !this.#isClosed) {
+    while (this.#deps.dedup?.commitsOffsets && !this.#isClosed) {
       await this.#wakeUp.wait(checkEveryMs);
       if (this.#isClosed) return;
       // An outage is reported by the messages that wait for the database.
-      void this.check([...this.#parts.partitions.values()])
+      void this.check([...this.#deps.partitions.values()])
         .catch(() => {})
         .then(() => this.#wakeUp.notify());
       // A database that does not respond delays neither close() nor, for long, the next check.
@@ -54,7 +64,7 @@ export class StoreWatch {
 
   /** Compares the partitions with the database, and rewinds those that are ahead of it. Rejects if the database or the metadata can't be read. */
   async check(partitions: readonly Partition[]): Promise<void> {
-    const { cluster, dedup, groupId, runtime } = this.#parts;
+    const { cluster, dedup, groupId, runtime } = this.#deps;
     // Copied first: a transaction that commits during the query may be missing from its result.
     const before = partitions.flatMap((partition) => {
       const { reading } = partition.commits;
@@ -72,7 +82,7 @@ export class StoreWatch {
       if (pass.isCancelled) continue;
       const stored = rows.get(partition.name)?.find((row) => isSameTopic(row, partition));
       const offset = rewindOffset(stored, reading, handledTo, groupId);
-      if (offset !== null) rewind(this.#parts, partition, offset, stored);
+      if (offset !== null) rewind(this.#deps, partition, offset, stored);
       else forgetReplicated(partition, runtime.wallClockMs());
     }
   }

@@ -1,6 +1,12 @@
+import type { Delivery } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import { type Handling, type HandlingParts, messagesPerPiece } from './handling.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { FailureHandler } from './failure-handler.ts';
+import { type Handling, messagesPerPiece } from './handling.ts';
 
 /** A message that has started, or is queued behind an earlier one with its key. */
 interface InFlightMessage {
@@ -24,6 +30,17 @@ const aheadPerHandler = 32;
 /** The limit for unfinished messages while memory is tight, since they cannot be evicted. */
 const unfinishedPerHandler = 2;
 
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly partition: Partition;
+  readonly pipeline: Pipeline;
+  readonly firstAttempt: Delivery;
+  readonly failureHandler: FailureHandler;
+  readonly slicer: TimeSlicer;
+  readonly advanceTo: (offset: number) => void;
+  readonly onInternalError: (error: unknown) => void;
+}
+
 /**
  * Handles a partition's messages concurrently, keeping each key in order (rule H2). The committed
  * offset stops at the oldest unfinished message; if that one takes too long, the others wait.
@@ -32,7 +49,7 @@ export class ByKey implements Handling {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = false;
-  readonly #parts: HandlingParts;
+  readonly #deps: Dependencies;
   /** Messages that are not committable yet, in log order. */
   #open: InFlightMessage[] = [];
   #openBytes = 0;
@@ -45,16 +62,16 @@ export class ByKey implements Handling {
   /** The offset after the furthest message that has started. */
   #startedTo = -1;
 
-  constructor(parts: HandlingParts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   get hasStartedMessages(): boolean {
-    return this.#startedTo > this.#parts.partition.handling.handledTo;
+    return this.#startedTo > this.#deps.partition.handling.handledTo;
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void> {
-    const { partition, options, advanceTo } = this.#parts;
+    const { partition, options, advanceTo } = this.#deps;
     const { pass } = partition;
     if (this.#open.length > 0 && this.#open[0]!.pass !== pass) await this.end();
     // A seek may have moved back.
@@ -92,7 +109,7 @@ export class ByKey implements Handling {
   }
 
   async end(): Promise<void> {
-    while (this.#running > 0) await this.#parts.partition.wait();
+    while (this.#running > 0) await this.#deps.partition.wait();
     this.#open = [];
     this.#openBytes = 0;
     this.#unfinishedCount = 0;
@@ -103,22 +120,22 @@ export class ByKey implements Handling {
   }
 
   get #isFull(): boolean {
-    const { concurrency } = this.#parts.options;
+    const { concurrency } = this.#deps.options;
     if (this.#open.length >= concurrency * aheadPerHandler) return true;
-    return this.#unfinishedCount >= concurrency * unfinishedPerHandler && this.#parts.partition.buffer.budget.isTight;
+    return this.#unfinishedCount >= concurrency * unfinishedPerHandler && this.#deps.partition.buffer.budget.isTight;
   }
 
   #runReady(): void {
-    while (this.#running < this.#parts.options.concurrency && this.#ready.length > 0) {
+    while (this.#running < this.#deps.options.concurrency && this.#ready.length > 0) {
       this.#running++;
-      this.#run(this.#ready.shift()!).catch(this.#parts.onInternalError);
+      this.#run(this.#ready.shift()!).catch(this.#deps.onInternalError);
     }
   }
 
   async #run(inFlight: InFlightMessage): Promise<void> {
     const { key, pass } = inFlight;
     const message = inFlight.message!;
-    const { partition, pipeline, firstAttempt, slicer, failureHandler, onInternalError } = this.#parts;
+    const { partition, pipeline, firstAttempt, slicer, failureHandler, onInternalError } = this.#deps;
     // Checked again after each wait: all slots of all partitions wake at once.
     for (;;) {
       if (partition.isPaused && !pass.isCancelled) await partition.wait();
@@ -150,7 +167,7 @@ export class ByKey implements Handling {
    * otherwise that one could not be committed and would be redelivered. A pause still holds.
    */
   #isWanted({ pass, nextOffset }: InFlightMessage): boolean {
-    const { partition } = this.#parts;
+    const { partition } = this.#deps;
     if (!pass.isCancelled) return true;
     return partition.state === 'ending' && !partition.isPaused && nextOffset < this.#startedTo;
   }
@@ -167,7 +184,7 @@ export class ByKey implements Handling {
     let done = 0;
     while (this.#open[done]?.isDone) done++;
     if (done === 0) return;
-    this.#parts.advanceTo(this.#open[done - 1]!.nextOffset);
+    this.#deps.advanceTo(this.#open[done - 1]!.nextOffset);
     for (const { memoryBytes } of this.#open.splice(0, done)) this.#openBytes -= memoryBytes;
   }
 }

@@ -1,17 +1,27 @@
 import { DeliveryContext } from '../middleware/delivery-context.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
+import type { ResolvedOptions } from '../options.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
-import { FailureHandler, type FailureHandlerParts } from './failure-handler.ts';
-import type { Handling, HandlingParts } from './handling.ts';
+import { FailureHandler } from './failure-handler.ts';
+import type { Handling } from './handling.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
 import { InSharedTransactions } from './in-shared-transactions.ts';
 import { Worker } from './worker.ts';
 
-interface WorkParts extends FailureHandlerParts {
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly pipeline: Pipeline;
+  readonly observer: Observer;
+  readonly errors: OngoingErrors;
+  readonly unhandled: UnhandledMessages;
   readonly committer: Committer;
   /** Called when buffer space is freed. */
   readonly onRoom: () => void;
@@ -19,13 +29,14 @@ interface WorkParts extends FailureHandlerParts {
 }
 
 /** Builds the function that works on a partition until it is revoked and its handlers have finished. It never rejects. */
-export function createWork(parts: WorkParts): (partition: Partition) => Promise<void> {
-  const { options, committer, onRoom, onInternalError } = parts;
+export function createWork(deps: Dependencies): (partition: Partition) => Promise<void> {
+  const { options, pipeline, observer, errors, unhandled, committer, onRoom, onInternalError } = deps;
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(options.runtime);
   const work = async (partition: Partition): Promise<void> => {
     if (options.transactions !== undefined) partition.commits.useTransactions();
     const context = new DeliveryContext(partition, partition.triesBefore + 1);
+    /** What the first attempts of the partition's messages share. */
     const firstAttempt = {
       partition,
       messages: [],
@@ -34,19 +45,20 @@ export function createWork(parts: WorkParts): (partition: Partition) => Promise<
       following: undefined,
       runShared: undefined,
     };
-    const failureHandler = new FailureHandler(firstAttempt, parts);
+    const failureHandler = new FailureHandler(firstAttempt, { options, pipeline, observer, errors, unhandled });
+    /** Records that every message before `offset` has an outcome, and has that committed. */
     const advanceTo = (offset: number): void => {
       partition.handling.handled(offset);
       committer.schedule();
     };
-    const strategy = strategyOf({ ...parts, partition, firstAttempt, failureHandler, slicer, advanceTo });
+    const common = { partition, pipeline, firstAttempt, failureHandler, slicer, advanceTo };
+    let strategy: Handling;
+    if (options.handle === undefined) strategy = new InBatches({ ...common, options });
+    else if (pipeline.sharing !== undefined)
+      strategy = new InSharedTransactions({ ...common, options, committer }, pipeline.sharing);
+    else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, onInternalError });
+    else strategy = new InOrder({ ...common, committer });
     await new Worker({ partition, reader, strategy, failureHandler, committer, onRoom }).run();
   };
   return (partition) => work(partition).catch(onInternalError);
-}
-
-function strategyOf(parts: HandlingParts): Handling {
-  if (parts.options.handle === undefined) return new InBatches(parts);
-  if (parts.pipeline.sharing !== undefined) return new InSharedTransactions(parts, parts.pipeline.sharing);
-  return parts.options.concurrency > 1 ? new ByKey(parts) : new InOrder(parts);
 }

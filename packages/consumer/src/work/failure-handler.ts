@@ -17,7 +17,7 @@ import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
 
-export interface FailureHandlerParts {
+interface Dependencies {
   readonly options: ResolvedOptions;
   readonly pipeline: Pipeline;
   readonly observer: Observer;
@@ -37,14 +37,14 @@ const longestWaitMs = 5_000;
 export class FailureHandler {
   readonly #partition: Partition;
   readonly #firstAttempt: Delivery;
-  readonly #parts: FailureHandlerParts;
+  readonly #deps: Dependencies;
   /** The number of messages that are currently failing. */
   #failingCount = 0;
 
-  constructor(firstAttempt: Delivery, parts: FailureHandlerParts) {
+  constructor(firstAttempt: Delivery, deps: Dependencies) {
     this.#partition = firstAttempt.partition;
     this.#firstAttempt = firstAttempt;
-    this.#parts = parts;
+    this.#deps = deps;
   }
 
   /**
@@ -74,21 +74,21 @@ export class FailureHandler {
   ): Promise<boolean> {
     if (pass.isCancelled) return false;
     this.#failed(what, code, cause, offset);
-    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#parts.options.runtime), pass);
+    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#deps.options.runtime), pass);
   }
 
   /** Whether a transaction may have committed this partition's offset. A transaction that has none of its offsets is the handler's own matter. */
   isOutcomeUnknown(error: unknown): boolean {
-    if (this.#parts.options.transactions !== undefined) return isUnknownCommitOfConsumer(error);
+    if (this.#deps.options.transactions !== undefined) return isUnknownCommitOfConsumer(error);
     return this.#partition.commits.isInTransactions === true && isUnknownCommit(error);
   }
 
   recovered(): void {
-    this.#parts.errors.ended(sourceOf(this.#partition));
+    this.#deps.errors.ended(sourceOf(this.#partition));
   }
 
   async #settle(message: ConsumerMessage, first: AttemptFailure, pass: Pass): Promise<boolean> {
-    const { options, pipeline, observer, unhandled } = this.#parts;
+    const { options, pipeline, observer, unhandled } = this.#deps;
     const { topic, partition, offset } = message;
     const deliveryAt = (attempt: number): Delivery => ({
       ...this.#firstAttempt,
@@ -168,7 +168,7 @@ export class FailureHandler {
     reason: string,
     pass: Pass,
   ): Promise<{ readonly returned: unknown } | null> {
-    const { options, pipeline } = this.#parts;
+    const { options, pipeline } = this.#deps;
     const { offset } = delivery.messages[0]!;
     const failed = `The message at offset ${offset} failed (${reason})`;
     // A producer retries for a minute or two before it reports a missing or unavailable topic.
@@ -198,12 +198,12 @@ export class FailureHandler {
   }
 
   #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
-    this.#parts.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
+    this.#deps.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
   }
 
   /** False if the partition was interrupted meanwhile. */
   async #pause(ms: number, pass: Pass): Promise<boolean> {
-    const { runtime } = this.#parts.options;
+    const { runtime } = this.#deps.options;
     const endMs = runtime.monotonicMs() + ms;
     for (let leftMs = ms; leftMs > 0 || this.#partition.isPaused; leftMs = endMs - runtime.monotonicMs()) {
       await this.#partition.wait(leftMs > 0 ? leftMs : undefined);

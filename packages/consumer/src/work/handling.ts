@@ -1,32 +1,11 @@
-import type { Delivery } from '../middleware/delivery.ts';
-import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { ResolvedOptions } from '../options.ts';
-import type { Committer } from '../partition/committer.ts';
 import type { Strategy } from '../partition/handling-state.ts';
-import type { Partition } from '../partition/partition.ts';
-import type { TimeSlicer } from '../time/time-slicer.ts';
-import type { FailureHandler } from './failure-handler.ts';
 
 /**
  * Large enough to amortize the overhead, and small enough that a hundred partitions fit the CPU
  * cache: 16 measured a fifth faster than 64.
  */
 export const messagesPerPiece = 16;
-
-export interface HandlingParts {
-  readonly options: ResolvedOptions;
-  readonly pipeline: Pipeline;
-  readonly partition: Partition;
-  /** What the first attempts of the partition's messages share. */
-  readonly firstAttempt: Delivery;
-  readonly failureHandler: FailureHandler;
-  readonly slicer: TimeSlicer;
-  readonly committer: Committer;
-  /** Records that every message before `offset` has an outcome, and has that committed. */
-  readonly advanceTo: (offset: number) => void;
-  readonly onInternalError: (error: unknown) => void;
-}
 
 /** A strategy for delivering a partition's messages to the handler. */
 export interface Handling extends Strategy {

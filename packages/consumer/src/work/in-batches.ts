@@ -1,29 +1,45 @@
+import type { Delivery } from '../middleware/delivery.ts';
 import { AttemptFailure } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import type { Handling, HandlingParts } from './handling.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { FailureHandler } from './failure-handler.ts';
+import type { Handling } from './handling.ts';
+
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly partition: Partition;
+  readonly pipeline: Pipeline;
+  readonly firstAttempt: Delivery;
+  readonly failureHandler: FailureHandler;
+  readonly slicer: TimeSlicer;
+  readonly advanceTo: (offset: number) => void;
+}
 
 /** Delivers messages in batches, in log order. */
 export class InBatches implements Handling {
   readonly wanted: number;
   readonly needed: number;
   readonly isInOrder = true;
-  readonly #parts: HandlingParts;
+  readonly #deps: Dependencies;
   /** The batch that is being handled, with the pass in which it was read. */
   #current: { readonly messages: readonly ConsumerMessage[]; readonly pass: Pass } | null = null;
 
-  constructor(parts: HandlingParts) {
-    this.wanted = parts.options.maxBatchMessages;
-    this.needed = parts.options.maxBatchMessages;
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.wanted = deps.options.maxBatchMessages;
+    this.needed = deps.options.maxBatchMessages;
+    this.#deps = deps;
   }
 
   get hasStartedMessages(): boolean {
-    return this.#parts.partition.handling.isBusy;
+    return this.#deps.partition.handling.isBusy;
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
-    const { partition, firstAttempt, slicer, advanceTo } = this.#parts;
+    const { partition, firstAttempt, slicer, advanceTo } = this.#deps;
     const { pass } = partition;
     this.#current = { messages, pass };
     const isDone = messages.length === 0 || (await this.#work(messages, pass, null));
@@ -41,7 +57,7 @@ export class InBatches implements Handling {
    * `ofWhole` is the failure of the batch of which `part` is a half.
    */
   async #work(part: readonly ConsumerMessage[], pass: Pass, ofWhole: AttemptFailure | null): Promise<boolean> {
-    const { partition, failureHandler, slicer, advanceTo } = this.#parts;
+    const { partition, failureHandler, slicer, advanceTo } = this.#deps;
     while (partition.isPaused && !pass.isCancelled) await partition.wait();
     if (pass.isCancelled) return false;
     const failure = ofWhole?.message && part.includes(ofWhole.message) ? ofWhole : await this.#attempt(part);
@@ -62,7 +78,7 @@ export class InBatches implements Handling {
   }
 
   async #attempt(part: readonly ConsumerMessage[]): Promise<AttemptFailure | null> {
-    const { pipeline, firstAttempt } = this.#parts;
+    const { pipeline, firstAttempt } = this.#deps;
     const { done } = firstAttempt;
     const messages = done.size === 0 ? part : part.filter(({ offset }) => !done.has(offset));
     try {
@@ -75,7 +91,7 @@ export class InBatches implements Handling {
 
   /** Moves the position past the finished messages that follow it, also during a revocation, so that the next owner does not repeat them. */
   countMarked(): void {
-    const { partition, firstAttempt, advanceTo } = this.#parts;
+    const { partition, firstAttempt, advanceTo } = this.#deps;
     const { handledTo } = partition.handling;
     const { done } = firstAttempt;
     if (!this.#current?.pass.isCounted || done.size === 0 || handledTo < 0) return;

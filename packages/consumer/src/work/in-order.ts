@@ -1,25 +1,41 @@
+import type { Delivery } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { Committer } from '../partition/committer.ts';
+import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import { type Handling, type HandlingParts, messagesPerPiece } from './handling.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { FailureHandler } from './failure-handler.ts';
+import { type Handling, messagesPerPiece } from './handling.ts';
+
+interface Dependencies {
+  readonly partition: Partition;
+  readonly pipeline: Pipeline;
+  readonly firstAttempt: Delivery;
+  readonly failureHandler: FailureHandler;
+  readonly slicer: TimeSlicer;
+  readonly advanceTo: (offset: number) => void;
+  readonly committer: Committer;
+}
 
 /** Delivers one message at a time, in log order (rule H2). */
 export class InOrder implements Handling {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = true;
-  readonly #parts: HandlingParts;
+  readonly #deps: Dependencies;
   #isWaitingForResume = false;
 
-  constructor(parts: HandlingParts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   get hasStartedMessages(): boolean {
-    return this.#parts.partition.handling.isBusy && !this.#isWaitingForResume;
+    return this.#deps.partition.handling.isBusy && !this.#isWaitingForResume;
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
-    const { partition } = this.#parts;
+    const { partition } = this.#deps;
     const { pass } = partition;
     let { changes } = partition;
     // No iterator or closure here, and few variables: each await allocates or saves them, which shows in the time per message.
@@ -35,22 +51,22 @@ export class InOrder implements Handling {
         const handling = this.#start(messages, index);
         if (handling !== undefined) await handling;
       } catch (thrown) {
-        if (!(await this.#parts.failureHandler.settle(messages[index]!, thrown, pass))) return;
+        if (!(await this.#deps.failureHandler.settle(messages[index]!, thrown, pass))) return;
       }
-      if (this.#finish(messages[index]!, pass)) await this.#parts.slicer.next();
+      if (this.#finish(messages[index]!, pass)) await this.#deps.slicer.next();
     }
-    if (!pass.isCancelled) this.#parts.advanceTo(nextOffset);
+    if (!pass.isCancelled) this.#deps.advanceTo(nextOffset);
   }
 
   #start(messages: readonly ConsumerMessage[], index: number): unknown {
-    const { pipeline, firstAttempt } = this.#parts;
+    const { pipeline, firstAttempt } = this.#deps;
     const following = index + 1 < messages.length ? messages[index + 1] : undefined;
     return pipeline.runOne(messages[index]!, firstAttempt, following);
   }
 
   /** Returns whether the time slice is used up. */
   #finish(message: ConsumerMessage, pass: Pass): boolean {
-    const { committer, partition, slicer } = this.#parts;
+    const { committer, partition, slicer } = this.#deps;
     // A message that finished during a revocation still counts, and need not be redelivered.
     if (pass.isCounted) partition.handling.handledMessage(message);
     committer.schedule();

@@ -1,8 +1,26 @@
+import type { Delivery } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
 import type { PendingAttempt, TransactionSharing } from '../middleware/shared-transaction.ts';
 import { ClaimSize } from '../middleware/sharing-limits.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Committer } from '../partition/committer.ts';
+import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
-import type { Handling, HandlingParts } from './handling.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { FailureHandler } from './failure-handler.ts';
+import type { Handling } from './handling.ts';
+
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly partition: Partition;
+  readonly pipeline: Pipeline;
+  readonly firstAttempt: Delivery;
+  readonly failureHandler: FailureHandler;
+  readonly slicer: TimeSlicer;
+  readonly advanceTo: (offset: number) => void;
+  readonly committer: Committer;
+}
 
 /** Delivers one message at a time, in log order, and lets those that are already fetched share a deduplication transaction. */
 export class InSharedTransactions implements Handling {
@@ -10,25 +28,25 @@ export class InSharedTransactions implements Handling {
   readonly needed = 1;
   /** A handler may end while the effects of earlier messages are still uncommitted. */
   readonly isInOrder = false;
-  readonly #parts: HandlingParts;
+  readonly #deps: Dependencies;
   readonly #sharing: TransactionSharing;
   readonly #claimSize = new ClaimSize();
   /** The attempts of the next messages, which have run in the last shared transaction. */
   #pending: PendingAttempt[] = [];
   #isWaitingForResume = false;
 
-  constructor(parts: HandlingParts, sharing: TransactionSharing) {
-    this.wanted = parts.options.messagesPerTransaction;
-    this.#parts = parts;
+  constructor(deps: Dependencies, sharing: TransactionSharing) {
+    this.wanted = deps.options.messagesPerTransaction;
+    this.#deps = deps;
     this.#sharing = sharing;
   }
 
   get hasStartedMessages(): boolean {
-    return this.#parts.partition.handling.isBusy && !this.#isWaitingForResume;
+    return this.#deps.partition.handling.isBusy && !this.#isWaitingForResume;
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
-    const { partition, advanceTo } = this.#parts;
+    const { partition, advanceTo } = this.#deps;
     const { pass } = partition;
     if ((await this.#work(messages, pass)) && !pass.isCancelled) advanceTo(nextOffset);
     for (const attempt of this.#pending.splice(0)) await attempt.finish(false).catch(() => {});
@@ -36,7 +54,7 @@ export class InSharedTransactions implements Handling {
 
   /** False if a seek or revocation has left some of the messages without an outcome. */
   async #work(messages: readonly ConsumerMessage[], pass: Pass): Promise<boolean> {
-    const { partition, pipeline, firstAttempt, failureHandler, slicer, committer } = this.#parts;
+    const { partition, pipeline, firstAttempt, failureHandler, slicer, committer } = this.#deps;
     // Once a transaction has not committed, the rest go one by one, so that each handler runs at most once in vain.
     let isSharing = true;
     for (const [index, message] of messages.entries()) {
@@ -61,7 +79,7 @@ export class InSharedTransactions implements Handling {
   }
 
   async #mayStart(pass: Pass): Promise<boolean> {
-    const { partition } = this.#parts;
+    const { partition } = this.#deps;
     this.#isWaitingForResume = true;
     while (partition.isPaused && !pass.isCancelled) await partition.wait();
     this.#isWaitingForResume = false;

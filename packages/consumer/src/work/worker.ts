@@ -42,7 +42,7 @@ function adviceOn(error: unknown): string {
   return isTooLarge ? '. Raise maxDecompressedBytes, or skip these offsets with seek().' : '';
 }
 
-interface WorkerParts {
+interface Dependencies {
   readonly partition: Partition;
   readonly reader: BatchReader;
   readonly strategy: Handling;
@@ -57,7 +57,7 @@ interface WorkerParts {
  * revoked.
  */
 export class Worker implements PartitionWorker {
-  readonly #parts: WorkerParts;
+  readonly #deps: Dependencies;
   /** The pass in which the fields below were set. */
   #pass: Pass | null = null;
   #current: CurrentBatch | null = null;
@@ -69,21 +69,21 @@ export class Worker implements PartitionWorker {
   #delivering: readonly ConsumerMessage[] | null = null;
   readonly #stall = new StallTimer();
 
-  constructor(parts: WorkerParts) {
-    this.#parts = parts;
-    parts.partition.handling.attach(this);
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    deps.partition.handling.attach(this);
   }
 
   get strategy(): Handling {
-    return this.#parts.strategy;
+    return this.#deps.strategy;
   }
 
   /** Resolves once the partition is revoked and its handlers have finished. */
   async run(): Promise<void> {
-    const { partition } = this.#parts;
+    const { partition } = this.#deps;
     while (partition.isActive) {
       await this.#deliver();
-      if (partition.fetching.isSuspended) this.#parts.onRoom();
+      if (partition.fetching.isSuspended) this.#deps.onRoom();
       partition.fetching.resume();
       if (partition.isActive && this.#next === undefined) await partition.wait(partition.dueInMs);
     }
@@ -92,7 +92,7 @@ export class Worker implements PartitionWorker {
 
   /** Works until no batch is due. It does not wait for more: a suspended function keeps its last messages alive. */
   async #deliver(): Promise<void> {
-    const { partition, strategy, failureHandler, onRoom } = this.#parts;
+    const { partition, strategy, failureHandler, onRoom } = this.#deps;
     const { commits, handling } = partition;
     while (partition.isActive) {
       const { pass } = partition;
@@ -147,7 +147,7 @@ export class Worker implements PartitionWorker {
 
   /** Resolves with whether it succeeded. A cancelled pass stops waiting, or a revocation would take the commit for a running handler. */
   async #commitStart(pass: Pass): Promise<boolean> {
-    const { committer, partition } = this.#parts;
+    const { committer, partition } = this.#deps;
     const committing = committer.commit([partition]);
     for (;;) {
       const action = await Promise.race([committing, partition.wait()]);
@@ -157,7 +157,7 @@ export class Worker implements PartitionWorker {
 
   /** Keeps only what its unfinished messages pin. The rest is fetched again once it can take more. */
   evictIfStalled(nowMs: number): void {
-    const { partition } = this.#parts;
+    const { partition } = this.#deps;
     const { buffer } = partition;
     const { handledTo, readTo } = partition.handling;
     if ((this.#delivering === null && readTo <= handledTo) || !this.#stall.expires(handledTo, nowMs)) return;
@@ -177,15 +177,15 @@ export class Worker implements PartitionWorker {
    * The batch to read next, if one is due. A pause also holds back the rest of a partly read batch.
    */
   get #next(): FetchedBatch | undefined {
-    return this.#parts.partition.isPaused ? undefined : (this.#current?.batch ?? this.#parts.partition.next);
+    return this.#deps.partition.isPaused ? undefined : (this.#current?.batch ?? this.#deps.partition.next);
   }
 
   /** Loads the batch's codec on first use. */
   async #prepare(batch: FetchedBatch): Promise<unknown> {
-    const missing = batch.isSkipped ? null : this.#parts.reader.missingCodec(batch);
+    const missing = batch.isSkipped ? null : this.#deps.reader.missingCodec(batch);
     if (missing === null) return null;
     try {
-      await this.#parts.reader.load(missing);
+      await this.#deps.reader.load(missing);
       return null;
     } catch (error) {
       return error;
@@ -197,8 +197,8 @@ export class Worker implements PartitionWorker {
    * many times their wire size. `null` if the next batch has to wait for memory.
    */
   #read(): Read | Unreadable | null {
-    const { partition } = this.#parts;
-    const { wanted, needed } = this.#parts.strategy;
+    const { partition } = this.#deps;
+    const { wanted, needed } = this.#deps.strategy;
     const { budget } = partition.buffer;
     if (this.#unreadable !== null) {
       const deferred = this.#unreadable;
@@ -209,7 +209,7 @@ export class Worker implements PartitionWorker {
     let nextOffset = -1;
     let memoryBytes = 0;
     let tightBytes = 0;
-    while (messages.length < wanted && memoryBytes < this.#parts.reader.maxDecompressedBytes) {
+    while (messages.length < wanted && memoryBytes < this.#deps.reader.maxDecompressedBytes) {
       // What is read cannot be evicted, so it must fit in the partition's share.
       if (messages.length >= needed && tightBytes > budget.shareBytes / 2) break;
       const batch = this.#current?.batch ?? partition.next;
@@ -217,8 +217,8 @@ export class Worker implements PartitionWorker {
       const countedBytes = this.#current?.open?.records.memoryBytes ?? 0;
       try {
         if (this.#current === null) {
-          if (nextOffset >= 0 && !batch.isSkipped && this.#parts.reader.missingCodec(batch) !== null) break;
-          const open = batch.isSkipped ? null : this.#parts.reader.open(batch, partition);
+          if (nextOffset >= 0 && !batch.isSkipped && this.#deps.reader.missingCodec(batch) !== null) break;
+          const open = batch.isSkipped ? null : this.#deps.reader.open(batch, partition);
           if (open === 'no-memory' && nextOffset < 0) return null;
           if (open === 'no-memory') break;
           this.#current = { batch, open };

@@ -68,8 +68,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: 'if (!(await this.#parts.failureHandler.settle(messages[index]!, thrown, pass))) return;',
-        replace: 'void this.#parts.failureHandler.settle(messages[index]!, thrown, pass);',
+        find: 'if (!(await this.#deps.failureHandler.settle(messages[index]!, thrown, pass))) return;',
+        replace: 'void this.#deps.failureHandler.settle(messages[index]!, thrown, pass);',
       },
     ],
   },
@@ -131,7 +131,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     rule: 'H5',
     mode: 'rough',
     seedsMax,
-    patches: [{ file: groupLoop, find: 'if (isOut) this.#parts.assigned.lose(error.message);', replace: '' }],
+    patches: [{ file: groupLoop, find: 'if (isOut) this.#deps.assigned.lose(error.message);', replace: '' }],
   },
   {
     name: 'a member that is still in its group commits a partition that it has given up',
@@ -320,8 +320,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     rule: 'H1',
     ...operations,
     patches: [
-      { file: committer, find: ' && !this.#parts.cluster.isMissing(topic)', replace: '' },
-      { file: committer, find: 'await confirmTopics(this.#parts, partitions);', replace: ';' },
+      { file: committer, find: ' && !this.#deps.cluster.isMissing(topic)', replace: '' },
+      { file: committer, find: 'await confirmTopics(this.#deps, partitions);', replace: ';' },
       trustsAnyCommit,
     ],
   },
