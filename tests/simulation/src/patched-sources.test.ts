@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 import { brokenProducers } from './broken-producers.ts';
 import { brokenTransports } from './broken-transports.ts';
 import { brokenConsumers } from './consuming/broken-consumers.ts';
+import { pinnedSeeds } from './consuming/pinned-seeds.ts';
 import { type Patch, patchSource } from './patched-sources.ts';
 import { brokenPaths } from './path/broken-paths.ts';
 import { brokenTransactions } from './transactions/broken-transactions.ts';
@@ -17,15 +18,19 @@ function sourceOf({ file }: Patch): string {
 }
 
 // Whether the simulation notices each of them is seen by `npm run test:long`; whoever changes a line they patch learns of it here.
-test.each([...brokenProducers, ...brokenTransports, ...brokenTransactions, ...brokenConsumers, ...brokenPaths])(
-  'the patches fit: $name',
-  ({ name, patches, ...more }) => {
-    const patched = new Map<string, string>();
-    for (const patch of [...('given' in more ? more.given : []), ...patches])
-      patched.set(patch.file, patchSource(name, patched.get(patch.file) ?? sourceOf(patch), patch));
-    expect(patched.size).toBeGreaterThan(0);
-  },
-);
+test.each([
+  ...brokenProducers,
+  ...brokenTransports,
+  ...brokenTransactions,
+  ...brokenConsumers,
+  ...brokenPaths,
+  ...pinnedSeeds,
+])('the patches fit: $name', ({ name, patches, ...more }) => {
+  const patched = new Map<string, string>();
+  for (const patch of [...('given' in more ? more.given : []), ...patches])
+    patched.set(patch.file, patchSource(name, patched.get(patch.file) ?? sourceOf(patch), patch));
+  expect(patched.size).toBeGreaterThan(0);
+});
 
 test('a patch that no longer fits its file is an error', () => {
   const stale: Patch = { file: 'producer-core/src/record/record.ts', find: 'text that is not there', replace: '' };

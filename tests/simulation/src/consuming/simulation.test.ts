@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { pinnedSeeds } from './pinned-seeds.ts';
 import { runConsumingSeed } from './run-seed.ts';
 import { expectNoFailure } from './seeds.testkit.ts';
 
@@ -62,35 +63,9 @@ test('H1: where partitions stand still, health gives the true reason and lag', a
     expect(counts.get(`standstill: ${cause}`), cause).toBeGreaterThan(0);
 }, 240_000);
 
-test.each([
-  ['the ledger does not read a stale replica while a truncated partition has no leader', 'operations', 1268],
-  ['H1: a wait for the assignment continues through a partial one that is not described yet', 'rough', 361_090_825],
-  [
-    'H1: a wait for the assignment continues through epochs in which the group could not be described',
-    'rough',
-    610_930_743,
-  ],
-  ['H1: a wait for the assignment continues while the response with the last partitions is lost', 'stalls', 20_001_240],
-  [
-    'the checker does not expect a report of a dead member whose delayed heartbeat settled the group',
-    'rough',
-    20_002_531,
-  ],
-  [
-    'the checker accepts a slow revocation as the reason why an added partition has no owner',
-    'operations',
-    517_545_940,
-  ],
-  ['the checker accepts a lag that a leader reported between the last poll and its death', 'stalls', 361_090_757],
-  ['H1: an open transaction remains the cause while end offset lookups fail', 'stalls', 30_000_215],
-  ['H1: end offsets expire by the time of their fetch response', 'stalls', 40_002_858],
-  ['X7: a retried offset commit does not reach a recreated topic', 'operations', 40_001_579],
-  ['the checker accepts a lag from a leader that every later poll found dead', 'stalls', 30_004_617],
-  ['the checker allows for the rebalance after the coordinator was unreachable', 'rough', 30_001_125],
-  ['the checker allows for the rebalance after metadata was unreachable', 'stalls', 20_005_945],
-] as const)(
-  '%s',
-  async (_, mode, seed) => {
+test.each(pinnedSeeds)(
+  '$name',
+  async ({ mode, seed }) => {
     await expectNoFailure(mode, seed, 1);
   },
   120_000,

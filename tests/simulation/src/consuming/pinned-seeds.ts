@@ -1,0 +1,107 @@
+import type { Patch } from '../patched-sources.ts';
+import type { ConsumingMode } from './plan.ts';
+
+/** A seed that found a fault. Any change can alter its run, so it is kept only while it still fails without the fix. */
+export interface PinnedSeed {
+  readonly name: string;
+  readonly mode: ConsumingMode;
+  readonly seed: number;
+  /** These undo the fix. */
+  readonly patches: readonly Patch[];
+}
+
+const checker = 'simulation/src/consuming/watch-standstills.ts';
+
+export const pinnedSeeds: readonly PinnedSeed[] = [
+  {
+    name: 'H1: a wait for the assignment continues while the response with the last partitions is lost',
+    mode: 'stalls',
+    seed: 20_001_240,
+    patches: [{ file: 'consumer/src/group/group-description.ts', find: ' || isBehind', replace: '' }],
+  },
+  {
+    name: 'H1: an open transaction remains the cause while end offset lookups fail',
+    mode: 'stalls',
+    seed: 30_000_215,
+    patches: [
+      {
+        file: 'consumer/src/progress/partition-progress.ts',
+        find: 'explanation = explain({ ...facts, ...known }, false);',
+        replace: ';',
+      },
+    ],
+  },
+  {
+    name: 'H1: end offsets expire by the time of their fetch response',
+    mode: 'stalls',
+    seed: 40_002_858,
+    patches: [
+      { file: 'consumer/src/progress/progress-watch.ts', find: 'partition.fetching.endsAtMs', replace: 'nowMs' },
+    ],
+  },
+  {
+    name: 'X7: a retried offset commit does not reach a recreated topic',
+    mode: 'operations',
+    seed: 40_001_579,
+    patches: [
+      {
+        file: 'producer-core/src/transaction/coordinators.ts',
+        find: 'await this.#isAnyMissing(consumedTopics)',
+        replace: 'false',
+      },
+      {
+        file: 'consumer/src/middleware/transaction-queue.ts',
+        find: 'await this.#requireSameTopic(partition);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'the checker does not expect a report of a dead member whose delayed heartbeat settled the group',
+    mode: 'rough',
+    seed: 20_002_531,
+    patches: [{ file: checker, find: 'if (isHidden)', replace: 'if (false)' }],
+  },
+  {
+    name: 'the checker accepts a slow revocation as the reason why an added partition has no owner',
+    mode: 'operations',
+    seed: 517_545_940,
+    patches: [
+      {
+        file: checker,
+        find: "(standstill?.cause === 'revoking' && world.plan.groupProtocol === 'classic') ||",
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'the checker accepts a lag that a leader reported between the last poll and its death',
+    mode: 'stalls',
+    seed: 361_090_757,
+    patches: [{ file: checker, find: 'Math.max(...lags, latest)', replace: 'Math.max(...lags)' }],
+  },
+  {
+    name: 'the checker accepts a lag from a leader that every later poll found dead',
+    mode: 'stalls',
+    seed: 30_004_617,
+    patches: [
+      {
+        file: checker,
+        find: 'nowMs - (all[index + 1]?.atMs ?? nowMs) < freshMs',
+        replace: 'nowMs - all[index].atMs <= freshMs',
+      },
+    ],
+  },
+  {
+    name: 'the checker allows for the rebalance after the coordinator was unreachable',
+    mode: 'rough',
+    seed: 30_001_125,
+    patches: [{ file: checker, find: "hasJustEnded('the group')", replace: 'false' }],
+  },
+  {
+    name: 'the checker allows for the rebalance after metadata was unreachable',
+    mode: 'stalls',
+    seed: 20_005_945,
+    patches: [{ file: checker, find: "hasJustEnded('the cluster')", replace: 'false' }],
+  },
+];
