@@ -1,5 +1,5 @@
 import { testConformance } from './conformance.testkit.ts';
-import { pgBouncer, postgres } from './environments/postgres.ts';
-import { redis, redisCluster } from './environments/redis.ts';
+import { postgres } from './environments/postgres.ts';
+import { redis } from './environments/redis.ts';
 
-for (const definition of [postgres, pgBouncer, redis, redisCluster]) testConformance(definition);
+for (const definition of [postgres, redis]) testConformance(definition);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { createProducer, type Producer, type ProducerRecord } from '@sendonce/producer-core';
-import { type KafkaCluster, startKafka } from '@sendonce/test-services';
+import type { KafkaCluster } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import type pg from 'pg';
@@ -46,16 +46,18 @@ export interface WorkerOrder extends Crash {
 const keys = numbers(10);
 const leaseMs = 1_000;
 
-/** Declares one test for each crash, all on one Postgres and one Kafka. */
-export function testCrashes(crashes: readonly Crash[]): void {
+export type Broker = Pick<KafkaCluster, 'bootstrap' | 'createTopic' | 'readAll' | 'stop'>;
+
+/** Declares one test for each crash, all on one Postgres and one broker. */
+export function testCrashes(startBroker: () => Promise<Broker>, crashes: readonly Crash[]): void {
   let postgres: PostgresService;
-  let kafka: KafkaCluster;
+  let kafka: Broker;
   let urls: Record<Crash['via'], string>;
   let pool: pg.Pool;
   let producer: Producer;
 
   beforeAll(async () => {
-    [postgres, kafka] = await Promise.all([startPostgres(), startKafka()]);
+    [postgres, kafka] = await Promise.all([startPostgres(), startBroker()]);
     urls = { Postgres: postgres.url, PgBouncer: await postgres.startPgBouncer() };
     pool = openPool(postgres.url);
     producer = await createProducer({ transport: createKafkaTransport({ brokers: kafka.bootstrap }), logger: quiet });
@@ -129,7 +131,7 @@ function startWorker(order: WorkerOrder) {
 }
 
 /** Passes the topic through the deduplicator, and returns what its handler stored. */
-async function applyOnce(pool: pg.Pool, kafka: KafkaCluster, topic: string): Promise<{ key: string; value: string }[]> {
+async function applyOnce(pool: pg.Pool, kafka: Broker, topic: string): Promise<{ key: string; value: string }[]> {
   const store = postgresStore({ pool });
   await store.ensureSchema();
   await pool.query(`CREATE TABLE ${topic}_effects (n serial, key text, value text)`);

@@ -1,5 +1,5 @@
 import { describe } from 'vitest';
-import { startRealKafka } from './clusters.testkit.ts';
+import { startReferenceBroker } from './clusters.testkit.ts';
 import { testOneBroker } from './one-broker.testkit.ts';
 
-describe('on a real Kafka', () => testOneBroker(startRealKafka));
+describe('on the reference broker', () => testOneBroker(startReferenceBroker));

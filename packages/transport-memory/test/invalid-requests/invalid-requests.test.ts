@@ -1,43 +1,20 @@
-import { startKafka } from '@sendonce/test-services';
-import { beforeAll, expect, it } from 'vitest';
-import { createMemoryCluster } from '../../src/index.ts';
+import { createHash } from 'node:crypto';
+import { expect, it } from 'vitest';
 import { servedApis } from '../../src/wire/served-apis.ts';
-import type { InvalidRequest } from './invalid-request.testkit.ts';
-import { invalidRequests, type Responses, responsesOf } from './responses.testkit.ts';
-
-// Where the test broker differs from Kafka:
-// - JoinGroup with any session timeout: Accepts it, unless `groupMinSessionTimeoutMs` or `groupMaxSessionTimeoutMs` is
-//   set.
-// - Configs of groups, client metrics and broker loggers: Returns INVALID_REQUEST, naming the resource type.
-// - Creating or growing `__consumer_offsets` or `__transaction_state`: Returns INVALID_REQUEST.
-// - More than 10,000 partitions in the cluster: Returns INVALID_PARTITIONS.
-// - An invalid subscription regex: Omits the parser's explanation from the message.
-// - Produce with null records, AlterConfigs with a repeated resource: Returns an error, where Kafka never responds.
-
-let ofKafka: Map<InvalidRequest, Responses>;
-let ofMemory: Map<InvalidRequest, Responses>;
-
-beforeAll(async () => {
-  // The fixture's member sends no heartbeats, and on a busy machine the requests outlast the default session.
-  const sessionTimeoutMs = 600_000;
-  const config = {
-    'group.consumer.session.timeout.ms': sessionTimeoutMs,
-    'group.consumer.max.session.timeout.ms': sessionTimeoutMs,
-  };
-  await using kafka = await startKafka({ version: '4.1.1', config });
-  const cluster = createMemoryCluster({
-    groupMinSessionTimeoutMs: 6_000,
-    groupMaxSessionTimeoutMs: 1_800_000,
-  });
-  await using address = await cluster.listen();
-  [ofKafka, ofMemory] = await Promise.all([responsesOf(kafka.bootstrap[0]!), responsesOf(address.brokers[0]!)]);
-}, 600_000);
+import { invalidRequests, responsesOfMemory } from './responses.testkit.ts';
 
 it('has invalid requests for every API that the broker serves', () => {
   expect(new Set(invalidRequests.map(({ api }) => api.key))).toEqual(new Set(servedApis.keys()));
 });
 
-it.each(invalidRequests)('responds as Kafka 4.1 does to $api.name with $name', (request) => {
-  expect(ofKafka.get(request)).not.toEqual({});
-  expect(ofMemory.get(request)).toEqual(ofKafka.get(request));
+// If a line changes, run `invalid-requests.long.test.ts`, which shows any difference from Kafka. Once that passes, update the file with `-u`.
+it('gives the responses that were last compared with those of Kafka', async () => {
+  const lines = [...Map.groupBy(await responsesOfMemory(), ([{ api }]) => api.name)].map(([api, responses]) => {
+    const text = JSON.stringify(
+      responses.map(([{ name }, byVersion]) => [name, byVersion]),
+      (_, value: unknown) => (typeof value === 'bigint' ? `${value}` : value),
+    );
+    return `${api} ${createHash('sha256').update(text).digest('hex').slice(0, 16)}\n`;
+  });
+  await expect(lines.join('')).toMatchFileSnapshot('response-hashes.txt');
 });

@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import * as kafka from '@sendonce/kafka-protocol';
+import { createMemoryCluster } from '../../src/index.ts';
 import { batchOf } from '../../src/testkit/batches.testkit.ts';
 import { RawClient } from '../../src/wire/raw-client.testkit.ts';
 import { servedApis } from '../../src/wire/served-apis.ts';
@@ -124,4 +125,10 @@ export async function responsesOf(address: string): Promise<Map<InvalidRequest, 
   }
   client[Symbol.dispose]();
   return all;
+}
+
+export async function responsesOfMemory(): Promise<Map<InvalidRequest, Responses>> {
+  const cluster = createMemoryCluster({ groupMinSessionTimeoutMs: 6_000, groupMaxSessionTimeoutMs: 1_800_000 });
+  await using address = await cluster.listen();
+  return await responsesOf(address.brokers[0]!);
 }

@@ -1,0 +1,3 @@
+import { testCrashes } from './crash-matrix.testkit.ts';
+
+testCrashes(50);
