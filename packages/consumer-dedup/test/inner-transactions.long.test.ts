@@ -6,7 +6,8 @@ import { PGlite as LowestPGlite } from 'pglite-lowest';
 import { afterAll, beforeAll, describe } from 'vitest';
 import { testPGlite, testPg } from './inner-transaction-drivers.testkit.ts';
 
-const lowestPg = createRequire(import.meta.url)('pg-lowest') as typeof pg;
+const require = createRequire(import.meta.url);
+const lowestPg = require('pg-lowest') as typeof pg;
 
 let service: PostgresService;
 beforeAll(async () => {
