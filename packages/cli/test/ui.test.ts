@@ -42,7 +42,7 @@ async function start(...args: string[]) {
   const json = async (path: string, method?: string) =>
     JSON.parse((await ask(path, method)).body.trim().split('\n').at(-1)!);
   const left = async (): Promise<number> => (await json('api/status')).deadLetters[0].count;
-  return { ui, url, address, environment, ask, json, left };
+  return { ui, url, kafka, address, environment, ask, json, left };
 }
 
 test('every request needs the token, a loopback Host and the page’s own Origin', async () => {
@@ -78,7 +78,7 @@ test('every request needs the token, a loopback Host and the page’s own Origin
 });
 
 test('it serves the reports of --json, hides values, and changes nothing without --allow-changes', async () => {
-  const { address, environment, ask, json, left } = await start('--timeout', '2');
+  const { kafka, address, environment, ask, json, left } = await start('--timeout', '2');
   expect(await json('api/find?key=order-3')).toEqual(
     JSON.parse((await sendonce('find order-3 --json', environment)).out),
   );
@@ -97,6 +97,8 @@ test('it serves the reports of --json, hides values, and changes nothing without
   expect(await left()).toBe(deadLetters);
   await address.close();
   expect(await json('api/status')).toMatchObject({ unknown: [{ subject: 'Kafka' }] });
+  await using _restarted = await kafka.listen({ port: Number(address.brokers[0]!.split(':')[1]) });
+  await expect.poll(() => json('api/status'), { timeout: 60_000, interval: 200 }).toMatchObject({ unknown: [] });
 });
 
 test('a change affects only the dead letters that it names', async () => {

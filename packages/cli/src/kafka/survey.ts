@@ -1,6 +1,6 @@
 import { moveOf } from '@sendonce/consumer/program';
 import { mapConcurrently } from '../model/concurrency.ts';
-import { type PartitionLayout, partitionsOf, Unknown } from '../model/facts.ts';
+import { type PartitionLayout, partitionsOf, type TopicLayout, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
 import { isDeadLetterName, isRetryName, isToolName } from '../model/topic-names.ts';
 import { type Cluster, nameOf } from './cluster.ts';
@@ -62,31 +62,49 @@ export async function survey(
       return { ...group, topics: [...new Set([...group.topics.filter((name) => names.has(name)), ...own])] };
     });
   const consumed = new Set(groups.flatMap(({ topics }) => topics));
-  const roleOf = async (name: string, partitions: readonly PartitionLayout[]): Promise<TopicRole> => {
+  const roleOf = async (layout: TopicLayout): Promise<TopicRole> => {
+    const { name } = layout;
     if (deadLetterTopics.includes(name) || all.get(replayGroupOf(name))?.commits.size) return 'dead-letters';
     if (/\.retry-\d+$/.test(name)) return 'retry';
     if (isDeadLetterName(name)) return 'dead-letters';
     if (isRetryName(name)) return 'retry';
-    return !consumed.has(name) && (await startsWithDeadLetter(cluster, partitions, bounds)) ? 'dead-letters' : 'events';
+    return !consumed.has(name) && (await startsWithDeadLetter(cluster, layout, bounds)) ? 'dead-letters' : 'events';
   };
   const topics = await mapConcurrently(layouts, concurrentReads, async (layout): Promise<SurveyedTopic> => {
     const { name, topicId } = layout;
     const partitions = partitionsOf(layout);
     const resolved = all.get(replayGroupOf(name))?.commits ?? new Map();
-    return { name, topicId, role: await roleOf(name, partitions), partitions, resolved };
+    return { name, topicId, role: await roleOf(layout), partitions, resolved };
   });
   return { ...bounds, groups, topics: new Map(topics.map((topic) => [topic.name, topic])) };
 }
 
+interface FirstRecord {
+  readonly at: string;
+  readonly isDeadLetter: boolean;
+}
+
+/** By topic, so that a repeated report does not fetch the same record of each topic again. */
+const lastFirstRecords = new WeakMap<Cluster, Map<string, FirstRecord>>();
+
 /** False also for a topic that this user may not read. */
 async function startsWithDeadLetter(
   cluster: Cluster,
-  partitions: readonly PartitionLayout[],
+  topic: TopicLayout,
   { starts, ends }: LogBounds,
 ): Promise<boolean> {
-  const range = partitions
+  const range = partitionsOf(topic)
     .map((each) => ({ ...each, from: Number(starts.get(nameOf(each))), to: Number(ends.get(nameOf(each))) }))
     .find(({ from, to }) => from < to);
-  const first = range && (await firstMessageOf(cluster, range).catch(() => null));
-  return Boolean(first && moveOf(first, 'dead-letter'));
+  if (range === undefined) return false;
+  const known = lastFirstRecords.get(cluster) ?? new Map<string, FirstRecord>();
+  lastFirstRecords.set(cluster, known);
+  const at = `${topic.topicId}:${range.partition}:${range.from}`;
+  const last = known.get(topic.name);
+  if (last?.at === at) return last.isDeadLetter;
+  const first = await firstMessageOf(cluster, range).catch(() => null);
+  if (first === null) return false;
+  const isDeadLetter = moveOf(first, 'dead-letter') !== null;
+  known.set(topic.name, { at, isDeadLetter });
+  return isDeadLetter;
 }

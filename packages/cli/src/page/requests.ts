@@ -34,8 +34,8 @@ export interface Report<T> {
 /** How long to pause after a request that took so long; `null` for no further request. */
 export type Pace = (tookMs: number) => number | null;
 
-/** Leaves the servers alone for at least four fifths of the time. */
-export const live: Pace = (tookMs) => Math.min(30_000, Math.max(2_000, 4 * tookMs));
+/** Asks less often when the servers are slow. */
+export const live: Pace = (tookMs) => Math.min(10_000, Math.max(2_000, 4 * tookMs));
 
 const unread = { value: null, readAt: null, error: null, progress: null };
 

@@ -16,7 +16,7 @@ export function visible(bytes: JsonBytes, max = 250): string {
 export const figure = (count: number | null, isExact = true): string =>
   count === null ? 'unknown' : `${isExact ? '' : 'up to '}${count.toLocaleString('en')}`;
 
-export const age = (ms: number | null): string => (ms === null ? 'unknown' : durationText(ms));
+export const age = (ms: number | null): string => (ms === null ? 'unknown' : durationText(ms).replace(' ', '\u00a0'));
 
 export const errorText = (code: string | null, reason: string | null): string =>
   visible([code, reason].filter(Boolean).join(': ') || 'No reason was recorded.', 2_000);

@@ -43,10 +43,14 @@ export function routesOf(
 ): Routes {
   // However many tabs are open, the servers are read once at a time.
   let reading: Promise<Status> | null = null;
-  const status = (): Promise<Status> =>
-    (reading ??= statusOf(sources, { deadLetterTopics }).finally(() => {
-      reading = null;
-    }));
+  const status = (): Promise<Status> => {
+    if (reading !== null) return reading;
+    const own = statusOf(sources, { deadLetterTopics }).finally(() => {
+      if (reading === own) reading = null;
+    });
+    reading = own;
+    return own;
+  };
 
   const find = ({ query, signal, onProgress }: RouteRequest): Promise<object> => {
     const session = {
@@ -82,18 +86,21 @@ export function routesOf(
     });
   };
 
-  const allowed = (): Changes => {
+  const change = (make: (allowed: Changes) => Promise<Change>): Promise<Change> => {
     if (changes === null) throw new Refusal(403, 'The page is read-only. Start "sendonce ui" with --allow-changes.');
-    return changes;
+    // A read that began earlier would not show it.
+    return make(changes).finally(() => {
+      reading = null;
+    });
   };
   const changeRow =
     (action: 'retry' | 'discard') =>
     ({ query }: RouteRequest): Promise<Change> =>
-      allowed().row(action, required(query, 'database'), required(query, 'id'));
+      change((allowed) => allowed.row(action, required(query, 'database'), required(query, 'id')));
   const changeDeadLetters =
     (action: 'replay' | 'discard') =>
     ({ query, onProgress }: RouteRequest): Promise<Change> =>
-      allowed().deadLetters(action, selectorOf(query), onProgress);
+      change((allowed) => allowed.deadLetters(action, selectorOf(query), onProgress));
 
   return new Map(
     Object.entries({

@@ -16,7 +16,7 @@ try {
   await using shop = await startShop(address.brokers, postgres.url.replace(/postgres$/, 'shop'));
   await shop.causeTrouble('order-42');
   await using ui = await startUi(['--allow-changes'], shop.environment);
-  const page = await browser.newPage({ viewport: { width: 1_240, height: 690 } });
+  const page = await browser.newPage({ viewport: { width: 1_240, height: 704 } });
   await page.goto(ui.url);
   // Long enough for the charts to show something.
   for (let order = 100; order < 180; order++) await Promise.all([shop.place(`order-${order}`), delay(200)]);
