@@ -200,7 +200,7 @@ export async function lostReplyFilm(): Promise<string> {
   });
   const colours = coloursOf(readFileSync(join(import.meta.dirname, 'src/page/page.css'), 'utf8'));
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${width} ${height}" width="${width}" height="${height}" role="img">
-<title>A reply gets lost, twice. Without numbers the payment is stored again, and €40 are taken. With numbers the broker knows it, and takes €20.</title>
+<title>An acknowledgement is lost, twice. Without sequence numbers the payment is stored again, and €40 are taken. With them the broker knows it, and takes €20.</title>
 <style>${colours}${style}${rules.join('\n')}
 @media(prefers-reduced-motion:reduce){*{animation:none!important}}
 </style>

@@ -73,7 +73,7 @@ describe('a visitor', () => {
     await phone.hasBroken('lose-reply=1');
     await finger.send('Input.dispatchTouchEvent', { type: 'touchEnd', touchPoints: [] });
     await isLifted;
-    await phone.says('The reply is lost');
+    await phone.says('The acknowledgement is lost');
     await phone.hasBroken('lose-reply=1');
   });
 
@@ -84,14 +84,14 @@ describe('a visitor', () => {
     const before = await controls.ariaSnapshot();
     await desk.stopWith('button.reply');
     await page.locator('button.reply').click();
-    await desk.says('The reply is lost');
+    await desk.says('The acknowledgement is lost');
     await desk.shows(page.locator('#once'));
     // The question replaces no button.
     const namesOf = (snapshot: string) =>
       snapshot.match(/(?:button|switch|link) "[^"]+"/g)?.filter((name) => !/Play|Pause/.test(name));
     expect(namesOf(await controls.ariaSnapshot())).toEqual(namesOf(before));
     await page.locator('#once').click();
-    await desk.says(/^Right! The broker knows number\s3/);
+    await desk.says(/^Right! The broker knows sequence number\s3/);
     expect(await page.locator('.money.wrong').count()).toBe(0);
   });
 
@@ -100,7 +100,7 @@ describe('a visitor', () => {
     const { page } = desk;
     await desk.shows(page.locator('#once'));
     await page.getByRole('button', { name: 'Play', exact: true }).click();
-    await desk.says(/^The broker knows number\s3/);
+    await desk.says(/^The broker knows sequence number\s3/);
   });
 
   it('after missing every green tick is still asked to tap one, and nothing else is marked', async () => {
@@ -118,7 +118,7 @@ describe('a visitor', () => {
     await desk.goTo('#break-it/9?lose-reply=1@1800&kill-broker=1@9000');
     const { page } = desk;
     await page.locator('#numbers').click();
-    await desk.says('The reply is lost');
+    await desk.says('The acknowledgement is lost');
     await desk.shows(page.locator('#once'));
     await page.locator('#once').click();
     await desk.says(/^No\. Stored again/);
@@ -131,11 +131,11 @@ describe('a visitor', () => {
     const own = '#break-it?lose-reply=1@1800';
     await desk.goTo(own);
     const { page } = desk;
-    await desk.says('The reply is lost');
+    await desk.says('The acknowledgement is lost');
     await page.locator('#next').click();
     await page.waitForURL(/#notebook$/);
     await page.goBack();
-    await desk.says('The reply is lost');
+    await desk.says('The acknowledgement is lost');
     await desk.hasBroken('lose-reply=1');
   });
 
@@ -143,7 +143,7 @@ describe('a visitor', () => {
     await desk.goTo('#lost-reply');
     const { page } = desk;
     const entries = await page.evaluate(() => history.length);
-    await desk.says('Its reply gets lost.');
+    await desk.says('Its acknowledgement is lost.');
     expect(await desk.address()).toMatch(/#lost-reply$/);
     await page.locator('#play').click();
     expect(await desk.address()).toMatch(/#lost-reply\/2$/);
@@ -185,8 +185,8 @@ describe('a visitor', () => {
     const { page } = desk;
     for (const _ of ['once', 'twice']) {
       await page.locator('#menu').click();
-      await page.getByRole('link', { name: 'Its reply gets lost.' }).click();
-      await desk.says('Its reply gets lost.');
+      await page.getByRole('link', { name: 'Its acknowledgement is lost.' }).click();
+      await desk.says('Its acknowledgement is lost.');
       await desk.says('So the service sends it again.');
     }
     expect(await desk.address()).toMatch(/#lost-reply\/2$/);
@@ -257,7 +257,7 @@ describe('a visitor', () => {
     await page.locator('button.reply').click();
     await advance(() => page.locator('#once').isVisible());
     await page.locator('#once').click();
-    await desk.says(/^Right! The broker knows number\s3/);
+    await desk.says(/^Right! The broker knows sequence number\s3/);
     await page.emulateMedia({ reducedMotion: null });
   });
 });

@@ -4,7 +4,7 @@ const view = { labels: 'money', slots: 1, notebook: true, ledger: 'heading', tar
 
 export const opening: Scene = {
   id: 'lost-reply',
-  title: 'The lost reply',
+  title: 'The lost acknowledgement',
   isTwin: true,
   view,
   story: {
@@ -18,14 +18,14 @@ export const opening: Scene = {
     lengthMs: 7_200,
   },
   lines: (events) => [
-    { atMs: 0, say: 'A reply gets lost. Does the customer pay twice?', forMs: 2_500 },
+    { atMs: 0, say: 'An acknowledgement is lost. Does the customer pay twice?', forMs: 2_500 },
     { atMs: events.handled(1, 'stored'), say: 'The broker stores the payment.', forMs: 1_600 },
-    { atMs: events.lost(1), say: 'Its reply gets lost.', forMs: 1_400 },
+    { atMs: events.lost(1), say: 'Its acknowledgement is lost.', forMs: 1_400 },
     { atMs: events.lost(1) + 900, say: 'So the service sends it again.', forMs: 2_200 },
     // The film stops on this one, so it may be longer.
     {
       atMs: events.handled(2, 'recognised'),
-      say: 'Without a number it is paid twice. With a number the broker spots the repeat.',
+      say: 'Without a sequence number it is paid twice. With one, the broker spots the duplicate.',
       forMs: 1_300,
     },
   ],
@@ -50,8 +50,8 @@ export const breakIt: Scene = {
     lengthMs: 34_000,
   },
   lines: (events) => [
-    { atMs: 0, say: 'Now there are three brokers. One leads. The others copy it: their dots are its numbers.' },
-    { atMs: 500, say: 'Your turn: lose a reply. When a green tick flies back, tap it.', aim: 'reply' },
+    { atMs: 0, say: 'Now there are three brokers: a leader, and two followers that copy its log.' },
+    { atMs: 500, say: 'Your turn: lose an acknowledgement. When a green tick flies back, tap it.', aim: 'reply' },
     { atMs: events.settled(1), say: 'Missed. Here comes another: tap the green tick.', aim: 'reply' },
     { atMs: events.settled(2), say: 'Too fast? Press pause while a green tick flies. Then tap it.', aim: 'reply' },
   ],

@@ -17,9 +17,9 @@ describe.each(scenes)('“$title”, whichever payment loses its reply', ({ stor
     const trace = await play({ ...story, faults });
     const again = trace.news.filter((event) => event.type === 'sent' && event.attempt > 1);
     expect(again).toMatchObject([{ batch: { payments: [payment] } }]);
-    const known = narrate(trace, 0).filter(({ say }) => say.includes('knows number'));
+    const known = narrate(trace, 0).filter(({ say }) => say.includes('knows sequence number'));
     expect(known.map(({ say }) => say)).toEqual([
-      `The broker knows number ${payment}. It does not store it a second time: paid once.`,
+      `The broker knows sequence number ${payment}, and does not store it again: paid once.`,
     ]);
     const draw = (sinceMs: number) =>
       drawScene({ trace, twin: null, view, storyMs: known[0]!.atMs + sinceMs, ...stage });

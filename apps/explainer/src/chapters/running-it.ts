@@ -25,19 +25,19 @@ export const running: Scene = {
     lengthMs: 22_000,
   },
   lines: (events) => [
-    { atMs: 0, say: 'In your own service: leave the settings alone. Numbers are on, and every copy counts.' },
+    { atMs: 0, say: 'In your own service: leave the settings alone. Sequence numbers are on by default.' },
     {
       atMs: events.sent(1),
       say: 'Whoever may write to the broker could send payments, too. Let only your service write.',
     },
-    { atMs: events.sent(2), say: 'No reply? It retries by itself. You have nothing to do.' },
+    { atMs: events.sent(2), say: 'No acknowledgement? It retries by itself. You have nothing to do.' },
     {
       atMs: events.handled(2, 'recognised'),
       say: 'It reports: stored, not stored, or unknown. If not stored, send it again. If unknown, check first.',
     },
     { atMs: events.sent(3), say: 'The part that sends is called a producer. Keep one for the whole service.' },
-    { atMs: events.first('service-started'), say: 'A new one has another name: 5002.' },
-    { atMs: events.handled(4, 'stored') + 300, say: 'And it fills a new page in every notebook, for a day.' },
+    { atMs: events.first('service-started'), say: 'A new one has another producer id: 5002.' },
+    { atMs: events.handled(4, 'stored') + 300, say: 'And every broker keeps its producer state, for a day.' },
     {
       atMs: events.first('broker-died'),
       say: 'One broker dies: sleep on. Wake up when payments fail, or the service can’t send any more.',

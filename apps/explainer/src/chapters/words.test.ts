@@ -11,24 +11,25 @@ for (const { story, lines } of chapters.flatMap(({ scenes }) => scenes)) {
 it.each([
   ['broker', 'stores the payment'],
   ['batch', 'leave together, as one'],
-  ['position', 'in the list'],
-  ['notebook', 'The green row is its'],
+  ['position', 'in the log'],
+  ['producer state', 'remembers who sent what'],
+  ['producer id', 'gives each service a name'],
+  ['offset', 'a position in the log'],
+  ['leader', 'followers that copy its log'],
+  ['sequence number', 'spots the duplicate'],
   ['epoch', 'is called an'],
   ['fencing', 'shuts it out'],
   ['key', 'a name: its'],
   ['ledger', 'which takes the money'],
   ['transaction', 'counts before all is stored'],
-  ['producer(?! id)', 'The part that sends'],
+  ['producer(?! id| state)', 'The part that sends'],
 ])('says what a “%s” is where the word first comes', (word, explanation) => {
   expect(sentences.find((say) => say.match(word))).toContain(explanation);
 });
 
-it.each([
-  ['producer id', 'gives each service a name'],
-  ['sequence number', '0–3'],
-  ['offset', 'a position in the list'],
-])('introduces Kafka’s term “%s” once, with its meaning', (term, meaning) => {
-  expect(sentences.filter((say) => say.includes(term))).toEqual([expect.stringContaining(meaning)]);
+it('uses Kafka’s terms, and no images in their place', () => {
+  const images = /notebook|crown|pencil|green row|\brepl(y|ies)\b|(?<!sequence )\bnumbers?\b/i;
+  expect(sentences.filter((say) => images.test(say))).toEqual([]);
 });
 
 it('calls a payment a payment, and needs no other word from Kafka', () => {

@@ -26,7 +26,7 @@ const base = {
 
 export const notebook: Scene = {
   id: 'notebook',
-  title: 'Numbers and notebook',
+  title: 'Producer state',
   // One kind of number at a time: the next scene has the offsets.
   view: { ...view, offsets: false },
   pace: 1.7,
@@ -45,13 +45,13 @@ export const notebook: Scene = {
     { atMs: events.sent(1), say: 'Four payments leave together, as one batch. It shows their sequence numbers: 0–3.' },
     {
       atMs: events.handled(1, 'stored'),
-      say: 'The broker stores them. Each gets a position in the list, called its offset.',
+      say: 'The broker stores them. Each gets a position in the log, called its offset.',
     },
-    { atMs: events.handled(1, 'stored') + 600, say: 'The green row is its notebook. There it notes: 5001 sent 0–3.' },
+    { atMs: events.handled(1, 'stored') + 600, say: 'It also remembers who sent what, in its producer state: 5001 sent 0–3.' },
     { atMs: events.sent(2), say: 'Two more leave: 4 and 5.' },
-    { atMs: events.lost(2), say: 'Their reply gets lost. The service can only retry.' },
-    { atMs: events.sent(3), say: 'It sends them once more, with the same numbers.' },
-    { atMs: events.handled(3, 'recognised'), say: 'The notebook has 4–5 already. So they are not stored again.' },
+    { atMs: events.lost(2), say: 'Their acknowledgement is lost. The service can only retry.' },
+    { atMs: events.sent(3), say: 'It sends them once more, with the same sequence numbers.' },
+    { atMs: events.handled(3, 'recognised'), say: 'The producer state has 4–5 already. So they are not stored again.' },
   ],
 };
 
@@ -74,7 +74,7 @@ export const order: Scene = {
     lengthMs: 8_500,
   },
   lines: (events) => [
-    { atMs: 0, say: 'Below each batch is its position in the list. Four payments take four positions: 900, then 904.' },
+    { atMs: 0, say: 'Below each batch is its offset. Four payments take four offsets: 900, then 904.' },
     { atMs: events.sent(1), say: 'The next batch leaves: 6–8.' },
     { atMs: events.lost(1), say: 'It gets lost on its way.' },
     { atMs: events.handled(2, 'refused'), say: 'Now 9–11 come first. The broker expects 6, and refuses them.' },
@@ -106,10 +106,10 @@ export const late: Scene = {
   },
   lines: (events) => [
     { atMs: 0, say: 'Some payments are not lost. They are late.' },
-    { atMs: events.sent(1), say: 'Number 12 takes a very long way.' },
+    { atMs: events.sent(1), say: 'Sequence number 12 takes a very long way.' },
     { atMs: events.sent(2), say: 'The service can’t know that. It sends 12 again.' },
     { atMs: events.handled(2, 'stored'), say: 'What was sent second arrives first, and is stored.' },
-    { atMs: events.handled(1, 'recognised'), say: 'The first arrives at last. Its number is known: nothing happens.' },
+    { atMs: events.handled(1, 'recognised'), say: 'The first arrives at last. Its sequence number is known: nothing happens.' },
   ],
 };
 
@@ -125,10 +125,10 @@ export const five: Scene = {
     lengthMs: 5_500,
   },
   lines: (events) => [
-    { atMs: 0, say: 'The service need not wait for each reply.' },
+    { atMs: 0, say: 'The service need not wait for each acknowledgement.' },
     { atMs: events.sent(1), say: 'Five batches may be on their way at once.' },
     { atMs: events.sent(5) + 80, say: 'But not six. Why?' },
-    { atMs: events.handled(2, 'stored'), say: 'The notebook keeps the last five batches. Older ones are forgotten.' },
+    { atMs: events.handled(2, 'stored'), say: 'The producer state keeps the last five batches. Older ones are forgotten.' },
     { atMs: events.sent(6), say: 'Five on the way, five remembered: none is missed.' },
   ],
 };
@@ -152,11 +152,11 @@ export const leaderDies: Scene = {
     lengthMs: 11_000,
   },
   lines: (events) => [
-    { atMs: 0, say: 'Three brokers. The one with the crown leads, the others copy.' },
+    { atMs: 0, say: 'Three brokers. A is the leader, and the two followers copy its log.' },
     { atMs: events.sent(1), say: '12–13 are on their way to the leader.' },
-    { atMs: events.handled(1, 'stored'), say: 'It stores them. It replies only when both others have a copy.' },
-    { atMs: events.first('broker-died'), say: 'Then it dies, and its reply with it.' },
-    { atMs: events.first('leader-elected'), say: 'Broker B takes the crown. Its notebook is filled already.' },
+    { atMs: events.handled(1, 'stored'), say: 'It stores them, and acknowledges them only when both followers have a copy.' },
+    { atMs: events.first('broker-died'), say: 'Then it dies, and its acknowledgement is lost.' },
+    { atMs: events.first('leader-elected'), say: 'Broker B becomes the leader. It has the same producer state already.' },
     {
       atMs: events.sent(2),
       say: 'The service sends 12–13 again, to B.',
@@ -165,7 +165,7 @@ export const leaderDies: Scene = {
     { atMs: events.handled(2, 'recognised'), say: 'B knows them. They are stored once, at 912.' },
     {
       atMs: events.first('broker-back'),
-      say: 'A has every payment again, but had saved only its last note. Now B’s notebook counts.',
+      say: 'A is back, with only the last batch in its producer state. Only the leader’s counts.',
     },
   ],
 };
@@ -204,7 +204,7 @@ export const uncleanElection: Scene = {
     { atMs: events.first('broker-back'), say: 'B comes back. It never saw payment 12.' },
     {
       atMs: events.first('records-lost'),
-      say: 'B gets the crown, and payment 12 is lost. Brokers do this only if their settings allow it.',
+      say: 'B becomes leader, and payment 12 is lost. Brokers do this only if their settings allow it.',
     },
   ],
 };
@@ -231,14 +231,14 @@ export const timeRunsOut: Scene = {
   },
   lines: (events) => [
     { atMs: 0, say: 'How long does a service keep retrying?' },
-    { atMs: events.sent(1), say: 'Payment 2 is stored, but no reply ever comes back.' },
+    { atMs: events.sent(1), say: 'Payment 2 is stored, but no acknowledgement comes back.' },
     { atMs: events.sent(2), say: 'It retries, again and again.' },
     { atMs: events.settled(1), say: 'Its time is up. It reports: perhaps stored, perhaps not.' },
     {
       atMs: events.first('epoch-bumped'),
       say: 'It starts over, and counts from 0. Each such start is called an epoch.',
     },
-    { atMs: events.handled(4, 'stored'), say: 'The next payment is number 0 of epoch 1.' },
+    { atMs: events.handled(4, 'stored'), say: 'The next payment has sequence number 0, in epoch 1.' },
     {
       atMs: events.handled(3, 'refused'),
       say: 'Now a late payment from epoch 0 arrives. The new epoch shuts it out: that is called fencing.',
@@ -263,11 +263,11 @@ export const forgotten: Scene = {
     lengthMs: 2 * dayMs + 9_000,
   },
   lines: (events) => [
-    { atMs: 0, say: 'A notebook can’t keep everybody for ever.' },
+    { atMs: 0, say: 'A broker can’t keep producer state for ever.' },
     { atMs: events.sent(1), say: 'The service sends a payment on Friday evening.' },
     { atMs: events.settled(1) + 300, say: 'Then it sleeps for two days, and the broker forgets it.', forMs: 3_600 },
-    { atMs: events.sent(2), say: 'On Sunday it sends number 2.' },
-    { atMs: events.handled(2, 'stored'), say: 'The broker’s notebook is empty. So it takes any number, and notes it.' },
+    { atMs: events.sent(2), say: 'On Sunday it sends sequence number 2.' },
+    { atMs: events.handled(2, 'stored'), say: 'The producer state has expired. So the broker accepts any sequence number.' },
     {
       atMs: events.handled(2, 'stored') + 900,
       say: 'The broker would not know Friday’s payment again. But no service retries for days.',
@@ -290,11 +290,11 @@ export const restart: Scene = {
   lines: (events) => [
     { atMs: 0, say: 'And if the service itself dies?' },
     { atMs: events.sent(1), say: 'Payment 13 leaves, and is stored at 913.' },
-    { atMs: events.first('service-died'), say: 'The service dies before the reply arrives.' },
-    { atMs: events.first('service-started'), say: 'It starts again. Now its name is 5002, and it counts from 0.' },
+    { atMs: events.first('service-died'), say: 'The service dies before the acknowledgement arrives.' },
+    { atMs: events.first('service-started'), say: 'It starts again. Now its producer id is 5002, and it counts from 0.' },
     {
       atMs: events.sent(2),
-      say: 'Did payment 13 go out? It can’t know, and sends it again: now as number 0.',
+      say: 'Was payment 13 stored? It can’t know, and sends it again, with sequence number 0.',
       guess: { atMs: events.handled(2, 'stored'), times: 2 },
     },
     { atMs: events.handled(2, 'stored'), say: 'For the broker this is somebody new. The customer pays twice.' },
@@ -308,12 +308,12 @@ export const businessKey: Scene = {
   pace: 1.7,
   story: { ...restart.story, ledgerKnowsKeys: true },
   lines: (events) => [
-    { atMs: 0, say: 'Numbers last for one life of the service. Beyond it, a payment needs a name: its key.' },
+    { atMs: 0, say: 'Sequence numbers end with a restart. Beyond that, a payment needs a name: its key.' },
     { atMs: events.sent(1), say: 'Payment 13 carries its key. The ledger, which takes the money, notes it.' },
     { atMs: events.first('service-died'), say: 'The same failure.' },
     {
       atMs: events.sent(2),
-      say: 'Payment 13 comes again, from a service with a new name.',
+      say: 'Payment 13 comes again, with a new producer id.',
       guess: { atMs: events.handled(2, 'stored'), times: 1 },
     },
     {
@@ -339,14 +339,14 @@ export const transaction: Scene = {
   lines: (events) => [
     { atMs: 0, say: 'Payments 12 and 13 belong together: both, or none.' },
     { atMs: events.sent(1), say: 'It sends the first in a transaction: nothing in it counts before all is stored.' },
-    { atMs: events.handled(1, 'stored'), say: 'It is stored, but only in pencil: it does not count yet.' },
+    { atMs: events.handled(1, 'stored'), say: 'It is stored, but not committed: it does not count yet.' },
     { atMs: events.first('service-died'), say: 'The service dies, with half of it done.' },
     {
       atMs: events.first('aborted'),
-      say: 'It comes back, and the broker cancels what was half done.',
+      say: 'It comes back, and the broker aborts what was half done.',
     },
     { atMs: events.sent(2), say: 'Now both again, in a new transaction.' },
-    { atMs: events.handled(3, 'stored'), say: 'Both are there, still in pencil.' },
-    { atMs: events.first('committed'), say: 'The transaction is complete. Now both count.' },
+    { atMs: events.handled(3, 'stored'), say: 'Both are stored, and not committed yet.' },
+    { atMs: events.first('committed'), say: 'The transaction is committed. Now both count.' },
   ],
 };

@@ -69,13 +69,13 @@ describe('the narrator', () => {
   it('says why a payment is taken once, or twice, and lets the visitor guess before', async () => {
     const [withNumbers, without] = [await captionsAfterLostReply(true), await captionsAfterLostReply(false)];
     expect(withNumbers.map(({ say }) => say)).toEqual([
-      'The reply is lost. Was the payment stored? The service can’t know.',
-      'No reply. So the service sends the same payment again.',
-      'The broker knows number 3. It does not store it a second time: paid once.',
+      'The acknowledgement is lost. Was the payment stored? The service can’t know.',
+      'No acknowledgement. So the service sends the same payment again.',
+      'The broker knows sequence number 3, and does not store it again: paid once.',
     ]);
     expect(without.map(({ say }) => say).slice(0, 3)).toEqual([
-      'The reply is lost. Was the payment stored? The service can’t know.',
-      'No reply. So the service sends the same payment again.',
+      'The acknowledgement is lost. Was the payment stored? The service can’t know.',
+      'No acknowledgement. So the service sends the same payment again.',
       'Stored again: nobody can tell. The customer pays twice.',
     ]);
     expect([withNumbers, without].map((lines) => lines[1]?.guess?.times)).toEqual([1, 2]);
@@ -84,7 +84,7 @@ describe('the narrator', () => {
   it('says that it is the new leader who knows a number', async () => {
     const trace = await play({ ...story, faults: [{ what: 'kill-broker', brokerId: 1, atMs: 1_650 }] });
     expect(narrate(trace, 0).map(({ say }) => say)).toContainEqual(
-      expect.stringContaining('new leader knows number 3'),
+      expect.stringContaining('new leader knows sequence number 3'),
     );
   });
 
@@ -110,9 +110,9 @@ describe('what a visitor changed', () => {
       narrateChanges(await play({ ...story, faults, numbers }), { faults, numbers, hasSwitch: true }).at(-1)?.say;
     expect(await lastWords([])).toContain('tap a green tick');
     expect(await lastWords([leader])).toContain('tap a green tick');
-    expect(await lastWords([reply])).toContain('kill the broker with the crown');
-    expect(await lastWords([reply, leader])).toContain('switch the numbers off');
-    expect(await lastWords([reply, leader], false)).toContain('switch the numbers on');
+    expect(await lastWords([reply])).toContain('kill the leader');
+    expect(await lastWords([reply, leader])).toContain('switch the sequence numbers off');
+    expect(await lastWords([reply, leader], false)).toContain('switch the sequence numbers on');
   });
 
   it.each([true, false])('has a sentence at any time, with numbers: %s', async (numbers) => {

@@ -14,24 +14,24 @@ export interface Changes {
 /** After the last sentence there was time to look. */
 const pauseMs = 2_200;
 
-const howToLose = 'a reply: tap a green tick while it flies.';
+const howToLose = 'an acknowledgement: tap a green tick while it flies.';
 
 type Task = Pick<Line, 'say' | 'aim'>;
 
 /** What they have not seen yet. */
 function nextToTry({ faults, numbers, hasSwitch }: Changes): Task {
   const has = (what: Fault['what']): boolean => faults.some((fault) => fault.what === what);
-  if (!numbers) return { say: 'Now switch the numbers on, below, and see the same failure again.', aim: 'numbers' };
+  if (!numbers) return { say: 'Now switch the sequence numbers on, below, and see the same failure again.', aim: 'numbers' };
   if (!has('lose-reply')) return { say: `Now lose ${howToLose}`, aim: 'reply' };
-  if (!has('kill-broker')) return { say: 'Now kill the broker with the crown: tap it.', aim: 'leader' };
-  if (hasSwitch) return { say: 'Now switch the numbers off, below, and see the same failures again.', aim: 'numbers' };
+  if (!has('kill-broker')) return { say: 'Now kill the leader: tap it.', aim: 'leader' };
+  if (hasSwitch) return { say: 'Now switch the sequence numbers off, below, and see the same failures again.', aim: 'numbers' };
   return { say: 'What else can you break?', aim: 'anything' };
 }
 
 /** A story that the visitor has changed, in sentences from its beginning to its end: there is always one that says what to do. */
 export function narrateChanges(trace: Trace, changes: Changes): Line[] {
   const { faults, numbers, hasSwitch } = changes;
-  const how = numbers ? 'with numbers' : 'without numbers';
+  const how = numbers ? 'with sequence numbers' : 'without sequence numbers';
   if (faults.length === 0) {
     return [{ atMs: 0, say: `${hasSwitch ? `Now ${how}. ` : ''}Lose ${howToLose}`, aim: 'reply' }];
   }

@@ -62,12 +62,12 @@ class Narrator {
     switch (event.type) {
       case 'lost':
         return event.kind === 'reply'
-          ? { say: 'The reply is lost. Was the payment stored? The service can’t know.', weight: 3 }
-          : { say: 'The payment is lost on its way. The service waits for a reply.', weight: 3 };
+          ? { say: 'The acknowledgement is lost. Was the payment stored? The service can’t know.', weight: 3 }
+          : { say: 'The payment is lost on its way. The service waits for an acknowledgement.', weight: 3 };
       case 'sent':
         if (event.attempt === 1) return null;
         return {
-          say: 'No reply. So the service sends the same payment again.',
+          say: 'No acknowledgement. So the service sends the same payment again.',
           weight: 3,
           ...this.#guess(event.nth),
         };
@@ -76,11 +76,11 @@ class Narrator {
         const number = numbersOf(event.batch);
         if (result.kind === 'recognised')
           return {
-            say: `The ${this.#isOfAnotherLeader(event) ? 'new leader' : 'broker'} knows number ${number}. It does not store it a second time: paid once.`,
+            say: `The ${this.#isOfAnotherLeader(event) ? 'new leader' : 'broker'} knows sequence number ${number}, and does not store it again: paid once.`,
             weight: 6,
           };
         if (result.kind === 'refused' && result.expects !== null)
-          return { say: `Number ${number} must wait: ${result.expects} is missing.`, weight: 4 };
+          return { say: `Sequence number ${number} must wait: ${result.expects} is missing.`, weight: 4 };
         if (this.#isRepeat(event)) {
           // A ledger that knows the payment's key takes it once, whatever is stored.
           if (!this.#trace.news.some(({ type }) => type === 'taken-twice')) return null;
@@ -93,7 +93,7 @@ class Narrator {
           return { say: why, weight: 6 };
         }
         if (result.kind !== 'stored' || !this.#isRetry(event.nth)) return null;
-        if (result.mayBeRepeat) return { say: 'Now there is a reply: stored, and paid once.', weight: 4 };
+        if (result.mayBeRepeat) return { say: 'Now it is acknowledged: stored, and paid once.', weight: 4 };
         return { say: 'This time it arrived. It is stored, and paid once.', weight: 4 };
       }
       case 'settled':
@@ -101,7 +101,7 @@ class Narrator {
       case 'broker-died':
         return { say: `${brokerName(event.brokerId)} is dead.`, weight: 4 };
       case 'leader-elected':
-        return { say: `${brokerName(event.brokerId)} takes the crown. It has a copy of every payment.`, weight: 5 };
+        return { say: `${brokerName(event.brokerId)} becomes the leader. It has a copy of every payment.`, weight: 5 };
       case 'broker-back':
         return { say: `${brokerName(event.brokerId)} is back, and copies what it missed.`, weight: 1 };
       case 'service-died':
@@ -109,7 +109,7 @@ class Narrator {
       case 'service-started':
         // The first start needs no caption.
         if (!this.#trace.news.some(({ type, atMs }) => type === 'service-died' && atMs <= event.atMs)) return null;
-        return { say: 'It starts again, and sends whatever it has no reply for.', weight: 4 };
+        return { say: 'It starts again, and sends whatever was not acknowledged.', weight: 4 };
       case 'told':
         return { say: event.say, weight: 5 };
       default:

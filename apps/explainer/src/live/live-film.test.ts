@@ -128,9 +128,9 @@ describe('a stream of ten payments a second', () => {
     expect(kindsSeen(after, again.batch.first!)).toEqual(['request 1', 'reply 1', 'request 2', 'reply 2']);
     expect(sentences(after)).toEqual([
       crowdedCaption,
-      'The reply is lost. Was the payment stored? The service can’t know.',
-      'No reply. So the service sends the same payment again.',
-      `The broker knows number ${again.batch.first}. It does not store it a second time: paid once.`,
+      'The acknowledgement is lost. Was the payment stored? The service can’t know.',
+      'No acknowledgement. So the service sends the same payment again.',
+      `The broker knows sequence number ${again.batch.first}, and does not store it again: paid once.`,
     ]);
   });
 });

@@ -36,9 +36,9 @@ describe('a running system', () => {
   it('is shown as a story is: what was lost, sent again and recognised', async () => {
     const trace = await loseReply(fromInside);
     expect(narrate(trace, 0).map(({ say }) => say)).toEqual([
-      'The reply is lost. Was the payment stored? The service can’t know.',
-      'No reply. So the service sends the same payment again.',
-      'The broker knows number 1. It does not store it a second time: paid once.',
+      'The acknowledgement is lost. Was the payment stored? The service can’t know.',
+      'No acknowledgement. So the service sends the same payment again.',
+      'The broker knows sequence number 1, and does not store it again: paid once.',
     ]);
     expect(trace.cluster.at(-1)?.now.brokers.map(({ log }) => log.length)).toEqual([2, 2, 2]);
     expect(trace.ledger.at(-1)?.now.taken).toBe(20.3);
@@ -48,7 +48,7 @@ describe('a running system', () => {
     const trace = await loseReply(fromInside, 'second');
     expect(trace.cluster.at(-1)?.now.brokers[0]?.log.at(-1)?.isRepeat).toBe(true);
     expect(narrate(trace, 0).at(-1)?.say).toBe(
-      'The broker knows number 1. It does not store it a second time: paid once.',
+      'The broker knows sequence number 1, and does not store it again: paid once.',
     );
   });
 
@@ -63,8 +63,8 @@ describe('a running system', () => {
     ]);
     expect(trace.cluster.at(-1)?.now.brokers.map(({ log }) => log.map(({ offset }) => offset))).toEqual([[0, 1]]);
     expect(narrate(trace, 0).map(({ say }) => say)).toEqual([
-      'No reply. So the service sends the same payment again.',
-      'Now there is a reply: stored, and paid once.',
+      'No acknowledgement. So the service sends the same payment again.',
+      'Now it is acknowledged: stored, and paid once.',
     ]);
   });
 

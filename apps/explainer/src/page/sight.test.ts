@@ -16,11 +16,11 @@ const looks =
 /** Words, and what has to be on the stage while one reads them. */
 const things: readonly (readonly [RegExp, (sprite: Sprite) => boolean])[] = [
   [/\bbrokers?\b|\bleader\b/i, looks('broker')],
-  [/\bcrown\b/, looks('crown')],
-  [/\bnotebook\b/, looks('note')],
+  [/\bleader\b/, looks('crown')],
+  [/\bproducer state\b/, looks('note')],
   [/\bservice\b/, looks('service')],
   [/\bledger\b/, looks('money')],
-  [/\b(reply|replies|ticks?)\b/, looks('reply', 'chip')],
+  [/\b(acknowledgements?|ticks?)\b/, looks('reply', 'chip')],
   [/\bpayments?\b|\bbatch(es)?\b/, looks('letter', 'cell', 'chip')],
 ];
 

@@ -83,7 +83,7 @@ function saidBy(painting: Painting, brokerId: number): (Pick<Sprite, 'looks' | '
   const { verdict: result, atMs } = handled;
   const { ms } = painting;
   const opacity = ease(ms, atMs + landMs, atMs + landMs + 200) * (1 - ease(ms, atMs + tagMs - 300, atMs + tagMs));
-  if (result.kind === 'recognised') return { looks: 'tag', text: 'known already', opacity };
+  if (result.kind === 'recognised') return { looks: 'tag', text: 'duplicate', opacity };
   // Why a real broker refuses is not for a newcomer: another leads by now, or something before it is missing.
   const why = result.reason === '' ? 'not now' : 'too old';
   return { looks: 'tag no', text: result.expects === null ? why : `expects ${result.expects}`, opacity };

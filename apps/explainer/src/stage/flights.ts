@@ -70,7 +70,7 @@ function paintFlight(painting: Painting, flight: Flight): Sprite[] {
   };
   if (breaksMs !== null && ms >= breaksMs) return ms < breaksMs + tearMs ? torn(spriteAt(breaksMs), ms - breaksMs) : [];
   if (ms >= arrivesMs) return isRequest ? landed(painting, flight, spriteAt(arrivesMs)) : [];
-  const label = isRequest ? `Lose the payment ${text}` : `Lose the reply to ${text}`;
+  const label = isRequest ? `Lose the payment ${text}` : `Lose the acknowledgement of ${text}`;
   const opacity = ease(ms, fromMs, fromMs + 60);
   return [{ ...spriteAt(ms), opacity, ...(view.targets.includes(kind) && { target: { on: kind, nth }, label }) }];
 }

@@ -87,7 +87,7 @@ export function paintLedger({ trace, landedMs, layout, view }: Painting): Sprite
         key: 'title',
         looks: 'title',
         ...heading.title,
-        text: view.notebook ? 'With a number' : 'Without a number',
+        text: view.notebook ? 'Idempotent' : 'Not idempotent',
         fontPx,
       },
       {

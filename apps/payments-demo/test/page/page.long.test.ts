@@ -224,7 +224,7 @@ describe('the live stage', () => {
     const page = await opened('/', { width: 390, height: 844 });
     await page.locator('#faults').click();
     await page.locator('[data-action="lose-reply"]').click();
-    await says(page, 'The reply is lost');
+    await says(page, 'The acknowledgement is lost');
     expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);
   });
 
