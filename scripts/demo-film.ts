@@ -10,11 +10,11 @@ import { repositoryRoot } from './workspaces.ts';
 export const filmPath = join(repositoryRoot, 'docs', 'images', 'demo.svg');
 
 /** The film shows this scene, up to the line that holds `lastWords`. */
-const scene = 1;
-const lastWords = 'with a number the payment is taken once';
+const scene = 12;
+const lastWords = 'each payer got one email';
 
 const columns = 100;
-const rowsShown = 17;
+const rowsShown = 19;
 const fontSizePx = 14;
 const rowPx = 20;
 const marginPx = 16;
@@ -45,10 +45,9 @@ function sceneLines(): string[] {
 }
 
 function colourOf(line: string): string {
-  if (/^Scene |^─|^\$ /.test(line)) return colours.title;
+  if (/^Chapter |^═|^\$ |^ +With(out)? sendonce$/.test(line)) return colours.title;
   if (/^ +✓/.test(line)) return colours.proof;
-  if (/╳|again$/.test(line)) return colours.trouble;
-  if (/known already/.test(line)) return colours.proof;
+  if (/^ +»/.test(line)) return colours.trouble;
   if (/^ +\S/.test(line)) return colours.event;
   return colours.text;
 }
@@ -86,7 +85,7 @@ export function filmOf(lines: readonly string[]): string {
     line === '' ? '' : `<text y="${row * rowPx + fontSizePx}" fill="${colourOf(line)}">${escaped(line)}</text>\n`,
   );
   return `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 ${widthPx} ${heightPx}" width="${widthPx}" height="${heightPx}" role="img">
-<title>What npm run demo prints: without numbers a lost reply makes the customer pay twice; with them the broker knows the payment</title>
+<title>What npm run demo prints: without sendonce three crashes lose an event and charge two cards twice; with it each payment has one effect</title>
 <style>
 text{font:${fontSizePx}px ui-monospace,SFMono-Regular,Menlo,Consolas,"DejaVu Sans Mono",monospace;white-space:pre}
 .page{transform:translateY(${-pageEndPx}px);animation:page ${totalMs}ms step-end infinite}

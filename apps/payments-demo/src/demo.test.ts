@@ -4,7 +4,7 @@ import { pickPorts } from '@sendonce/test-services';
 import { describe, expect, it, vi } from 'vitest';
 import { chosenScenes, runDemo } from './demo.ts';
 
-// The last scene starts a database.
+// The first chapter starts a database.
 vi.setConfig({ testTimeout: 120_000 });
 
 const catchInterrupts = () => new AbortController().signal;
@@ -27,26 +27,28 @@ describe('the demo', () => {
     });
     expect(await runDemo({ args: [], stdin, stdout, stderr: new PassThrough(), catchInterrupts })).toBe(0);
     expect(text.match(/Press Enter to continue: .*\w/g)).toEqual([
+      'Press Enter to continue: The idempotent producer',
       'Press Enter to continue: The leader dies',
       'Press Enter to continue: The service restarts',
-      'Press Enter to continue: The whole path, under crashes',
     ]);
     expect(text.split(/\r|\n|Press Enter to continue: .*\w/).filter((line) => line.length > 45)).toEqual([]);
   });
 
-  it('shows three scenes and the whole path, plainly and without waiting when piped', async () => {
+  it('shows the crashes without and with sendonce and then three scenes, plainly and without waiting when piped', async () => {
     const { status, stdout, stderr } = await run();
     expect(stdout).toMatch(
-      /Scene 1 .*Scene 2 .*Scene 3 .*Last scene .*Audit.*booked twice +0\n.*All \d+ checks held\.\n.*--all/s,
+      /^\nChapter 1 .*Without sendonce.*With sendonce.*Chapter 2 .*Scene 1 .*Scene 2 .*Scene 3 .*All \d+ checks held\.\n.*--all/s,
     );
+    const tables = stdout.match(/^( +\d){4}$/gm)?.map((row) => row.trim().split(/ +/).join(' '));
+    expect(tables).toEqual(['1 0 0 0', '2 1 2 1', '3 1 2 2', '1 1 1 1', '2 1 1 1', '3 1 1 1']);
     expect(stdout).not.toMatch(/Scene 4|Enter/);
     expect(stdout).toBe(stripVTControlCharacters(stdout));
     expect([status, stderr]).toEqual([0, '']);
   });
 
   it.each([
-    [{ all: true }, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]],
-    [{ all: false }, [1, 2, 3, 12]],
+    [{ all: true }, [12, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]],
+    [{ all: false }, [12, 1, 2, 3]],
     [{ all: false, scene: 8 }, [8]],
   ])('shows with %j the scenes %j', (chosen, numbers) => {
     expect([...chosenScenes(chosen).keys()]).toEqual(numbers);

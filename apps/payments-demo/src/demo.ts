@@ -66,12 +66,11 @@ export async function runDemo(surroundings: DemoSurroundings): Promise<number> {
 const statusOf = ({ failedChecks }: WalkthroughSummary): number =>
   failedChecks.length === 0 ? status.held : status.failed;
 
-/** By their numbers: the story and the last scene, unless others are asked for. */
+/** By their numbers: the whole path and then the producer's story, unless others are asked for. */
 export function chosenScenes({ all, scene }: Pick<DemoArguments, 'all' | 'scene'>): ReadonlyMap<number, Scene> {
   const numbered = scenes.map((each, index) => [index + 1, each] as const);
-  if (all) return new Map(numbered);
-  const isInStory = (number: number): boolean => number <= storyLength || number === scenes.length;
-  return new Map(numbered.filter(([number]) => (scene === undefined ? isInStory(number) : number === scene)));
+  if (scene !== undefined) return new Map(numbered.slice(scene - 1, scene));
+  return new Map([numbered.at(-1)!, ...numbered.slice(0, all ? -1 : storyLength)]);
 }
 
 async function playScenes(

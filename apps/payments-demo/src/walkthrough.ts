@@ -38,9 +38,9 @@ export async function runWalkthrough({
   const tally = new CheckTally();
   let isFirst = true;
   for (const [number, scene] of scenes) {
-    if (!isFirst) await reader.turnPage(scene.title);
+    if (!isFirst) await reader.turnPage(scene.chapter?.title ?? scene.title);
     isFirst = false;
-    printer.sceneStarts(number, scene.title);
+    printer.sceneStarts(number, scene.title, scene.chapter);
     for await (const item of streamScene(scene, seed)) {
       printer.item(item);
       tally.note(item);

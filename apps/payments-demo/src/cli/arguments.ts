@@ -76,7 +76,7 @@ export function readArguments(args: readonly string[], sceneCount: number): Demo
   if (chosen.length > 1) {
     throw new UsageError(`--${chosen[0]} and --${chosen[1]} each say what to show: give one of them.`);
   }
-  // Deprecated: scenes were once numbered from 0, and the first is still the lost reply.
+  // Deprecated: scenes were once numbered from 0, and the first is still the lost acknowledgement.
   const scene = values.scene === '0' ? '1' : values.scene;
   return {
     help: values.help ?? false,
@@ -94,8 +94,9 @@ export function helpText(sceneTitles: readonly string[], storyLength: number): s
   const line = (title: string, index: number) => `                     ${String(index + 1).padStart(2)}  ${title}`;
   return `Usage: npm run demo -- [options]
 
-Shows how a payment is taken twice, and how it is not: ${storyLength} short scenes, then the whole path
-under crashes. Press Enter to continue, Ctrl-C to stop. It needs nothing but this repository.
+Chapter 1 (scene ${sceneTitles.length}) crashes a payment system, without and with sendonce. Chapter 2 shows the
+idempotent producer in ${storyLength} short scenes. Press Enter to continue, Ctrl-C to stop. It needs nothing
+but this repository.
 
   --all              every scene
   --scene N          one scene:
@@ -103,7 +104,7 @@ ${sceneTitles.map(line).join('\n')}
   --fast             waits for nobody
   --json             one JSON object a line, without waiting
   --seed N           another chaos run (alone it implies --all); the same seed repeats it (default ${defaultSeed})
-  --kafka HOST:PORT  the chaos run on a real broker, through a proxy that loses replies
+  --kafka HOST:PORT  the chaos run on a real broker, through a proxy that loses responses
   --kafka start      the same, on a broker that the demo starts and stops (needs Java 17 and Maven)
   --help             this
 

@@ -49,7 +49,7 @@ export async function playKafkaChaos(narration: Narration, options: KafkaChaosOp
       requestTimeoutMs,
     });
     narration.say(
-      `${payments.toLocaleString('en-US')} payments go to topic ${topic} of the broker at ${bootstrap}, through a proxy that loses requests and replies and resets connections (seed ${seed}).`,
+      `${payments.toLocaleString('en-US')} payments go to topic ${topic} of the broker at ${bootstrap}, through a proxy that loses requests and responses and resets connections (seed ${seed}).`,
     );
     path.faults.injectRandom(faultRates, { seed, maxDelayMs });
     // Whatever chance brings, these replies get lost.
@@ -76,9 +76,9 @@ export async function playKafkaChaos(narration: Narration, options: KafkaChaosOp
     narration.table(auditTable(report));
     const repliesLost = path.faults.counts.get('lose-reply') ?? 0;
     narration.check(
-      'replies were lost, and their batches sent again',
+      'responses were lost, and their batches sent again',
       repliesLost > 0 && producer.stats().retries > 0,
-      `${repliesLost} replies lost, ${producer.stats().retries} retries`,
+      `${repliesLost} responses lost, ${producer.stats().retries} retries`,
     );
     const audit = report.sessions.get(session)!;
     narration.checkEqual('every payment was acknowledged', audit.acknowledged, payments);

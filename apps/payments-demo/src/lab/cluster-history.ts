@@ -94,7 +94,7 @@ class ClusterHistory {
       const done = this.#lastHandled.get(keyOf(brokerId, partition));
       if (done === undefined) continue;
       this.#batches.record(done.batch, done.part);
-      this.#batches.record(done.batch, 'the reply is lost');
+      this.#batches.record(done.batch, 'the acknowledgement is lost');
     }
   }
 
@@ -105,7 +105,7 @@ class ClusterHistory {
     const late = this.#late;
     late.replies += 1;
     late.atMs = atMs;
-    const replies = count(late.replies, 'reply', 'replies');
+    const replies = count(late.replies, 'response', 'responses');
     late.entry.replaceLast(`broker ${letter(brokerId)}: ${replies} on the way, ${delayMs} ms late`);
   }
 

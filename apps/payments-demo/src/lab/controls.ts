@@ -28,10 +28,10 @@ export const controls = [
   },
   {
     action: 'lose-reply',
-    label: 'Lose a reply',
+    label: 'Lose an acknowledgement',
     needs: 'network',
     expect: ({ requestTimeoutMs }) =>
-      `A payment is stored, but its reply is lost. After ${seconds(requestTimeoutMs)} it is sent again.`,
+      `A payment is stored, but its acknowledgement is lost. After ${seconds(requestTimeoutMs)} it is sent again.`,
   },
   {
     action: 'lose-request',
@@ -44,14 +44,14 @@ export const controls = [
     label: 'Kill the leader',
     needs: 'brokers',
     expect: ({ outageMs }) =>
-      `It stores a payment, and dies before it replies. Another leads. After ${seconds(outageMs)} it is back.`,
+      `It stores a payment, and dies before it acknowledges it. Another becomes leader. After ${seconds(outageMs)} it is back.`,
   },
   {
     action: 'freeze-leader',
     label: 'Freeze the leader',
     needs: 'brokers',
     expect: ({ outageMs }) =>
-      `It says nothing for ${seconds(outageMs)}. Another leads. Then it wakes up, with old payments still waiting.`,
+      `It says nothing for ${seconds(outageMs)}. Another becomes leader. Then it wakes up, with old payments still waiting.`,
   },
   {
     action: 'crash-consumer',
@@ -70,14 +70,14 @@ export const controls = [
     action: 'pay-hundred',
     label: 'Pay a hundred times',
     needs: null,
-    expect: () => 'They leave together in a few batches. The numbers of a batch are those of its payments.',
+    expect: () => 'They leave together in a few batches. Each payment has its own sequence number.',
   },
   {
     action: 'delay',
-    label: 'Delay replies',
+    label: 'Delay acknowledgements',
     needs: 'network',
     expect: ({ requestTimeoutMs }) =>
-      `Seven payments, and replies that are ${seconds(lateMs(requestTimeoutMs))} late. Late is not lost: nothing is sent again.`,
+      `Seven payments, and acknowledgements that are ${seconds(lateMs(requestTimeoutMs))} late. Late is not lost: nothing is sent again.`,
   },
   {
     action: 'resend',
@@ -89,7 +89,7 @@ export const controls = [
     action: 'restart-producer',
     label: 'Restart the service',
     needs: null,
-    expect: () => 'It gets a new name, and counts from 0.',
+    expect: () => 'It gets a new producer id, and counts from 0.',
   },
   {
     action: 'outlast-timeout',

@@ -80,10 +80,10 @@ export class SystemHistory {
   #sentAgain(attempt: Attempt): void {
     if (attempt.attempt === 1) {
       // Nothing of it had left, so it was withdrawn with its number: this is another attempt, or another batch.
-      this.#batches.end(attempt, 'it had not left: certainly not stored, and its number is free again');
+      this.#batches.end(attempt, 'it had not left: certainly not stored, and its sequence number is free again');
       return;
     }
-    this.#batches.extend(attempt, `same numbers sent again, to broker ${brokerLetter(attempt.brokerId)}`);
+    this.#batches.extend(attempt, `same sequence numbers sent again, to broker ${brokerLetter(attempt.brokerId)}`);
   }
 
   #attemptEnded(attempt: SystemEvents['attempt-ended'][0]): void {
@@ -102,7 +102,7 @@ export class SystemHistory {
       this.#batches.end(batch, `acknowledged: stored once${where}`);
     } else if (batch.deliveryStatus === 'unknown') {
       this.#batches.record(batch, 'its time is up: nobody knows whether it is stored');
-      this.#batches.end(batch, 'its number is used up');
+      this.#batches.end(batch, 'its sequence number is used up');
     } else this.#batches.end(batch, 'its time is up: certainly not stored');
   }
 

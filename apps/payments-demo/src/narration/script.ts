@@ -24,9 +24,15 @@ export type ScriptItem =
   /** A claim, and whether it held. */
   | { readonly type: 'check'; readonly claim: string; readonly held: boolean; readonly detail?: string };
 
+export interface Chapter {
+  readonly number: number;
+  /** Absent if its only scene gives it its title. */
+  readonly title?: string;
+}
+
 /** How the walkthrough is shown: as text, or as JSON. */
 export interface Printer {
-  sceneStarts(index: number, title: string): void;
+  sceneStarts(index: number, title: string, chapter?: Chapter): void;
   item(item: ScriptItem): void;
   end(summary: WalkthroughSummary): void;
 }

@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import type { PictureRow, Printer, ScriptItem, WalkthroughSummary } from './script.ts';
+import type { Chapter, PictureRow, Printer, ScriptItem, WalkthroughSummary } from './script.ts';
 import { squeezed, tableLines, wrap } from './text-layout.ts';
 
 type Style = Parameters<typeof styleText>[0];
@@ -9,24 +9,20 @@ export type TextStream = NodeJS.WritableStream & { readonly columns?: number };
 
 const widestText = 100;
 const widestPicture = 68;
-/** The notebook is green on the page, and its sentences say so. */
+/** As on the page. */
 const styles = { way: 'cyan', trouble: 'red', notebook: 'green', money: 'bold' } as const;
 
 export class TextPrinter implements Printer {
   readonly #stream: TextStream;
-  #scene: number | null = null;
   #previous: ScriptItem['type'] | null = null;
 
   constructor(stream: TextStream) {
     this.#stream = stream;
   }
 
-  sceneStarts(index: number, title: string): void {
-    // The short walkthrough skips to the last scene, whose number would look like a mistake.
-    const name = this.#scene !== null && index > this.#scene + 1 ? 'Last scene' : `Scene ${index}`;
-    const heading = `${name} · ${title}`;
-    this.#scene = index;
-    this.#write(`\n${this.#paint(['bold', 'cyan'], heading)}\n${this.#paint('cyan', '─'.repeat(heading.length))}\n`);
+  sceneStarts(index: number, title: string, chapter?: Chapter): void {
+    if (chapter !== undefined) this.#heading(`Chapter ${chapter.number} · ${chapter.title ?? title}`, '═');
+    if (chapter === undefined || chapter.title !== undefined) this.#heading(`Scene ${index} · ${title}`, '─');
   }
 
   item(item: ScriptItem): void {
@@ -43,6 +39,10 @@ export class TextPrinter implements Printer {
       this.#write(`\n${this.#paint(['bold', 'red'], `${failedChecks.length} of ${checks} checks FAILED:`)}\n`);
       for (const claim of failedChecks) this.#write(`  ${claim}\n`);
     }
+  }
+
+  #heading(text: string, line: string): void {
+    this.#write(`\n${this.#paint(['bold', 'cyan'], text)}\n${this.#paint('cyan', line.repeat(text.length))}\n`);
   }
 
   #textOf(item: ScriptItem): string {

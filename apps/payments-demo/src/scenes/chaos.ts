@@ -21,7 +21,7 @@ export const chaos: Scene = {
   title: 'Chaos run and audit',
   async play(stage) {
     stage.say(
-      `${paymentCount.toLocaleString('en-US')} payments, ${partitions} partitions, three brokers of today’s kind. Requests and replies get lost, delayed, doubled; connections are reset; ` +
+      `${paymentCount.toLocaleString('en-US')} payments, ${partitions} partitions, three brokers of today’s kind. Requests and responses get lost, delayed, doubled; connections are reset; ` +
         `every four seconds a broker dies or freezes (seed ${stage.seed}). In the middle the service itself restarts, and sends its last ${resent} payments again.`,
     );
     const cluster = createMemoryCluster({
@@ -122,8 +122,8 @@ function faultCounts(cluster: MemoryCluster): [string, number][] {
   const count = (type: keyof typeof eventCounts) => eventCounts[type] ?? 0;
   return [
     ['requests lost', count('request-lost')],
-    ['replies lost', count('reply-lost')],
-    ['replies delayed', count('reply-delayed')],
+    ['responses lost', count('reply-lost')],
+    ['responses delayed', count('reply-delayed')],
     ['requests doubled by the network', count('request-duplicated')],
     ['connections reset', count('connection-reset')],
     ['brokers killed', count('broker-killed')],

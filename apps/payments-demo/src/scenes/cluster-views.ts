@@ -61,7 +61,7 @@ function sentenceFor(event: ClusterEvent): string | null {
     case 'batch-refused':
       return `broker ${brokerLetter(event.brokerId)} refuses ${numbersOf(event)}: ${event.reason}`;
     case 'reply-lost':
-      return `the reply of broker ${brokerLetter(event.brokerId)} is lost`;
+      return `the response of broker ${brokerLetter(event.brokerId)} is lost`;
     case 'request-lost':
       return `a request to broker ${brokerLetter(event.brokerId)} is lost on its way`;
     case 'request-timed-out':
@@ -84,7 +84,7 @@ interface BatchNumbers {
 }
 
 function numbersOf({ baseSequence, recordCount, producerEpoch }: BatchNumbers): string {
-  if (baseSequence < 0) return `${recordCount} records without numbers`;
+  if (baseSequence < 0) return `${recordCount} records without sequence numbers`;
   const epoch = producerEpoch === 0 ? '' : ` of epoch ${producerEpoch}`;
   return `${range(baseSequence, baseSequence + recordCount - 1)}${epoch}`;
 }

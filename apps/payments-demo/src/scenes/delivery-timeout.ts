@@ -11,11 +11,10 @@ export const deliveryTimeout: Scene = {
   title: 'Time runs out: an unknown status, and a new epoch',
   async play(stage) {
     stage.say(
-      'From here on we use Kafka’s own words. The part of a service that sends is a producer. What it sends are records, and their numbers are sequences. ' +
-        'A log is a partition, and a position in it is an offset. The notebook is the producer state.',
+      'Three more terms: the part of a service that sends is a producer, what it sends are records, and each log is a partition.',
     );
     stage.say(
-      'Each batch has one budget of time, here three seconds, for everything: waiting, attempts and pauses. This one’s replies are lost every time. ' +
+      'Each batch has one budget of time, here three seconds, for everything: waiting, attempts and pauses. This one’s acknowledgements are lost every time. ' +
         'When its time is over the send fails, and the error says what is known: a request left, so the batch may be stored or not.',
     );
     const cluster = createMemoryCluster({
@@ -50,7 +49,7 @@ export const deliveryTimeout: Scene = {
     );
 
     stage.say(
-      'Number 2 of partition 0 is used up now: whoever gave it to another record would risk that the broker takes one for the other. ' +
+      'Sequence number 2 of partition 0 is used up now: whoever gave it to another record would risk that the broker takes one for the other. ' +
         'So this partition takes its next epoch and starts at 0. Partition 1 has nothing to do with it and continues as it was.',
     );
     const [next, other] = await Promise.all([producer.send(payment(5)), producer.send(payment(6, 1))]);

@@ -15,9 +15,8 @@ import type { PictureRow } from '../narration/script.ts';
 type View = PageScene['view'];
 type Mark = PictureRow & { readonly atMs: number };
 
-/** Of a log: as many as a notebook has room for. */
+/** Of a log: as many as the producer state has room for. */
 const batchesDrawn = 5;
-const nameWidth = 12;
 /** What needs longer than that has not arrived while its sentence stands there. */
 const wayMsMax = 2_000;
 
@@ -64,7 +63,7 @@ function marksOf(flight: Flight, trace: Trace, view: View): Mark[] {
     return breaksMs === null ? [leaves] : [leaves, { atMs: breaksMs, tone: 'trouble', text: `${way}╳` }];
   }
   const replyText =
-    says === undefined || says.kind === 'refused' ? 'no' : view.offsets ? `yes, at ${says.offset}` : 'yes';
+    says === undefined || says.kind === 'refused' ? 'error' : view.offsets ? `ack at ${says.offset}` : 'ack';
   return breaksMs === null
     ? [{ atMs: arrivesMs, tone: 'way', text: `service ◀── ${replyText} ── ${broker}` }]
     : [{ atMs: breaksMs, tone: 'trouble', text: `         ╳── ${replyText} ── ${broker}` }];
@@ -76,7 +75,7 @@ function notStoredMarksOf(trace: Trace): Mark[] {
     if (event.type !== 'judged' || event.verdict.kind === 'stored') return [];
     const { verdict: result, atMs, brokerId } = event;
     const name = nameOf(trace, brokerId);
-    if (result.kind === 'recognised') return [{ atMs, tone: 'notebook', text: `${name}: known already` }];
+    if (result.kind === 'recognised') return [{ atMs, tone: 'notebook', text: `${name}: duplicate, not stored again` }];
     const why = result.expects === null ? 'too old' : `expects ${result.expects}`;
     return [{ atMs, tone: 'trouble', text: `${name}: ${why}` }];
   });
@@ -89,35 +88,36 @@ function thingsAt(trace: Trace, view: View, ms: number): PictureRow[][] {
   const taken = at(trace.ledger, ms).taken - trace.ledger[0]!.now.taken;
   const things = brokers.map((broker) => {
     const isLeader = broker.brokerId === leader;
-    const name = `${isLeader && brokers.length > 1 ? '♛ ' : ''}${nameOf(trace, broker.brokerId)}`;
-    return drawBroker(broker, view, name.padEnd(nameWidth), isLeader);
+    const role = brokers.length === 1 || !broker.isUp ? '' : isLeader ? ', leader' : ', follower';
+    return drawBroker(broker, view, `${nameOf(trace, broker.brokerId)}${role}`, isLeader);
   });
-  if (!isUp) things.unshift([{ tone: 'trouble', text: 'service     down' }]);
-  else if (view.details) things.unshift([{ tone: 'plain', text: `service     producer id ${producerId}` }]);
+  if (!isUp) things.unshift([{ tone: 'trouble', text: 'service: down' }]);
+  else if (view.details) things.unshift([{ tone: 'plain', text: `service: producer id ${producerId}` }]);
   if (taken > 0) things.push([{ tone: 'money', text: `€${taken} taken` }]);
   return things;
 }
 
-/** Of followers only the notebook: their logs are the leader's. */
+/** Of followers only the producer state: their logs are the leader's. */
 function drawBroker({ isUp, log, notebook }: BrokerView, view: View, name: string, isLeader: boolean): PictureRow[] {
-  if (!isUp) return [{ tone: 'trouble', text: `${name}down` }];
+  if (!isUp) return [{ tone: 'trouble', text: `${name}: down` }];
   const stored = log.filter(({ isMarker }) => !isMarker).slice(-batchesDrawn);
   if (stored.length === 0) return [];
   const textOf = (batch: StoredBatch): string => `${textOn(batch, view)}${batch.isRepeat ? ' again' : ''}`;
-  if (!view.details) return [{ tone: 'plain', text: `${name}${stored.map(textOf).join('  ')}` }];
-  const notes = notebook?.at(-1)?.batches.map(({ first, last }) => (first === last ? `${first}` : `${first}–${last}`));
-  const table = [notes ?? [], stored.map(textOf), stored.map(({ offset }) => `${offset}`)];
+  if (!view.details) return [{ tone: 'plain', text: `${name} log  ${stored.map(textOf).join('  ')}` }];
+  const state = notebook?.at(-1)?.batches.map(({ first, last }) => (first === last ? `${first}` : `${first}–${last}`));
+  const table = [state ?? [], stored.map(textOf), stored.map(({ offset }) => `${offset}`)];
   const width = 2 + Math.max(...table.flat().map(({ length }) => length));
-  const [notesRow, logRow, offsetsRow] = table.map((cells) =>
+  const [stateRow, logRow, offsetsRow] = table.map((cells) =>
     cells
       .map((cell) => cell.padEnd(width))
       .join('')
       .trimEnd(),
   );
-  const below = ' '.repeat(nameWidth);
-  const notebookRow: PictureRow = { tone: 'notebook', text: `${name}notebook  ${notesRow}` };
-  if (!isLeader) return [notebookRow];
-  const rows: PictureRow[] = [notebookRow, { tone: 'plain', text: `${below}log       ${logRow}` }];
-  if (view.offsets) rows.push({ tone: 'plain', text: `${below}offset    ${offsetsRow}` });
+  const rows: PictureRow[] = [
+    { tone: 'plain', text: name },
+    { tone: 'notebook', text: `  producer state  ${stateRow}` },
+  ];
+  if (isLeader) rows.push({ tone: 'plain', text: `  log             ${logRow}` });
+  if (isLeader && view.offsets) rows.push({ tone: 'plain', text: `  offset          ${offsetsRow}` });
   return rows;
 }

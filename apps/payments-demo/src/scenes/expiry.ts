@@ -49,7 +49,7 @@ async function idleProducer(stage: Stage): Promise<void> {
 async function oldTimestamps(stage: Stage): Promise<void> {
   stage.say(
     'Current brokers count that day from the newest record’s timestamp. So whoever loads last year’s payments with their own dates is forgotten within minutes: ' +
-      'here the reply is lost, the broker expires the producer state meanwhile, and the repeat is stored again. No producer can prevent it; ours warns before it happens.',
+      'here the acknowledgement is lost, the broker expires the producer state meanwhile, and the repeat is stored again. No producer can prevent it; ours warns before it happens.',
   );
   const cluster = createMemoryCluster({
     runtime: stage.runtime,

@@ -11,7 +11,7 @@ export const fiveInFlight: Scene = {
   title: 'Five in flight, and why not six',
   async play(stage) {
     stage.say(
-      'A broker remembers the last five batches of each producer. Suppose a client had six in flight, all six were stored, and all six replies were lost. ' +
+      'A broker remembers the last five batches of each producer. Suppose a client had six in flight, all six were stored, and all six acknowledgements were lost. ' +
         'Our producer can’t be made to do that, so this one is written by hand.',
     );
     const cluster = createMemoryCluster({ profile: 'tutorial', runtime: stage.runtime, topics: { [topic]: {} } });

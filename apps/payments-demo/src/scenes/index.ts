@@ -9,14 +9,23 @@ import type { Scene } from './stage.ts';
 import { transactions } from './transactions.ts';
 import { wholePath } from './whole-path.ts';
 
-/** The story, for somebody who knows nothing of Kafka. */
+const lostAcknowledgement = fromPage('A lost acknowledgement', { 'lost-reply': 'once', notebook: 'once' });
+
+/** The idempotent producer, for somebody who is new to Kafka. */
 const story: readonly Scene[] = [
-  fromPage('A reply gets lost', { 'lost-reply': 'once', notebook: 'once' }),
+  {
+    ...lostAcknowledgement,
+    chapter: { number: 2, title: 'The idempotent producer' },
+    play(stage) {
+      stage.say('One step of the path: the service sends payments to a Kafka broker, which acknowledges (“ack”) what it has stored.');
+      return lostAcknowledgement.play(stage);
+    },
+  },
   fromPage('The leader dies', { 'leader-dies': 'once' }),
   fromPage('The service restarts', { restart: 'twice', 'business-key': 'once' }),
 ];
 
-/** For who wants to know more: the brokers' own words, and what else can happen. */
+/** What else can happen to a producer. */
 const more: readonly Scene[] = [
   fromPage('Lost, late, out of order', { order: 'once', late: 'once' }),
   deliveryTimeout,
@@ -26,11 +35,10 @@ const more: readonly Scene[] = [
   expiry,
   churn,
   chaos,
-  wholePath,
 ];
 
-/** In the order of the walkthrough; a scene's number is its position here, from 1. */
-export const scenes: readonly Scene[] = [...story, ...more];
+/** A scene's number, which `--scene` takes, is its position here, from 1. The walkthrough begins with the last one. */
+export const scenes: readonly Scene[] = [...story, ...more, wholePath];
 
-/** The short walkthrough has so many of them, and then the last one. */
+/** The short walkthrough has so many of the producer's scenes. */
 export const storyLength = story.length;

@@ -26,8 +26,8 @@ async function playPageScene(stage: Stage, { story, view, lines, isTwin }: PageS
   const trace = await play(story);
   const variants = isTwin
     ? [
-        { title: 'without a number', trace: await play({ ...story, numbers: false }), paid: 'twice' as const },
-        { title: 'with a number   ', trace, paid },
+        { title: 'not idempotent', trace: await play({ ...story, numbers: false }), paid: 'twice' as const },
+        { title: 'idempotent    ', trace, paid },
       ]
     : [{ title: '', trace, paid }];
   const script = lines(new EventFinder(trace));
@@ -43,6 +43,6 @@ function checkPaid(stage: Stage, how: string, { ledger, ordered }: Trace, paid: 
   const taken = ledger.at(-1)!.now.taken - ledger[0]!.now.taken;
   const payments = ordered.at(-1)!.now;
   const due = payments * price * { once: 1, twice: 2 }[paid];
-  const what = `${how === '' ? '' : `${how} `}${payments === 1 ? 'the' : 'every'} payment`;
+  const what = `${how === '' ? '' : `${how}: `}${payments === 1 ? 'the' : 'every'} payment`;
   stage.check(`${what} is taken ${paid}: €${taken}`, taken === due, `expected €${due}`);
 }

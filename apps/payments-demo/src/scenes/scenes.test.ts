@@ -1,13 +1,14 @@
 import type { Producer, ProducerOptions } from '@sendonce/producer-core';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { readingTimeMs } from '../narration/reader.ts';
+import { Provider } from '../system/provider.ts';
 import { chaos } from './chaos.ts';
 import { scenes, storyLength } from './index.ts';
 import { playScene, type Scene } from './stage.ts';
 import { transactions } from './transactions.ts';
 import { wholePath } from './whole-path.ts';
 
-/** The last scene starts a database, which takes its time where others work, too. */
+/** The whole path starts a database, which takes its time where others work, too. */
 vi.setConfig({ testTimeout: 120_000 });
 
 type Sabotage = (options: ProducerOptions) => ProducerOptions;
@@ -27,6 +28,7 @@ vi.mock('@sendonce/producer-core', async (importOriginal) => {
 });
 
 afterEach(() => {
+  vi.restoreAllMocks();
   saboteur.change = (options) => options;
   saboteur.exchange = (producer) => producer;
 });
@@ -51,11 +53,13 @@ const silent = { info: () => {}, warn: () => {} };
 const withoutIdempotence: Sabotage = (options) => ({ logger: silent, ...options, idempotence: false });
 const settingsIgnored: Sabotage = ({ transport, runtime }) => ({ transport, runtime: runtime! });
 
-/** Keys are scoped by client. A hook cannot change the key itself on a record from the outbox. */
-const withNewClients: Sabotage = ({ hooks = {}, ...options }) => ({
-  ...options,
-  hooks: { ...hooks, onRecord: () => ({ headers: { client: crypto.randomUUID() } }) },
-});
+const withProviderIgnoringKeys: Sabotage = (options) => {
+  vi.spyOn(Provider.prototype, 'charge').mockImplementation(function (this: Provider, payment) {
+    return charge.call(this, payment, {});
+  });
+  return options;
+};
+const { charge } = Provider.prototype;
 
 const withNewName: Sabotage = (options) => ({ ...options, transactionalId: crypto.randomUUID() }) as ProducerOptions;
 
@@ -71,7 +75,7 @@ const withNewRecordKeys: Sabotage = (options) => {
 };
 let renamed = 1_000;
 
-/** For each scene, a producer that breaks what the scene shows. */
+/** For each scene, something that breaks what the scene shows. */
 const sabotages: readonly [what: string, sabotage: Sabotage][] = [
   ['a producer that is idempotent although configured not to be', (options) => ({ ...options, idempotence: true })],
   ['a producer without numbers', withoutIdempotence],
@@ -87,7 +91,7 @@ const sabotages: readonly [what: string, sabotage: Sabotage][] = [
   ['a producer without numbers', withoutIdempotence],
   ['producers without numbers', withoutIdempotence],
   ['a producer without numbers', withoutIdempotence],
-  ['an application that gives a payment another client when it sends it again', withNewClients],
+  ['a provider that ignores idempotency keys', withProviderIgnoringKeys],
 ];
 
 describe.each(scenes.map(({ title }, index) => ({ title, index, number: index + 1 })))(
@@ -107,14 +111,13 @@ describe.each(scenes.map(({ title }, index) => ({ title, index, number: index + 
   },
 );
 
-it('the default walkthrough introduces producer id, sequence number and offset once each', async () => {
+it('the producer’s story uses Kafka’s terms, and names no colour', async () => {
   const scripts = await Promise.all(scenes.slice(0, storyLength).map((scene) => asWritten(scene, 2026)));
-  const sentences = scripts.flat().flatMap((item) => (item.type === 'say' ? [item.text] : []));
-  expect(sentences.join(' ').match(/producer id|sequence number|offset/g)).toEqual([
-    'producer id',
-    'sequence number',
-    'offset',
-  ]);
+  const shown = scripts.flat().flatMap((item) => (item.type === 'picture' ? item.rows : item.type === 'say' ? [item] : []));
+  const text = shown.map((each) => each.text).join('\n');
+  for (const term of ['producer id', 'sequence number', 'offset', 'producer state', 'leader', 'acknowledgement'])
+    expect(text).toContain(term);
+  expect(text).not.toMatch(/notebook|crown|♛|\byes\b|green/i);
 });
 
 it('the same seed shows the same, to the last offset', async () => {
@@ -122,11 +125,11 @@ it('the same seed shows the same, to the last offset', async () => {
   expect(await asWritten(chaos, 1)).not.toEqual(await asWritten(chaos, 2026));
 });
 
-it('the last scene gives somebody something to read for as long as its database needs to start', async () => {
+it('the whole path gives somebody something to read for as long as its database needs to start', async () => {
   const script = await asWritten(wholePath, 2026);
   const items = script.slice(
     0,
-    script.findIndex(({ type }) => type === 'check'),
+    script.findIndex(({ type }) => type === 'event'),
   );
   expect(items.reduce((sumMs, item) => sumMs + readingTimeMs(item), 0)).toBeGreaterThan(8_000);
 });
@@ -135,7 +138,7 @@ it('a service that freezes between two transactions is followed by epoch 4, and 
   const script = await asWritten(transactions, 2026);
   const items = script.flatMap((item) => (item.type === 'event' ? [item.text] : []));
   expect(items).toEqual([
-    'the service is started for the fourth time: number 88, epoch 3. It bills order 1',
+    'the service is started for the fourth time: producer id 88, epoch 3. It bills order 1',
     'the new one has epoch 4, and bills order 2',
     'the old one wakes up, and wants to bill order 2 as well',
     'epoch 3 has written the invoice of order 2, and freezes',

@@ -13,7 +13,7 @@ export const transactions: Scene = {
       'A billing service writes an invoice and a booking. Both must count, or neither. So it writes them in one transaction.',
     );
     stage.say(
-      'The service has a name, “billing”. Kafka gives the name a number, and counts its starts: 0, 1, 2. This count is called the epoch. Who has the highest is in charge.',
+      'The service has a transactional id, “billing”. Kafka gives it a producer id, and counts its starts: 0, 1, 2. This count is called the epoch. Who has the highest is in charge.',
     );
     await frozenBetween(stage);
     await frozenInside(stage);
@@ -25,9 +25,9 @@ async function frozenBetween(stage: Stage): Promise<void> {
   await bill(old, 1);
   const { producerId, producerEpoch } = newest(cluster);
   stage.event(
-    `the service is started for the fourth time: number ${producerId}, epoch ${producerEpoch}. It bills order 1`,
+    `the service is started for the fourth time: producer id ${producerId}, epoch ${producerEpoch}. It bills order 1`,
   );
-  stage.checkEqual('number 88 has epoch 3 now', [producerId, producerEpoch], [88n, 3]);
+  stage.checkEqual('producer id 88 has epoch 3 now', [producerId, producerEpoch], [88n, 3]);
 
   stage.say(
     'Now it freezes, between two transactions. Everybody thinks that it is dead. So it is started again, elsewhere.',

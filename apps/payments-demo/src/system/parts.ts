@@ -22,7 +22,8 @@ import { type SystemTelemetry, startTelemetry } from './telemetry.ts';
 
 export interface PartsOptions {
   readonly cluster: PaymentsCluster;
-  readonly database: 'pglite' | { readonly postgresUrl: string };
+  /** A `Database` is a PGlite that the caller has opened, and closes. */
+  readonly database: 'pglite' | { readonly postgresUrl: string } | Database;
   readonly notifications: NotificationsOption;
   /** Hooks of the producer, beside the system's own. */
   readonly hooks?: ProducerHooks;
@@ -60,11 +61,13 @@ export async function startParts(
     log.warn({ ...event, offset: String(event.offset) }, 'payment refused by the ledger'),
   );
   const telemetry = own(startTelemetry());
-  const database = own(
-    options.database === 'pglite'
-      ? await openPGlite()
-      : openPostgres(options.database.postgresUrl, (err) => log.warn({ err }, 'Postgres connection lost')),
-  );
+  const given = options.database;
+  const isPostgres = given !== 'pglite' && 'postgresUrl' in given;
+  const database = isPostgres
+    ? own(openPostgres(given.postgresUrl, (err) => log.warn({ err }, 'Postgres connection lost')))
+    : given === 'pglite'
+      ? own(await openPGlite())
+      : given;
   await using('Postgres', () => migrate(database));
   const keys = own(openNotificationKeys(options.notifications, (err) => log.warn({ err }, 'Redis connection lost')));
   if (consumers) await using('Redis', () => keys.check());
@@ -85,7 +88,7 @@ export async function startParts(
         hooks: combineHooks(producerEvents(events), options.hooks ?? {}),
       },
       // A dead relay is replaced soon enough to watch. PGlite runs on this process's only thread, so it is polled less often.
-      relay: { leaseMs: 3_000, pollIntervalMs: options.database === 'pglite' ? 40 : undefined },
+      relay: { leaseMs: 3_000, pollIntervalMs: isPostgres ? undefined : 40 },
       // Where earlier releases look for them, after a rollback too. A new service needs neither option.
       outbox: { table: 'sendonce_outbox' },
       store: { table: 'sendonce_dedup' },

@@ -5,7 +5,7 @@ import { healthRoutes } from './api/health-routes.ts';
 import { paymentRoutes } from './api/payment-routes.ts';
 import { type ApiServerOptions, createApiServer } from './api/server.ts';
 import { type ClientKey, clientOf } from './client-key.ts';
-import type { ConsumerState } from './consume/watched-consumer.ts';
+import type { ConsumerState, CrashPoint } from './consume/watched-consumer.ts';
 import { positionOf, type RecordPosition, type SystemEventEmitter } from './events.ts';
 import { type Parts, type PartsOptions, startParts } from './parts.ts';
 import { type PaymentOrder, paymentRecord } from './payment.ts';
@@ -38,8 +38,8 @@ export interface PaymentSystem {
   pay(order: PaymentOrder, key: string): Promise<Acceptance>;
   /** Sends a payment again that was requested before. Resolves with where it is stored this time. */
   resend(clientKey: ClientKey): Promise<RecordPosition>;
-  /** The ledger's consumer dies at the next record, between its effect and the commit of its offset. Resolves when it is dead. */
-  crashConsumer(): Promise<void>;
+  /** The ledger's consumer dies at the next record, by default between its effect and the commit of its offset. Resolves when it is dead. */
+  crashConsumer(point?: CrashPoint): Promise<void>;
   restartConsumer(): Promise<void>;
   consumerStates(): Readonly<Record<'ledger' | 'notifications', ConsumerState>>;
   /** The rows that wait in the outbox. */
@@ -98,7 +98,7 @@ function systemOf(
       if (request === null) throw new Error(`${clientKey.client} requested no payment with the key ${clientKey.key}.`);
       return positionOf(await (await sendonce.running()).producer.send(paymentRecord(request.payment, clientKey)));
     },
-    crashConsumer: () => ledger.crash(),
+    crashConsumer: (point) => ledger.crash(point),
     restartConsumer: () => ledger.start(),
     consumerStates: () => ({ ledger: ledger.state, notifications: notifications.state }),
     outboxBacklog: async () => (await sendonce.current.outbox!.stats()).backlog,

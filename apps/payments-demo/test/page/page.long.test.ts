@@ -75,9 +75,9 @@ describe('the buttons', () => {
     const [before, after] = await pressed('lose-reply', 1);
     await driver.entry(
       /broker [ABC] stores it/,
-      /the reply is lost/,
+      /the acknowledgement is lost/,
       /no response in time/,
-      /same numbers sent again/,
+      /same sequence numbers sent again/,
       /recognises .*stores nothing/,
       /acknowledged: stored once/,
     );
@@ -90,7 +90,7 @@ describe('the buttons', () => {
     await driver.entry(
       /lost on the way/,
       /no response in time/,
-      /same numbers sent again/,
+      /same sequence numbers sent again/,
       /acknowledged: stored once/,
     );
     expect(after).toMatchObject({ stored: before.stored + 4, applied: before.applied + 4 });
@@ -108,7 +108,7 @@ describe('the buttons', () => {
     await expect(driver.lab.press('freeze-leader')).rejects.toThrow('Wait until it is back');
     const after = await driver.settledAt(audit.accepted + 1);
     await driver.entry(/broker [ABC] dies/, /broker [ABC] leads partition/, /starts again/);
-    await driver.entry(/same numbers sent again/, /recognises/);
+    await driver.entry(/same sequence numbers sent again/, /recognises/);
     expect(after.audit.stored).toBe(audit.stored + 1);
     await driver.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
   });

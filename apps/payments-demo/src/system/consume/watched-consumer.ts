@@ -1,12 +1,19 @@
-import type { Client, ConsumeOptions, Consumer } from '@sendonce/client';
+import { once } from 'node:events';
+import type { Call, Client, ConsumeOptions, Consumer } from '@sendonce/client';
 import type { ConsumerEvent } from '@sendonce/consumer';
 import type { OutcomeEvent } from '@sendonce/consumer-dedup';
 import type { CommitGate, RestartableClient } from '../crashes.ts';
 import { positionOf, type RecordPosition, type SystemEventEmitter } from '../events.ts';
 import type { Announce, PaymentConsumer } from './payment-consumer.ts';
 
-/** A `crash-pending` consumer crashes at the next record, between its effect and the commit of its offset. */
+/** A `crash-pending` consumer crashes at the next record. */
 export type ConsumerState = 'stopped' | 'running' | 'crash-pending' | 'crashed';
+
+/**
+ * - `after-call`: the provider has acted, and its response is not recorded yet.
+ * - `after-commit`: the transaction is committed, and the offset is not.
+ */
+export type CrashPoint = 'after-call' | 'after-commit';
 
 interface Watch {
   readonly sendonce: RestartableClient;
@@ -26,6 +33,7 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
   /** Partitions that wait for a message which failed. */
   readonly #blocked = new Set<number>();
   #member: { readonly of: Client; readonly consumer: Promise<Consumer> } | null = null;
+  #crashPoint: CrashPoint = 'after-commit';
   #crash = Promise.withResolvers<void>();
 
   constructor(options: PaymentConsumer<Store>, watch: Watch) {
@@ -47,8 +55,10 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
     commits.blockedGroups.delete(groupId);
     const options: ConsumeOptions = {
       ...(this.#options as PaymentConsumer<'postgres'>),
-      handle: async (message, context) =>
-        void this.#announcements.set(nameOf(message), await handle(message, context as never)),
+      handle: async (message, context) => {
+        const watched = Object.assign(context, { call: this.#crashing(context.call, positionOf(message)) });
+        this.#announcements.set(nameOf(message), await handle(message, watched as never));
+      },
       dedup: { ...(dedup as object), hooks: { onOutcome: (event) => this.#onOutcome(event) } },
       hooks: { onEvent: (event) => this.#onEvent(event) },
     };
@@ -63,9 +73,20 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
   }
 
   /** Resolves when it has crashed, at the next record. */
-  async crash(): Promise<void> {
-    if (this.state === 'running') [this.state, this.#crash] = ['crash-pending', Promise.withResolvers()];
+  async crash(point: CrashPoint = 'after-commit'): Promise<void> {
+    if (this.state === 'running') [this.state, this.#crashPoint, this.#crash] = ['crash-pending', point, Promise.withResolvers()];
     if (this.state === 'crash-pending') await this.#crash.promise;
+  }
+
+  /** A `call` whose response dies with the consumer, if that crash is pending. */
+  #crashing(call: Call, position: RecordPosition): Call {
+    return (name, work, options) =>
+      call(name, async (request) => {
+        const result = await work(request);
+        if (!this.#crashesAt('after-call', position)) return result;
+        if (!request.signal.aborted) await once(request.signal, 'abort');
+        throw request.signal.reason;
+      }, options);
   }
 
   /** The message's effect, if any, is committed, and its offset not yet. */
@@ -98,14 +119,21 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
   }
 
   #passed(position: RecordPosition): void {
+    if (this.#blocked.delete(position.partition))
+      this.#watch.events.emit('consumer-resumed', { consumer: this.#options.groupId, ...position });
+    this.#crashesAt('after-commit', position);
+  }
+
+  /** Crashes, if that is pending for this point. */
+  #crashesAt(point: CrashPoint, position: RecordPosition): boolean {
+    if (this.state !== 'crash-pending' || this.#crashPoint !== point) return false;
     const { commits, events } = this.#watch;
     const { groupId } = this.#options;
-    if (this.#blocked.delete(position.partition)) events.emit('consumer-resumed', { consumer: groupId, ...position });
-    if (this.state !== 'crash-pending') return;
     this.state = 'crashed';
     commits.blockedGroups.add(groupId);
     events.emit('consumer-crashed', { consumer: groupId, ...position });
     const { resolve, reject } = this.#crash;
     this.#member!.consumer.then((consumer) => consumer.close({ timeoutMs: 0 })).then(resolve, reject);
+    return true;
   }
 }
