@@ -1,3 +1,4 @@
+export type { PathCounts } from '../story/trace.ts';
 export { type LiveSource, LiveTrace, liveLatencyMs } from './live-trace.ts';
 export { LiveUpdates, wholeOf } from './live-updates.ts';
 export type { LiveControl, LiveDetails, LiveState } from './message.ts';

@@ -32,6 +32,7 @@ function joinedTrace(known: Trace, piece: TracePiece): Trace {
     service: followedBy(known.service, piece.service),
     ordered: followedBy(known.ordered, piece.ordered),
     ledger: followedBy(known.ledger, piece.ledger),
+    path: followedBy(known.path ?? [], piece.path ?? []),
     news: [...known.news, ...piece.news].sort((one, other) => one.atMs - other.atMs),
   };
 }

@@ -1,5 +1,7 @@
 import { type Line, readingMs } from '../film/film.ts';
 import { narrate } from '../film/narrate.ts';
+import { landMs } from '../stage/painting.ts';
+import { deliveryMs, timelineOf } from '../stage/timeline.ts';
 import { latencyMs, slowMotion } from '../story/slow-motion.ts';
 import type { BatchLabel, Flight, Trace } from '../story/trace.ts';
 import { joined } from './join.ts';
@@ -28,7 +30,7 @@ const unseenMsLow = 5_000;
 /** What was is kept for as long, since sentences speak of it. */
 const pastMs = 20_000;
 
-export const idleCaption = 'A payment system, live. Pay, or break it.';
+export const idleCaption = 'Pay, or break something. Each payment is booked once.';
 export const crowdedCaption = 'Payments come faster than you can watch. You see some of them fly.';
 
 /** A payment names its batch. */
@@ -133,9 +135,18 @@ export class LiveFilm {
     );
   }
 
+  /** When a record is to be watched on its way to the ledger: of those that follow each other closely, only the first. */
+  get #deliveries(): (readonly [fromMs: number, toMs: number])[] {
+    if (this.#isCrowded || this.#isStill) return [];
+    return timelineOf(this.#shown)
+      .deliveries.filter(({ atMs }, index, all) => index === 0 || atMs - all[index - 1]!.atMs > wayMs)
+      .map(({ atMs }) => [atMs - deliveryMs, atMs + landMs]);
+  }
+
   /** How much faster than the viewer's clock the story's runs. */
   #pace(liveMs: number): number {
-    const pace = this.#isFlying ? 1 : Math.max(0, liveMs - this.#storyMs) / reserveMs;
+    const isDelivering = this.#deliveries.some(([fromMs, toMs]) => fromMs <= this.#storyMs && this.#storyMs < toMs);
+    const pace = this.#isFlying || isDelivering ? 1 : Math.max(0, liveMs - this.#storyMs) / reserveMs;
     if (this.#caption === null) return pace;
     const unreadMs = readingMs(this.#caption.line.say) - (this.#filmMs - this.#caption.sinceMs);
     const next = this.#lines.find(({ atMs }) => atMs > this.#storyMs);
@@ -145,7 +156,7 @@ export class LiveFilm {
   /** Until then the pace stays. */
   #nextMs(): number {
     const times = this.#shown.flights.flatMap((flight) => [flight.leavesMs, endOf(flight)]);
-    times.push(...this.#lines.map(({ atMs }) => atMs));
+    times.push(...this.#lines.map(({ atMs }) => atMs), ...this.#deliveries.flat());
     return Math.min(...times.filter((ms) => ms > this.#storyMs));
   }
 

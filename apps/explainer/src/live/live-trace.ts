@@ -4,7 +4,7 @@ import type { MemoryCluster, PartitionHandle } from '@sendonce/transport-memory'
 import { ClusterObserver, type PaymentOf, topic } from '../story/cluster-observer.ts';
 import { Recorder } from '../story/recorder.ts';
 import { latencyMs, real, slowMotion } from '../story/slow-motion.ts';
-import type { Ledger, ServiceView, Since, Trace } from '../story/trace.ts';
+import type { Ledger, PathCounts, ServiceView, Since, Trace } from '../story/trace.ts';
 
 /** A page is sent what is new at once. But that a reply went down with its connection is noticed only when nobody waits for it any more. */
 export const keptMs = 3_000;
@@ -31,6 +31,8 @@ export interface LiveSource {
   readonly hooks: ProducerHooks;
   /** The ledger applied a payment. */
   paymentApplied(euros: number): void;
+  /** The counts along the path have changed. */
+  counted(counts: PathCounts): void;
   /** Something happened that the stage does not show. */
   announce(say: string): void;
   trace(): Trace;
@@ -41,7 +43,8 @@ export interface LiveSource {
 
 /** What was taken, and so much more. Cents have no exact number. */
 export function plusEuros(ledger: Trace['ledger'], euros: number): Ledger {
-  return { taken: Math.round(((ledger.at(-1)?.now.taken ?? 0) + euros) * 100) / 100, tooMuch: 0 };
+  const { taken = 0, payments = 0 } = ledger.at(-1)?.now ?? {};
+  return { taken: Math.round((taken + euros) * 100) / 100, tooMuch: 0, payments: payments + 1 };
 }
 
 /** Writes down what a running system does, as a trace like that of a story. */
@@ -56,6 +59,7 @@ export class LiveTrace implements LiveSource {
   readonly #payments = new Map<string, number>();
   readonly #service: Since<ServiceView>[] = [];
   readonly #ledger: Since<Ledger>[] = [];
+  readonly #path: Since<PathCounts>[] = [];
   readonly #stop: () => void;
   #paymentsSeen = 0;
   #afterwards: TimerHandle | null = null;
@@ -99,6 +103,11 @@ export class LiveTrace implements LiveSource {
     this.onChange();
   }
 
+  counted(counts: PathCounts): void {
+    this.#path.push({ atMs: this.#nowMs(), now: counts });
+    this.onChange();
+  }
+
   announce(say: string): void {
     this.#recorder.record({ type: 'told', say });
     this.onChange();
@@ -115,6 +124,7 @@ export class LiveTrace implements LiveSource {
       service: this.#service,
       ordered: [],
       ledger: this.#ledger,
+      path: this.#path,
       news: news.toSorted((one, other) => one.atMs - other.atMs),
     };
   }
@@ -128,7 +138,7 @@ export class LiveTrace implements LiveSource {
   #forget(): number {
     const beginsMs = Math.max(0, this.#nowMs() - keptMs * slowMotion);
     this.#recorder.forgetBefore(beginsMs);
-    for (const list of [this.#observer.views, this.#service, this.#ledger] as Since<unknown>[][]) {
+    for (const list of [this.#observer.views, this.#service, this.#ledger, this.#path] as Since<unknown>[][]) {
       // What held when the rest begins is kept.
       const first = list.findLastIndex(({ atMs }) => atMs <= beginsMs);
       if (first > 0) list.splice(0, first);

@@ -19,6 +19,7 @@ export function traceFrom(trace: Trace, ms: number): Trace {
     service: rest(trace.service),
     ordered: rest(trace.ordered),
     ledger: rest(trace.ledger),
+    path: rest(trace.path ?? []),
     news: trace.news.filter(({ atMs }) => atMs >= ms),
   };
 }
@@ -46,6 +47,7 @@ export class LiveUpdates {
         service: unsent(trace.service),
         ordered: unsent(trace.ordered),
         ledger: unsent(trace.ledger),
+        path: unsent(trace.path ?? []),
         news: unsent(trace.news),
       },
       controls: this.#hasChanged('controls', controls) ? controls : null,

@@ -21,7 +21,7 @@ export interface LiveDetails {
 export interface LiveState {
   readonly trace: Trace;
   readonly controls: readonly LiveControl[];
-  /** By what is pressed on the stage: `service`, `ledger`, `broker 1`. `path` is always shown: a label and a count in each row. */
+  /** By what is pressed on the stage: `service`, `ledger`, `broker 1`. `path` has the newest counts, a label and a count in each row. */
   readonly details: Readonly<Record<string, LiveDetails>>;
 }
 

@@ -1,7 +1,7 @@
 import type { AttemptInfo, AttemptOutcome, BatchInfo, ProducerHooks, Runtime } from '@sendonce/producer-core';
 import { platformRuntime } from '@sendonce/producer-core/transport';
 import { latencyMs, slowMotion } from '../story/slow-motion.ts';
-import type { ClusterView, ServiceView, Trace, Waiting } from '../story/trace.ts';
+import type { ClusterView, PathCounts, ServiceView, Trace, Waiting } from '../story/trace.ts';
 import { batchesKept, keptMs, type LiveSource, plusEuros } from './live-trace.ts';
 import { traceFrom } from './live-updates.ts';
 
@@ -59,6 +59,10 @@ export class OutsideTrace implements LiveSource {
     this.#add('ledger', { atMs: this.#nowMs() + latencyMs, now: plusEuros(this.#trace.ledger, euros) });
   }
 
+  counted(counts: PathCounts): void {
+    this.#add('path', { atMs: this.#nowMs() + latencyMs, now: counts });
+  }
+
   announce(say: string): void {
     this.#add('news', { atMs: this.#nowMs(), type: 'told', say });
   }
@@ -79,11 +83,11 @@ export class OutsideTrace implements LiveSource {
     return (this.#runtime.monotonicMs() - this.#beganMs) * slowMotion;
   }
 
-  #add<K extends 'flights' | 'waiting' | 'cluster' | 'service' | 'ledger' | 'news'>(
+  #add<K extends 'flights' | 'waiting' | 'cluster' | 'service' | 'ledger' | 'path' | 'news'>(
     kind: K,
-    item: Trace[K][number],
+    item: Required<Trace>[K][number],
   ): void {
-    this.#trace = { ...this.#known(), [kind]: [...this.#trace[kind], item] };
+    this.#trace = { ...this.#known(), [kind]: [...(this.#trace[kind] ?? []), item] };
     this.onChange();
   }
 

@@ -39,6 +39,7 @@ function drawIn(box: Box, trace: Trace, storyMs: number, view: View): Sprite[] {
     hasDetails: view.details ?? false,
     hasCaptions: view.captions ?? false,
     hasLedger: view.ledger === 'card',
+    hasPath: view.ledger === 'path',
     hasHeading: view.ledger === 'heading',
   });
   return pictureAt(timeline, storyMs, layout, view);

@@ -1,6 +1,7 @@
 import { LiveFilm } from '../live/live-film.ts';
 import type { LiveControl, LiveDetails, LiveMessage } from '../live/message.ts';
 import type { View } from '../stage/painting.ts';
+import { countsAt } from '../stage/path.ts';
 import type { Target } from '../stage/sprite.ts';
 import { Stage } from '../stage/stage.ts';
 import { drawScene } from './draw-scene.ts';
@@ -16,8 +17,8 @@ const view: View = {
   details: true,
   offsets: true,
   captions: true,
-  ledger: 'card',
-  targets: ['broker', 'service', 'ledger'],
+  ledger: 'path',
+  targets: ['broker', 'service'],
   opens: true,
 };
 const payAction = 'pay-one';
@@ -32,6 +33,7 @@ export class LiveApp {
   });
   readonly #details = new Sheet($<HTMLDialogElement>('details'));
   readonly #isStill = window.matchMedia('(prefers-reduced-motion: reduce)');
+  readonly #counters = $('path').querySelectorAll('b');
   #film: LiveFilm | null = null;
   /** What is open, and continues changing. */
   #opened: string | null = null;
@@ -54,7 +56,6 @@ export class LiveApp {
     const nowMs = performance.now();
     if (this.#film === null || message.isWhole) this.#film = new LiveFilm(message, nowMs, this.#isStill.matches);
     else this.#film.receive(message, nowMs);
-    if (message.details.path !== undefined) $('path').replaceChildren(...message.details.path.rows.map(stepOf));
     if (this.#details.isOpen && this.#opened !== null && this.#opened in message.details) this.#fill(this.#opened);
   }
 
@@ -68,9 +69,12 @@ export class LiveApp {
     if (this.#film === null) return;
     const { trace, storyMs, say } = this.#film;
     const notebook = trace.cluster[0]!.now.brokers.every((broker) => broker.notebook !== null);
-    this.#stage.show(drawScene({ trace, twin: null, view: { ...view, notebook }, storyMs, ...this.#stage.size }));
-    const text = keptTogether(this.#refusal ?? say);
-    if ($('say').textContent !== text) $('say').textContent = text;
+    const isStill = this.#isStill.matches;
+    this.#stage.show(drawScene({ trace, twin: null, view: { ...view, notebook, isStill }, storyMs, ...this.#stage.size }));
+    const { accepted, inOutbox, inKafka, recognised, skipped, booked } = countsAt(trace, storyMs);
+    for (const [index, count] of [accepted, inOutbox, inKafka, recognised + skipped, booked].entries())
+      show(this.#counters[index]!, String(count));
+    show($('say'), keptTogether(this.#refusal ?? say));
   }
 
   // ---- what opens
@@ -149,10 +153,8 @@ function textOf(tag: string, text: string): HTMLElement {
   return element;
 }
 
-function stepOf([label = '', count = '']: readonly string[]): HTMLElement {
-  const step = document.createElement('li');
-  step.append(textOf('b', count), ' ', textOf('span', label));
-  return step;
+function show(element: HTMLElement, text: string): void {
+  if (element.textContent !== text) element.textContent = text;
 }
 
 function tableOf({ rows }: LiveDetails): HTMLElement {

@@ -42,11 +42,11 @@ function ofBroker({ layout, view }: Painting, brokerId: number, brokerLayout: Br
     h,
     text,
   });
-  if (share < 0.1) return [{ ...row('replica', name.y, font * 1.35), x: name.x + font * 4.5 }];
+  if (share < 0.1) return [{ ...row('follower', name.y, font * 1.35), x: name.x + font * 4.5 }];
   if (share < 0.9) return [];
   const logY = brokerLayout.logCell(0).y;
   return [
-    ...(view.notebook ? [row('last seen', brokerLayout.noteCell(0).y, note.h)] : []),
+    ...(view.notebook ? [{ ...row('producer state', brokerLayout.noteCell(0).y, note.h), looks: 'soft left wraps' }] : []),
     row('sequence', logY, cell.h),
     row('offset', logY + cell.h + 2, Math.max(16, fontPx * 1.125) * 1.2),
   ];

@@ -1,3 +1,5 @@
+import { type PathLayout, pathLayoutIn, pathWidthMin } from './path-layout.ts';
+
 export interface Box {
   readonly x: number;
   readonly y: number;
@@ -38,6 +40,7 @@ export interface Layout {
   readonly heading: { readonly title: Box; readonly money: Box } | null;
   readonly service: Box;
   readonly ledger: Box | null;
+  readonly path: PathLayout | null;
   readonly slot: number;
   slotAt(index: number): Point;
   /** The way of a request, and that of its reply, to a broker. `progress` 0 is the service. */
@@ -55,6 +58,7 @@ export interface Shape {
   readonly hasDetails: boolean;
   readonly hasCaptions?: boolean;
   readonly hasLedger: boolean;
+  readonly hasPath: boolean;
   readonly hasHeading: boolean;
 }
 
@@ -74,7 +78,7 @@ export const notesMax = 5;
 
 /** Positions of everything in a box of the stage. Nothing here knows what is shown. */
 export function layoutIn(whole: Box, shape: Shape): Layout {
-  const { hasHeading, hasLedger, hasCaptions, slots } = shape;
+  const { hasHeading, hasLedger, hasPath, hasCaptions, slots } = shape;
   /** 1 on a laptop, 0 on a small phone. */
   const room = clamp((Math.min(whole.w, whole.h * 2.4) - 330) / 800, 0, 1);
   const font = mix(14, 21, room);
@@ -86,22 +90,25 @@ export function layoutIn(whole: Box, shape: Shape): Layout {
   const headingHeight = !hasHeading ? 0 : isNarrow ? line * 2.6 : line;
   const [x, w] = [whole.x, whole.w];
   const free = whole.h - headingHeight;
-  const isTall = free > w * 0.95;
+  const isTall = hasPath ? w < pathWidthMin : free > w * 0.95;
   const isAlone = shape.shares.length === 1;
   // One broker alone does not fill a large stage: it stands in the middle of it.
   const h = isTall || !isAlone ? free : Math.min(free, w * 0.34);
   const y = whole.y + headingHeight + (free - h) / 2;
   const gap = mix(8, 16, room);
   // A finger has to catch it, and where things stand one above the other there is room for it.
-  const letterRoom = isTall ? clamp(whole.w / 1_000, 0, 1) : room;
+  const letterRoom = hasPath ? room / 3 : isTall ? clamp(whole.w / 1_000, 0, 1) : room;
   const letter = { w: mix(54, 104, letterRoom), h: mix(38, 62, letterRoom) };
   const lane = mix(23, 40, room);
 
   let service: Box;
   let ledger: Box | null = null;
   let column: Box;
-  if (isTall) {
-    const top = clamp(h * 0.2, hasCaptions ? font * 8 : 78, hasCaptions ? font * 9 : 130);
+  const path = hasPath ? pathLayoutIn(whole, font, isTall) : null;
+  if (path !== null) {
+    ({ service, brokers: column } = path);
+  } else if (isTall) {
+    const top = clamp(h * 0.2, 78, 130);
     const side = hasLedger ? clamp(w * 0.3, 96, 200) : 0;
     service = { x, y, w: w - side - (hasLedger ? gap : 0), h: top };
     if (hasLedger) ledger = { x: x + w - side, y, w: side, h: top };
@@ -119,7 +126,7 @@ export function layoutIn(whole: Box, shape: Shape): Layout {
     service = { x, y, w: left, h: high };
     if (hasLedger) ledger = { x, y: y + high + gap, w: left, h: h - high - gap };
   }
-  const brokers = brokersIn(column, shape, room, gap, isTall);
+  const brokers = hasPath ? brokersIn(column, shape, room * 0.6, gap * 0.6, true) : brokersIn(column, shape, room, gap, isTall);
 
   const slotGap = mix(5, 8, room);
   const slot = clamp((service.w - 2 * gap - 8 + slotGap) / slots - slotGap, 22, mix(hasCaptions ? 32 : 38, 58, room));
@@ -136,27 +143,27 @@ export function layoutIn(whole: Box, shape: Shape): Layout {
     if (isTall) {
       const from = service.y + service.h + letter.h * 0.55;
       const to = Math.max(from + 10, box.y - letter.h * 0.55);
-      return { x: x + w / 2 + aside * 1.7, y: mix(from, to, progress) };
+      return { x: (hasPath ? service.x + service.w / 2 : x + w / 2) + aside * 1.7, y: mix(from, to, progress) };
     }
     const from = { x: service.x + service.w + letter.w * 0.55, y: slotsY + slot / 2 + aside };
-    const to = { x: box.x - letter.w * 0.55, y: isAlone ? from.y : box.y + box.h / 2 + aside };
+    const to = { x: box.x - letter.w * 0.55, y: isAlone || (hasPath && shape.shares[brokerIndex] === 1) ? from.y : box.y + box.h / 2 + aside };
     return mixPoint(from, to, progress);
   };
-  return { isTall, font, heading, service, ledger, slot, slotAt, wayTo, letter, brokers };
+  return { isTall, font, heading, service, ledger, path, slot, slotAt, wayTo, letter, brokers };
 }
 
 /**
- * One below the other. Where the service stands above them (`isTall`), the leader is the first, and a new one rises to the top: else
- * everything would fly to it across the old one.
+ * One below the other. With `isLeaderFirst` a new leader rises to the top: else everything would fly to it across the old one, or
+ * across the line to the ledger.
  */
-function brokersIn(column: Box, shape: Shape, room: number, gap: number, isTall: boolean): BrokerLayout[] {
+function brokersIn(column: Box, shape: Shape, room: number, gap: number, isLeaderFirst: boolean): BrokerLayout[] {
   const { shares } = shape;
   const weights = shares.map((share) => mix(1, leaderWeight, share));
   const total = weights.reduce((sum, weight) => sum + weight, 0);
   const heights = weights.map((weight) => ((column.h - gap * (shares.length - 1)) * weight) / total);
   /** 1 when `other` stands above, 0 when below, and in between while they change places. */
   const isAbove = (other: number, index: number): number => {
-    const lead = isTall ? shares[other]! - shares[index]! : 0;
+    const lead = isLeaderFirst ? shares[other]! - shares[index]! : 0;
     return other < index ? 1 + Math.min(0, lead) : Math.max(0, lead);
   };
   return shares.map((share, index) => {

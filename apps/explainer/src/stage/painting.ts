@@ -19,8 +19,10 @@ export interface View {
   readonly captions?: boolean;
   /** Whether letters carry the payment's own key. */
   readonly keys?: boolean;
-  /** Where one sees what customers paid. */
-  readonly ledger: 'card' | 'heading';
+  /** Where one sees what customers paid. `path`: at the end of the whole path, which is then drawn. */
+  readonly ledger: 'card' | 'heading' | 'path';
+  /** For reduced motion. */
+  readonly isStill?: boolean;
   /** What the visitor may break, or open. */
   readonly targets: readonly Target['on'][];
   /** Whether a press opens details, and breaks nothing. */
@@ -45,9 +47,11 @@ export interface Painting {
   readonly landedMs: number;
 }
 
+export const landedAt = ({ beginsMs = 0 }: Trace, ms: number): number => Math.max(beginsMs, ms - landMs);
+
 export function paintingOf(timeline: Timeline, ms: number, layout: Layout, view: View): Painting {
   const { trace } = timeline;
-  const landedMs = Math.max(trace.beginsMs ?? 0, ms - landMs);
+  const landedMs = landedAt(trace, ms);
   return { timeline, trace, ms, layout, view, brokers: at(trace.cluster, ms)?.brokers ?? [], landedMs };
 }
 

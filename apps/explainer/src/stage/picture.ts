@@ -3,6 +3,7 @@ import { paintCaptions } from './captions.ts';
 import { paintFlights, paintWires } from './flights.ts';
 import { type Layout, mix } from './layout.ts';
 import { paintingOf, type View } from './painting.ts';
+import { paintPath } from './path.ts';
 import { paintLedger, paintService } from './service.ts';
 import type { Sprite } from './sprite.ts';
 import { ease, type Timeline } from './timeline.ts';
@@ -26,7 +27,7 @@ export function pictureAt(timeline: Timeline, ms: number, layout: Layout, view: 
   return [
     ...paintWires(painting),
     ...paintService(painting),
-    ...paintLedger(painting),
+    ...(layout.path === null ? paintLedger(painting) : paintPath(painting, layout.path)),
     ...paintBrokers(painting),
     ...paintCaptions(painting),
     ...paintFlights(painting),

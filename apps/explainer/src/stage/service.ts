@@ -9,6 +9,8 @@ const fadeMs = 500;
 const whole = new Intl.NumberFormat('en');
 const withCents = new Intl.NumberFormat('en', { minimumFractionDigits: 2 });
 
+export const moneyOf = (euros: number): string => `€${(Number.isInteger(euros) ? whole : withCents).format(euros)}`;
+
 /** The service, and the batches for which it waits. */
 export function paintService(painting: Painting): Sprite[] {
   const { timeline, trace, ms, layout, view } = painting;
@@ -73,9 +75,9 @@ export function paintLedger({ trace, landedMs, layout, view }: Painting): Sprite
   const { ledger, heading, font } = layout;
   const now = at(trace.ledger, landedMs) ?? { taken: 0, tooMuch: 0 };
   const { tooMuch } = now;
-  // What others paid before a story is not in it; a running system has no such beginning.
-  const taken = now.taken - (view.opens ? 0 : (trace.ledger[0]?.now.taken ?? 0));
-  const money = `€${(Number.isInteger(taken) ? whole : withCents).format(taken)}`;
+  // What others paid before a story is not in it.
+  const taken = now.taken - (trace.ledger[0]?.now.taken ?? 0);
+  const money = moneyOf(taken);
   const isLost = trace.news.some(({ type, atMs }) => type === 'records-lost' && atMs <= landedMs);
   const wrong = tooMuch > 0 || isLost ? ' wrong' : '';
   if (heading !== null) {
@@ -104,17 +106,12 @@ export function paintLedger({ trace, landedMs, layout, view }: Painting): Sprite
   // As large as “€20 too much” can be in one line.
   const small = Math.max(14, Math.min(font * 1.15, ledger.w / 7.6));
   const top = ledger.y + (ledger.h - size - small * 1.2) / 2;
-  // The opening has taught that €40 is wrong. In a running system payments have any amount.
-  const right = view.opens ? 'in the ledger' : taken <= price ? 'taken' : `${taken / price} payments`;
+  // The opening has taught that €40 is wrong.
+  const right = taken <= price ? 'taken' : `${taken / price} payments`;
   const text = tooMuch > 0 ? `€${tooMuch} too much` : isLost ? 'payment lost' : right;
   const below = { x: ledger.x, y: top + size * 1.05, w: ledger.w, h: small * 1.4 };
   return [
-    {
-      key: 'ledger',
-      looks: `card${wrong}`,
-      ...ledger,
-      ...(view.targets.includes('ledger') && { target: { on: 'ledger' }, label: 'Open the ledger' }),
-    },
+    { key: 'ledger', looks: `card${wrong}`, ...ledger },
     { key: 'taken', looks: `money${wrong}`, x: ledger.x, y: top, w: ledger.w, h: size, text: money, fontPx: size },
     { key: 'taken word', looks: `soft${wrong}`, ...below, text, fontPx: small },
   ];

@@ -17,6 +17,15 @@ export function ease(ms: number, fromMs: number, toMs: number): number {
   return share * share * (3 - 2 * share);
 }
 
+/** How long a record is seen on its way from Kafka to the ledger. */
+export const deliveryMs = 600;
+
+/** The ledger has read a record. */
+export interface Delivery {
+  readonly atMs: number;
+  readonly isDuplicate: boolean;
+}
+
 /** What drawing asks of a trace again and again, found once. */
 export interface Timeline {
   readonly trace: Trace;
@@ -25,6 +34,7 @@ export interface Timeline {
   readonly handled: ReadonlyMap<number, HandledEvent>;
   /** The slot of the service in which each batch waits for its response. */
   readonly slots: ReadonlyMap<Waiting, number>;
+  readonly deliveries: readonly Delivery[];
 }
 
 const made = new WeakMap<Trace, Timeline>();
@@ -37,6 +47,7 @@ export function timelineOf(trace: Trace): Timeline {
       handled: handledOf(trace.news),
       leaders: leadersOf(trace.cluster),
       slots: slotsOf(trace.waiting),
+      deliveries: deliveriesOf(trace),
     };
     made.set(trace, timeline);
   }
@@ -61,6 +72,13 @@ function slotsOf(waiting: readonly Waiting[]): Map<Waiting, number> {
     slots.set(each, slot);
   }
   return slots;
+}
+
+function deliveriesOf({ path = [] }: Trace): Delivery[] {
+  return path.flatMap(({ atMs, now }, index) => {
+    const before = path[index - 1]?.now ?? now;
+    return now.delivered > before.delivered ? [{ atMs, isDuplicate: now.skipped > before.skipped }] : [];
+  });
 }
 
 function handledOf(events: readonly TraceEvent[]): Map<number, HandledEvent> {

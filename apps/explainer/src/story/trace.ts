@@ -93,6 +93,21 @@ export interface ClusterView {
 export interface Ledger {
   readonly taken: number;
   readonly tooMuch: number;
+  /** How many payments that was. Only of a running system. */
+  readonly payments?: number;
+}
+
+/** How many payments of a running system have come how far. */
+export interface PathCounts {
+  readonly accepted: number;
+  readonly inOutbox: number;
+  readonly inKafka: number;
+  /** Retries that a broker did not store again. */
+  readonly recognised: number;
+  /** Records that the ledger has read, and the duplicates among them. */
+  readonly delivered: number;
+  readonly skipped: number;
+  readonly isLedgerUp: boolean;
 }
 
 export interface ServiceView {
@@ -148,5 +163,7 @@ export interface Trace {
   /** Payments in the order in which customers made them. */
   readonly ordered: readonly Since<number>[];
   readonly ledger: readonly Since<Ledger>[];
+  /** Only of a running system. */
+  readonly path?: readonly Since<PathCounts>[];
   readonly news: readonly TraceEvent[];
 }

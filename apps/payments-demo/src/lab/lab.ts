@@ -1,4 +1,4 @@
-import type { LiveControl } from '@sendonce/explainer/live';
+import type { LiveControl, PathCounts } from '@sendonce/explainer/live';
 import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
 import type { SystemEvents } from '../system/events.ts';
 import { paymentsTopic } from '../system/payment.ts';
@@ -100,6 +100,8 @@ export class Lab {
       onChange: () => this.#notify(),
     });
     this.#outbox = new OutboxGauge(system.outboxBacklog, () => this.#notify());
+    events.on('payment-accepted', ({ replayed }) => replayed || this.#outbox.add(1));
+    events.on('payment-stored', () => this.#outbox.add(-1));
     for (const name of eventNames) {
       events.on(name, changed);
       this.#stops.push(() => events.off(name, changed));
@@ -133,6 +135,21 @@ export class Lab {
       },
       entries: timeline.entries,
       controls: this.#controlViews(),
+    };
+  }
+
+  /** Cheap, unlike a snapshot. */
+  counts(): PathCounts {
+    const { audit, consumers } = this.#recorder;
+    const { done, sentAgain, readAgain } = consumers.of('ledger');
+    return {
+      accepted: audit.accepted,
+      inOutbox: this.#outbox.rows,
+      inKafka: this.#records,
+      recognised: audit.caughtByBroker ?? 0,
+      delivered: done + readAgain,
+      skipped: sentAgain + readAgain,
+      isLedgerUp: this.#system.consumerStates().ledger !== 'crashed',
     };
   }
 

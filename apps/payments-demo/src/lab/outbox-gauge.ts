@@ -6,12 +6,19 @@ export class OutboxGauge {
   readonly #read: () => Promise<number>;
   readonly #onChange: () => void;
   #timer: NodeJS.Timeout | null = null;
+  #additions = 0;
   #isStale = false;
   #isClosed = false;
 
   constructor(read: () => Promise<number>, onChange: () => void) {
     this.#read = read;
     this.#onChange = onChange;
+  }
+
+  /** A row has come or gone. Most stay for less time than lies between two readings. */
+  add(rows: 1 | -1): void {
+    this.rows = Math.max(0, this.rows + rows);
+    this.#additions += 1;
   }
 
   /** The backlog may have changed. */
@@ -27,10 +34,11 @@ export class OutboxGauge {
 
   async #measure(): Promise<void> {
     this.#isStale = false;
+    const additions = this.#additions;
     // The page reports an unreadable database through the audit.
     const rows = await this.#read().catch(() => null);
     this.#timer = null;
-    if (rows !== null && rows !== this.rows) {
+    if (rows !== null && additions === this.#additions && rows !== this.rows) {
       this.rows = rows;
       this.#onChange();
     }

@@ -5,7 +5,7 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../../src/lab/lab.ts';
 import type { AuditView } from '../../src/lab/snapshot.ts';
-import { settledBooks } from '../../src/system/memory-system.testkit.ts';
+import { order, settledBooks } from '../../src/system/memory-system.testkit.ts';
 import { LabDriver, type ShownSystem, showSystem } from './page.testkit.ts';
 
 let shown: ShownSystem;
@@ -206,9 +206,29 @@ describe('the live stage', () => {
     await waitsInOutbox;
     expect(await rest()).toEqual([accepted + 1, 0, stored + 1, duplicates + 1, booked + 1]);
 
-    for (const caption of [/^producer id \d+$/, 'batches in flight', 'last seen', 'sequence', 'offset', 'replica'])
+    for (const caption of [/^producer id \d+$/, 'batches in flight', 'producer state', 'sequence', 'offset', 'follower', 'outbox', 'entries and keys', /^Kafka$/, /^Ledger$/])
       await page.locator('.sprite').filter({ hasText: caption }).first().waitFor();
     expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
+  });
+
+  it('names sendonce, and in every frame counts as many payments booked as its total holds', async () => {
+    const page = await opened();
+    await page.getByRole('heading', { name: 'sendonce' }).waitFor();
+    const { applied } = await settledBooks(shown.system);
+    await page.locator('#path b').last().filter({ hasText: new RegExp(`^${applied}$`) }).waitFor();
+    // What the total holds beyond €20 for each payment, in every frame until three more are booked.
+    const rests = page.evaluate(async (until) => {
+      const seen = new Set<number>();
+      for (let booked = 0; booked < until; ) {
+        await new Promise(requestAnimationFrame);
+        booked = Number(document.querySelector('#path li:last-child b')!.textContent);
+        const total = Number(document.querySelector('.money')!.textContent!.replace(/[€,]/g, ''));
+        seen.add(Math.round(100 * total) - 2_000 * booked);
+      }
+      return seen.size;
+    }, applied + 3);
+    for (const key of ['a', 'b', 'c']) await shown.system.pay(order, `counted-${key}`);
+    expect(await rests).toBe(1);
   });
 
   it('on a phone: what a finger opens stays open, until its button closes it', async () => {

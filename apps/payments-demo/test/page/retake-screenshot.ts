@@ -15,7 +15,7 @@ try {
     await settledBooks(system);
   }
   await system.resend({ client: order.from, key: 'third' });
-  const page = await browser.newPage({ viewport: { width: 1_280, height: 720 } });
+  const page = await browser.newPage({ viewport: { width: 1_280, height: 800 } });
   await page.goto(url);
   await page.getByText('2 duplicates suppressed').waitFor();
   await page.locator('.cell.twice').nth(2).waitFor();
