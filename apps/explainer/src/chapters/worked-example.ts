@@ -47,7 +47,10 @@ export const notebook: Scene = {
       atMs: events.handled(1, 'stored'),
       say: 'The broker stores them. Each gets a position in the log, called its offset.',
     },
-    { atMs: events.handled(1, 'stored') + 600, say: 'It also remembers who sent what, in its producer state: 5001 sent 0–3.' },
+    {
+      atMs: events.handled(1, 'stored') + 600,
+      say: 'It also remembers who sent what, in its producer state: 5001 sent 0–3.',
+    },
     { atMs: events.sent(2), say: 'Two more leave: 4 and 5.' },
     { atMs: events.lost(2), say: 'Their acknowledgement is lost. The service can only retry.' },
     { atMs: events.sent(3), say: 'It sends them once more, with the same sequence numbers.' },
@@ -109,7 +112,10 @@ export const late: Scene = {
     { atMs: events.sent(1), say: 'Sequence number 12 takes a very long way.' },
     { atMs: events.sent(2), say: 'The service can’t know that. It sends 12 again.' },
     { atMs: events.handled(2, 'stored'), say: 'What was sent second arrives first, and is stored.' },
-    { atMs: events.handled(1, 'recognised'), say: 'The first arrives at last. Its sequence number is known: nothing happens.' },
+    {
+      atMs: events.handled(1, 'recognised'),
+      say: 'The first arrives at last. Its sequence number is known: nothing happens.',
+    },
   ],
 };
 
@@ -128,7 +134,10 @@ export const five: Scene = {
     { atMs: 0, say: 'The service need not wait for each acknowledgement.' },
     { atMs: events.sent(1), say: 'Five batches may be on their way at once.' },
     { atMs: events.sent(5) + 80, say: 'But not six. Why?' },
-    { atMs: events.handled(2, 'stored'), say: 'The producer state keeps the last five batches. Older ones are forgotten.' },
+    {
+      atMs: events.handled(2, 'stored'),
+      say: 'The producer state keeps the last five batches. Older ones are forgotten.',
+    },
     { atMs: events.sent(6), say: 'Five on the way, five remembered: none is missed.' },
   ],
 };
@@ -154,9 +163,15 @@ export const leaderDies: Scene = {
   lines: (events) => [
     { atMs: 0, say: 'Three brokers. A is the leader, and the two followers copy its log.' },
     { atMs: events.sent(1), say: '12–13 are on their way to the leader.' },
-    { atMs: events.handled(1, 'stored'), say: 'It stores them, and acknowledges them only when both followers have a copy.' },
+    {
+      atMs: events.handled(1, 'stored'),
+      say: 'It stores them, and acknowledges them only when both followers have a copy.',
+    },
     { atMs: events.first('broker-died'), say: 'Then it dies, and its acknowledgement is lost.' },
-    { atMs: events.first('leader-elected'), say: 'Broker B becomes the leader. It has the same producer state already.' },
+    {
+      atMs: events.first('leader-elected'),
+      say: 'Broker B becomes the leader. It has the same producer state already.',
+    },
     {
       atMs: events.sent(2),
       say: 'The service sends 12–13 again, to B.',
@@ -267,7 +282,10 @@ export const forgotten: Scene = {
     { atMs: events.sent(1), say: 'The service sends a payment on Friday evening.' },
     { atMs: events.settled(1) + 300, say: 'Then it sleeps for two days, and the broker forgets it.', forMs: 3_600 },
     { atMs: events.sent(2), say: 'On Sunday it sends sequence number 2.' },
-    { atMs: events.handled(2, 'stored'), say: 'The producer state has expired. So the broker accepts any sequence number.' },
+    {
+      atMs: events.handled(2, 'stored'),
+      say: 'The producer state has expired. So the broker accepts any sequence number.',
+    },
     {
       atMs: events.handled(2, 'stored') + 900,
       say: 'The broker would not know Friday’s payment again. But no service retries for days.',
@@ -291,7 +309,10 @@ export const restart: Scene = {
     { atMs: 0, say: 'And if the service itself dies?' },
     { atMs: events.sent(1), say: 'Payment 13 leaves, and is stored at 913.' },
     { atMs: events.first('service-died'), say: 'The service dies before the acknowledgement arrives.' },
-    { atMs: events.first('service-started'), say: 'It starts again. Now its producer id is 5002, and it counts from 0.' },
+    {
+      atMs: events.first('service-started'),
+      say: 'It starts again. Now its producer id is 5002, and it counts from 0.',
+    },
     {
       atMs: events.sent(2),
       say: 'Was payment 13 stored? It can’t know, and sends it again, with sequence number 0.',

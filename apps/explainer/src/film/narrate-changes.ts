@@ -21,10 +21,12 @@ type Task = Pick<Line, 'say' | 'aim'>;
 /** What they have not seen yet. */
 function nextToTry({ faults, numbers, hasSwitch }: Changes): Task {
   const has = (what: Fault['what']): boolean => faults.some((fault) => fault.what === what);
-  if (!numbers) return { say: 'Now switch the sequence numbers on, below, and see the same failure again.', aim: 'numbers' };
+  if (!numbers)
+    return { say: 'Now switch the sequence numbers on, below, and see the same failure again.', aim: 'numbers' };
   if (!has('lose-reply')) return { say: `Now lose ${howToLose}`, aim: 'reply' };
   if (!has('kill-broker')) return { say: 'Now kill the leader: tap it.', aim: 'leader' };
-  if (hasSwitch) return { say: 'Now switch the sequence numbers off, below, and see the same failures again.', aim: 'numbers' };
+  if (hasSwitch)
+    return { say: 'Now switch the sequence numbers off, below, and see the same failures again.', aim: 'numbers' };
   return { say: 'What else can you break?', aim: 'anything' };
 }
 

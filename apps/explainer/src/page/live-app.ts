@@ -70,7 +70,9 @@ export class LiveApp {
     const { trace, storyMs, say } = this.#film;
     const notebook = trace.cluster[0]!.now.brokers.every((broker) => broker.notebook !== null);
     const isStill = this.#isStill.matches;
-    this.#stage.show(drawScene({ trace, twin: null, view: { ...view, notebook, isStill }, storyMs, ...this.#stage.size }));
+    this.#stage.show(
+      drawScene({ trace, twin: null, view: { ...view, notebook, isStill }, storyMs, ...this.#stage.size }),
+    );
     const { accepted, inOutbox, inKafka, recognised, skipped, booked } = countsAt(trace, storyMs);
     for (const [index, count] of [accepted, inOutbox, inKafka, recognised + skipped, booked].entries())
       show(this.#counters[index]!, String(count));

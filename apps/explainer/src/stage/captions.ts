@@ -46,7 +46,9 @@ function ofBroker({ layout, view }: Painting, brokerId: number, brokerLayout: Br
   if (share < 0.9) return [];
   const logY = brokerLayout.logCell(0).y;
   return [
-    ...(view.notebook ? [{ ...row('producer state', brokerLayout.noteCell(0).y, note.h), looks: 'soft left wraps' }] : []),
+    ...(view.notebook
+      ? [{ ...row('producer state', brokerLayout.noteCell(0).y, note.h), looks: 'soft left wraps' }]
+      : []),
     row('sequence', logY, cell.h),
     row('offset', logY + cell.h + 2, Math.max(16, fontPx * 1.125) * 1.2),
   ];

@@ -126,7 +126,9 @@ export function layoutIn(whole: Box, shape: Shape): Layout {
     service = { x, y, w: left, h: high };
     if (hasLedger) ledger = { x, y: y + high + gap, w: left, h: h - high - gap };
   }
-  const brokers = hasPath ? brokersIn(column, shape, room * 0.6, gap * 0.6, true) : brokersIn(column, shape, room, gap, isTall);
+  const brokers = hasPath
+    ? brokersIn(column, shape, room * 0.6, gap * 0.6, true)
+    : brokersIn(column, shape, room, gap, isTall);
 
   const slotGap = mix(5, 8, room);
   const slot = clamp((service.w - 2 * gap - 8 + slotGap) / slots - slotGap, 22, mix(hasCaptions ? 32 : 38, 58, room));
@@ -146,7 +148,10 @@ export function layoutIn(whole: Box, shape: Shape): Layout {
       return { x: (hasPath ? service.x + service.w / 2 : x + w / 2) + aside * 1.7, y: mix(from, to, progress) };
     }
     const from = { x: service.x + service.w + letter.w * 0.55, y: slotsY + slot / 2 + aside };
-    const to = { x: box.x - letter.w * 0.55, y: isAlone || (hasPath && shape.shares[brokerIndex] === 1) ? from.y : box.y + box.h / 2 + aside };
+    const to = {
+      x: box.x - letter.w * 0.55,
+      y: isAlone || (hasPath && shape.shares[brokerIndex] === 1) ? from.y : box.y + box.h / 2 + aside,
+    };
     return mixPoint(from, to, progress);
   };
   return { isTall, font, heading, service, ledger, path, slot, slotAt, wayTo, letter, brokers };
@@ -158,7 +163,7 @@ export function layoutIn(whole: Box, shape: Shape): Layout {
  */
 function brokersIn(column: Box, shape: Shape, room: number, gap: number, isLeaderFirst: boolean): BrokerLayout[] {
   const { shares } = shape;
-  const weights = shares.map((share) => mix(1, leaderWeight, share));
+  const weights = shares.map((share) => mix(1, shape.hasPath ? leaderWeight + 1 - room : leaderWeight, share));
   const total = weights.reduce((sum, weight) => sum + weight, 0);
   const heights = weights.map((weight) => ((column.h - gap * (shares.length - 1)) * weight) / total);
   /** 1 when `other` stands above, 0 when below, and in between while they change places. */

@@ -27,7 +27,7 @@ export function pathLayoutIn({ x, y, w, h }: Box, font: number, isTall: boolean)
   const databaseW = w * (isTall ? 0.36 : 0.15);
   const linkW = font * (isTall ? 1.6 : 2);
   const serviceX = x + databaseW + linkW;
-  const serviceW = isTall ? w - databaseW - linkW : w * 0.2;
+  const serviceW = isTall ? w - databaseW - linkW : Math.max(w * 0.2, font * 11);
   const topH = isTall ? font * 7.6 : h * 0.54;
   const bottomH = isTall ? font * 5.6 : h * 0.36;
   const bottomY = y + h - bottomH;

@@ -6,7 +6,15 @@ import { moneyOf } from './service.ts';
 import type { Sprite } from './sprite.ts';
 import { at, deliveryMs, ease } from './timeline.ts';
 
-const nothing: PathCounts = { accepted: 0, inOutbox: 0, inKafka: 0, recognised: 0, delivered: 0, skipped: 0, isLedgerUp: true };
+const nothing: PathCounts = {
+  accepted: 0,
+  inOutbox: 0,
+  inKafka: 0,
+  recognised: 0,
+  delivered: 0,
+  skipped: 0,
+  isLedgerUp: true,
+};
 
 /** What the stage shows at a time, in numbers. The counters above it are these, so they cannot run ahead. */
 export function countsAt(trace: Trace, ms: number): PathCounts & { readonly booked: number; readonly taken: number } {
@@ -25,7 +33,16 @@ export function paintPath(painting: Painting, path: PathLayout): Sprite[] {
   const small = Math.max(14, font * 0.8);
   /** Below a database's lid. */
   const top = font * (isTall ? 1 : 1.5);
-  const line = (key: string, looks: string, text: string, { x, w }: Box, y: number, fontPx: number): Sprite => ({ key, looks, text, x, y, w, h: fontPx * 1.2, fontPx });
+  const line = (key: string, looks: string, text: string, { x, w }: Box, y: number, fontPx: number): Sprite => ({
+    key,
+    looks,
+    text,
+    x,
+    y,
+    w,
+    h: fontPx * 1.2,
+    fontPx,
+  });
   const database = (key: string, box: Box, holds: string): Sprite[] => [
     { key, looks: 'card database', ...box },
     line(`${key} name`, 'heading', 'Postgres', box, box.y + top, font),
@@ -50,12 +67,26 @@ export function paintPath(painting: Painting, path: PathLayout): Sprite[] {
       target: { on: 'ledger' },
       label: 'Open the ledger',
     },
-    line('ledger name', isLedgerUp ? 'heading' : 'heading wrong', isLedgerUp ? 'Ledger' : 'Ledger is down', consumer, middle - font * 0.6 - small * 1.2, font),
+    line(
+      'ledger name',
+      isLedgerUp ? 'heading' : 'heading wrong',
+      isLedgerUp ? 'Ledger' : 'Ledger is down',
+      consumer,
+      middle - font * 0.6 - small * 1.2,
+      font,
+    ),
     line('ledger skips', 'soft', 'skips duplicates,', consumer, middle + font * 0.6 - small * 1.2, small),
     line('ledger books', 'soft', 'charges and books', consumer, middle + font * 0.6, small),
     ...database('books', books, 'entries and keys'),
-    { key: 'taken', looks: 'money', ...total, text: money, fontPx: Math.min(44, total.h * 0.9, (total.w * 1.6) / money.length) },
+    {
+      key: 'taken',
+      looks: 'money',
+      ...total,
+      text: money,
+      fontPx: Math.min(44, total.h * 0.9, (total.w * 1.6) / money.length),
+    },
     ...(['relay', 'delivery', 'booking'] as const).map((name) => arrow(name, path[name])),
+    ...paintLanes(painting, path),
     ...paintDeliveries(painting, path),
   ];
 }
@@ -73,10 +104,28 @@ function paintRows(count: number, box: Box, fontPx: number): Sprite[] {
   });
 }
 
+/** The ways of requests and of acknowledgements. */
+function paintLanes({ layout }: Painting, { service, kafka }: PathLayout): Sprite[] {
+  return (['request', 'reply'] as const).map((kind) => {
+    const { x, y } = layout.wayTo(0, kind, 0);
+    const near = layout.isTall ? { x, y: service.y + service.h } : { x: service.x + service.w, y };
+    const far = layout.isTall ? { x, y: kafka.y } : { x: kafka.x, y };
+    return arrow(kind, kind === 'request' ? { from: near, to: far } : { from: far, to: near });
+  });
+}
+
 function arrow(name: string, { from, to }: Link): Sprite {
   const w = Math.hypot(to.x - from.x, to.y - from.y) - 6;
   const turnDeg = (Math.atan2(to.y - from.y, to.x - from.x) * 180) / Math.PI;
-  return { key: `arrow ${name}`, looks: 'arrow', x: (from.x + to.x - w) / 2, y: (from.y + to.y) / 2 - 6, w, h: 12, turnDeg };
+  return {
+    key: `arrow ${name}`,
+    looks: 'arrow',
+    x: (from.x + to.x - w) / 2,
+    y: (from.y + to.y) / 2 - 6,
+    w,
+    h: 12,
+    turnDeg,
+  };
 }
 
 /** Records on their way from Kafka to the ledger. */

@@ -25,9 +25,9 @@ export function leaderShare({ leaders, trace }: Timeline, brokerId: number, ms: 
 export function pictureAt(timeline: Timeline, ms: number, layout: Layout, view: View): Sprite[] {
   const painting = paintingOf(timeline, ms, layout, view);
   return [
-    ...paintWires(painting),
+    ...(layout.path === null ? paintWires(painting) : paintPath(painting, layout.path)),
     ...paintService(painting),
-    ...(layout.path === null ? paintLedger(painting) : paintPath(painting, layout.path)),
+    ...paintLedger(painting),
     ...paintBrokers(painting),
     ...paintCaptions(painting),
     ...paintFlights(painting),

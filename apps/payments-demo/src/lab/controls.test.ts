@@ -9,7 +9,7 @@ describe.each(controls)('“$label”', ({ label, expect: explain }) => {
     const text = explain(watchableTimes);
     expect(wordsOf(label)).toBeLessThanOrEqual(4);
     expect(wordsOf(text), text).toBeLessThanOrEqual(20);
-    expect(text).not.toMatch(/partition|acknowledge|timeout|offset|sequence|epoch|idempot|producer|consumer|Kafka/i);
+    expect(text).not.toMatch(/partition|timeout|offset|epoch|idempot|consumer|Kafka|\brepl(y|ies)\b/i);
   });
 });
 

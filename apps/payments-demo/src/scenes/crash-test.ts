@@ -19,7 +19,8 @@ interface Effects {
 }
 
 const order = { from: 'account-13', to: 'account-1', amountMinor: 2_000, currency: 'EUR' } as const;
-const newCluster = (): MemoryCluster => createMemoryCluster({ brokers: 3, topics: { [paymentsTopic]: { partitions: 1 } } });
+const newCluster = (): MemoryCluster =>
+  createMemoryCluster({ brokers: 3, topics: { [paymentsTopic]: { partitions: 1 } } });
 
 /** Puts a payment system through three crashes, one for each payment. Both systems use one database, which is slow to start. */
 export class CrashTest implements AsyncDisposable {
@@ -61,7 +62,10 @@ export class CrashTest implements AsyncDisposable {
     });
     try {
       await this.#crash(system, cluster, () =>
-        until(async () => (await system.outboxBacklog()) === 0 && isConsumed(cluster) && isConsumed(cluster, 'notifications')),
+        until(
+          async () =>
+            (await system.outboxBacklog()) === 0 && isConsumed(cluster) && isConsumed(cluster, 'notifications'),
+        ),
       );
       return { effects: await this.#showEffects('With sendonce', cluster), books: await system.reconcile() };
     } finally {
@@ -74,7 +78,11 @@ export class CrashTest implements AsyncDisposable {
   }
 
   /** @param settled Resolves when the system has nothing left to do. */
-  async #crash(system: PlainSystem | PaymentSystem, cluster: MemoryCluster, settled: () => Promise<void>): Promise<void> {
+  async #crash(
+    system: PlainSystem | PaymentSystem,
+    cluster: MemoryCluster,
+    settled: () => Promise<void>,
+  ): Promise<void> {
     this.#narration.event('payment 1: the service crashes after its commit, before Kafka has the event');
     cluster.faults.loseRequest({ topic: paymentsTopic });
     // Without an outbox, the send fails with the crash.
@@ -119,7 +127,9 @@ export class CrashTest implements AsyncDisposable {
 
 /** Whether the group has committed the end of the log. */
 function isConsumed(cluster: MemoryCluster, groupId = 'ledger'): boolean {
-  return Number(cluster.committedOffset(groupId, paymentsTopic, 0) ?? 0) === cluster.partition(paymentsTopic, 0).logEndOffset;
+  return (
+    Number(cluster.committedOffset(groupId, paymentsTopic, 0) ?? 0) === cluster.partition(paymentsTopic, 0).logEndOffset
+  );
 }
 
 async function until(holds: () => boolean | Promise<boolean>): Promise<void> {

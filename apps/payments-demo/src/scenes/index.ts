@@ -17,7 +17,9 @@ const story: readonly Scene[] = [
     ...lostAcknowledgement,
     chapter: { number: 2, title: 'The idempotent producer' },
     play(stage) {
-      stage.say('One step of the path: the service sends payments to a Kafka broker, which acknowledges (“ack”) what it has stored.');
+      stage.say(
+        'One step of the path: the service sends payments to a Kafka broker, which acknowledges (“ack”) what it has stored.',
+      );
       return lostAcknowledgement.play(stage);
     },
   },

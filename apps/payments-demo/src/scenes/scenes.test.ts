@@ -113,8 +113,10 @@ describe.each(scenes.map(({ title }, index) => ({ title, index, number: index + 
 
 it('the producer’s story uses Kafka’s terms, and names no colour', async () => {
   const scripts = await Promise.all(scenes.slice(0, storyLength).map((scene) => asWritten(scene, 2026)));
-  const shown = scripts.flat().flatMap((item) => (item.type === 'picture' ? item.rows : item.type === 'say' ? [item] : []));
-  const text = shown.map((each) => each.text).join('\n');
+  const text = scripts
+    .flat()
+    .flatMap((item) => (item.type === 'picture' ? item.rows.map((row) => row.text) : 'text' in item ? item.text : []))
+    .join('\n');
   for (const term of ['producer id', 'sequence number', 'offset', 'producer state', 'leader', 'acknowledgement'])
     expect(text).toContain(term);
   expect(text).not.toMatch(/notebook|crown|♛|\byes\b|green/i);

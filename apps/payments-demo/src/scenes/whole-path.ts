@@ -19,9 +19,15 @@ export const wholePath: Scene = {
     const { CrashTest } = await import('./crash-test.ts');
     await using test = await CrashTest.open(stage);
 
-    stage.say('First the usual code. The service commits, then sends. The ledger charges, books, then commits its offset.');
+    stage.say(
+      'First the usual code. The service commits, then sends. The ledger charges, books, then commits its offset.',
+    );
     const without = await test.withoutSendonce();
-    stage.checkEqual('payment 1 is committed, but its event is lost', without[0], { events: 0, charges: 0, bookings: 0 });
+    stage.checkEqual('payment 1 is committed, but its event is lost', without[0], {
+      events: 0,
+      charges: 0,
+      bookings: 0,
+    });
     stage.checkEqual('payment 2 is charged twice', without[1], { events: 1, charges: 2, bookings: 1 });
     stage.checkEqual('payment 3 is charged twice and booked twice', without[2], { events: 1, charges: 2, bookings: 2 });
 
@@ -29,8 +35,16 @@ export const wholePath: Scene = {
     const { effects, books } = await test.withSendonce(stage.hooks.producer);
     const once = { events: 1, charges: 1, bookings: 1 };
     stage.checkEqual('payment 1 arrives: its event was committed with it, in the outbox', effects[0], once);
-    stage.checkEqual('payment 2 is charged once: call() repeated the request with the same idempotency key', effects[1], once);
-    stage.checkEqual('payment 3 is booked once: its key was committed with the booking, so the duplicate is skipped', effects[2], once);
+    stage.checkEqual(
+      'payment 2 is charged once: call() repeated the request with the same idempotency key',
+      effects[1],
+      once,
+    );
+    stage.checkEqual(
+      'payment 3 is booked once: its key was committed with the booking, so the duplicate is skipped',
+      effects[2],
+      once,
+    );
     const { accepted, notified, isBalanced, differences } = books;
     stage.checkEqual(
       'the books agree, and each payer got one email',

@@ -206,7 +206,18 @@ describe('the live stage', () => {
     await waitsInOutbox;
     expect(await rest()).toEqual([accepted + 1, 0, stored + 1, duplicates + 1, booked + 1]);
 
-    for (const caption of [/^producer id \d+$/, 'batches in flight', 'producer state', 'sequence', 'offset', 'follower', 'outbox', 'entries and keys', /^Kafka$/, /^Ledger$/])
+    for (const caption of [
+      /^producer id \d+$/,
+      'batches in flight',
+      'producer state',
+      'sequence',
+      'offset',
+      'follower',
+      'outbox',
+      'entries and keys',
+      /^Kafka$/,
+      /^Ledger$/,
+    ])
       await page.locator('.sprite').filter({ hasText: caption }).first().waitFor();
     expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
   });
@@ -215,7 +226,11 @@ describe('the live stage', () => {
     const page = await opened();
     await page.getByRole('heading', { name: 'sendonce' }).waitFor();
     const { applied } = await settledBooks(shown.system);
-    await page.locator('#path b').last().filter({ hasText: new RegExp(`^${applied}$`) }).waitFor();
+    await page
+      .locator('#path b')
+      .last()
+      .filter({ hasText: new RegExp(`^${applied}$`) })
+      .waitFor();
     // What the total holds beyond €20 for each payment, in every frame until three more are booked.
     const rests = page.evaluate(async (until) => {
       const seen = new Set<number>();

@@ -48,7 +48,9 @@ it('a lost reply, a killed and a frozen broker on a real Kafka: each payment is 
   await lab.press('lose-reply');
   const afterLoss = await driver.settledAt(2);
   expect(timelineLines(afterLoss)).toContainEqual(
-    expect.stringMatching(/no response in time → same sequence numbers sent again, to broker A → acknowledged: stored once/),
+    expect.stringMatching(
+      /no response in time → same sequence numbers sent again, to broker A → acknowledged: stored once/,
+    ),
   );
 
   await lab.press('kill-leader');

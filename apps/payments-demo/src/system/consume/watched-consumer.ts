@@ -74,19 +74,24 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
 
   /** Resolves when it has crashed, at the next record. */
   async crash(point: CrashPoint = 'after-commit'): Promise<void> {
-    if (this.state === 'running') [this.state, this.#crashPoint, this.#crash] = ['crash-pending', point, Promise.withResolvers()];
+    if (this.state === 'running')
+      [this.state, this.#crashPoint, this.#crash] = ['crash-pending', point, Promise.withResolvers()];
     if (this.state === 'crash-pending') await this.#crash.promise;
   }
 
   /** A `call` whose response dies with the consumer, if that crash is pending. */
   #crashing(call: Call, position: RecordPosition): Call {
     return (name, work, options) =>
-      call(name, async (request) => {
-        const result = await work(request);
-        if (!this.#crashesAt('after-call', position)) return result;
-        if (!request.signal.aborted) await once(request.signal, 'abort');
-        throw request.signal.reason;
-      }, options);
+      call(
+        name,
+        async (request) => {
+          const result = await work(request);
+          if (!this.#crashesAt('after-call', position)) return result;
+          if (!request.signal.aborted) await once(request.signal, 'abort');
+          throw request.signal.reason;
+        },
+        options,
+      );
   }
 
   /** The message's effect, if any, is committed, and its offset not yet. */
