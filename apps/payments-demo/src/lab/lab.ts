@@ -100,11 +100,14 @@ export class Lab {
       onChange: () => this.#notify(),
     });
     this.#outbox = new OutboxGauge(system.outboxBacklog, () => this.#notify());
-    events.on('payment-accepted', ({ replayed }) => replayed || this.#outbox.add(1));
-    events.on('payment-stored', () => this.#outbox.add(-1));
     for (const name of eventNames) {
-      events.on(name, changed);
-      this.#stops.push(() => events.off(name, changed));
+      const listener = (event: object): void => {
+        if (name === 'payment-accepted' && 'replayed' in event && !event.replayed) this.#outbox.add(1);
+        if (name === 'payment-stored') this.#outbox.add(-1);
+        changed();
+      };
+      events.on(name, listener);
+      this.#stops.push(() => events.off(name, listener));
     }
     // Consumers fetch all the time, also when nothing happens.
     const onClusterEvent = ({ type }: ClusterEvent): void => (type === 'request-sent' ? undefined : changed());
