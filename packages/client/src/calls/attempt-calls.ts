@@ -1,7 +1,6 @@
 import { setMaxListeners } from 'node:events';
-import { setTimeout as delay } from 'node:timers/promises';
 import { UnprocessableError } from '@sendonce/consumer';
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
 import { callback, duration, fail, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import type { CallRecords } from '@sendonce/postgres';
 import type { CallContext, TraceCall } from '../model/call.ts';
@@ -15,6 +14,7 @@ export interface AttemptParts {
   /** `null` without Postgres. */
   readonly records: CallRecords | null;
   readonly trace: TraceCall | undefined;
+  readonly runtime: Runtime;
   keyOf(name: string): string;
 }
 
@@ -125,13 +125,14 @@ export class AttemptCalls {
   /** Waits for the function even after its signal has aborted: many SDKs take none, and a late result is still worth recording. */
   async #invoke(call: OneCall): Promise<string | null> {
     const { name, work, timeoutMs } = call;
-    const { abandoned } = this.#parts.host;
+    const { host, runtime } = this.#parts;
+    const { abandoned } = host;
     if (abandoned.aborted) this.#interrupt(call, abandoned.reason);
     const idempotencyKey = this.#parts.keyOf(name);
     const controller = new AbortController();
     const { signal } = controller;
     const abandon = (): void => controller.abort(abandoned.reason);
-    const timer = setTimeout(() => controller.abort(timedOut(name, timeoutMs)), timeoutMs);
+    const timer = runtime.schedule(timeoutMs, () => controller.abort(timedOut(name, timeoutMs)));
     abandoned.addEventListener('abort', abandon);
     let result: unknown;
     try {
@@ -143,7 +144,7 @@ export class AttemptCalls {
       if (isRetriable(error)) this.#retriable.set(error, name);
       throw error;
     } finally {
-      clearTimeout(timer);
+      runtime.cancel(timer);
       abandoned.removeEventListener('abort', abandon);
     }
     return encodeResult(name, result);
@@ -160,9 +161,23 @@ export class AttemptCalls {
       } catch (error) {
         if (abandoned.aborted) this.#interrupt(call, error);
         call.description = `${description} (${reasonOf(error)})`;
-        await delay(backoffMs, undefined, { signal: abandoned }).catch(() => {});
+        await this.#pause(backoffMs);
       }
     }
+  }
+
+  /** Ends early when the partition is abandoned. */
+  #pause(delayMs: number): Promise<void> {
+    const { host, runtime } = this.#parts;
+    return new Promise((resolve) => {
+      const end = (): void => {
+        runtime.cancel(timer);
+        host.abandoned.removeEventListener('abort', end);
+        resolve();
+      };
+      const timer = runtime.schedule(delayMs, end);
+      host.abandoned.addEventListener('abort', end);
+    });
   }
 
   #interrupt({ name }: OneCall, cause: unknown): never {

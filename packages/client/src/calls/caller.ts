@@ -1,6 +1,6 @@
 import { UnprocessableError } from '@sendonce/consumer';
 import { callKeyReader } from '@sendonce/consumer-dedup/internal';
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
 import { type HandlerCall, handlerCalls } from '@sendonce/postgres';
 import type { TraceCall } from '../model/call.ts';
 import type { Log } from '../model/log.ts';
@@ -13,6 +13,8 @@ interface CallerParts {
   readonly isDeduplicated: boolean;
   readonly trace: TraceCall | undefined;
   readonly log: Log;
+  /** The consumer's. */
+  readonly runtime: Runtime;
 }
 
 /** Gives one consumer's handlers their `call`. */
@@ -56,7 +58,8 @@ export class Caller {
     const records = claim?.callRecords() ?? null;
     if (records === null) this.#warnOfNoRecords();
     const keyOf = (name: string): string => claim?.callKey(name) ?? this.#unclaimedKey(host, name);
-    return new AttemptCalls({ host, records, keyOf, trace: this.#parts.trace });
+    const { trace, runtime } = this.#parts;
+    return new AttemptCalls({ host, records, keyOf, trace, runtime });
   }
 
   #unclaimedKey({ message, position }: CallHost, name: string): string {

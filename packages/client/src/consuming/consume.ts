@@ -15,6 +15,7 @@ import {
   type DedupStore,
   StoreUnavailableError,
 } from '@sendonce/consumer-dedup';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
 import { Caller } from '../calls/caller.ts';
@@ -68,6 +69,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     groupId: options.groupId,
     isDeduplicated: store !== null,
     trace: telemetry?.traceCall,
+    runtime: options.runtime ?? platformRuntime,
     log,
   });
   // What the consumer would refuse, such as a generator, reaches it unwrapped.
