@@ -8,6 +8,12 @@ export interface PathEvidence {
   readonly bookings: readonly string[];
   readonly payouts: readonly string[];
   readonly deadLetters: readonly string[];
+  /** The orders that the provider has charged; `null` if the ledger makes no calls. */
+  readonly charges: readonly string[] | null;
+  /** The shop's reminders that must have an effect. */
+  readonly reminders: readonly string[];
+  /** When each delayed event was first stored in Kafka, and the earliest time at which it may be. */
+  readonly delayed: readonly { readonly event: string; readonly storedMs: number; readonly dueMs: number }[];
 }
 
 /** The payouts that an order must cause. The last two are equal, so that only their number distinguishes them. */
@@ -15,12 +21,21 @@ export function payoutsOf(order: string): string[] {
   return [`${order} amount`, `${order} fee`, `${order} fee`];
 }
 
-/** Events keep their order, each order is booked once, and each of its payouts is made once. */
-export function auditPath({ orders, deliveries, bookings, payouts, deadLetters }: PathEvidence): string[] {
+/** The delayed payouts that an order must cause. */
+export function interestOf(order: string): string[] {
+  return /[037]$/.test(order) ? [`${order} interest`] : [];
+}
+
+/** Events keep their order and their time, each order is charged and booked once, and each payout is made once. */
+export function auditPath(evidence: PathEvidence): string[] {
+  const { orders, deliveries, bookings, payouts, deadLetters, charges, reminders, delayed } = evidence;
+  const caused = [...orders].flatMap((order) => [...payoutsOf(order), ...interestOf(order)]);
   return [
     ...overtaken(deliveries),
     ...differences('booking', [...orders], bookings),
-    ...differences('payout', [...orders].flatMap(payoutsOf), payouts),
+    ...differences('payout', [...caused, ...reminders], payouts),
+    ...(charges === null ? [] : differences('charge', [...orders], charges)),
+    ...delayed.flatMap(({ event, storedMs, dueMs }) => (storedMs < dueMs ? [`early: ${event}, by ${dueMs - storedMs} ms`] : [])),
     ...deadLetters.map((letter) => `dead-lettered: ${letter}`),
   ];
 }

@@ -9,6 +9,8 @@ export interface BrokenPath {
 }
 
 const handlerCall = 'consumer-dedup/src/run/handler-call.ts';
+const attemptCalls = 'client/src/calls/attempt-calls.ts';
+const delayedWrites = 'outbox/src/postgres/delayed-writes.ts';
 
 export const brokenPaths: readonly BrokenPath[] = [
   {
@@ -73,5 +75,25 @@ export const brokenPaths: readonly BrokenPath[] = [
     patches: [
       { file: 'outbox/src/postgres/table.ts', find: '(a, b) => a.id - b.id', replace: '(a, b) => b.id - a.id' },
     ],
+  },
+  {
+    name: 'a call gets a random key',
+    finding: /^repeated charge/,
+    patches: [{ file: attemptCalls, find: 'this.#parts.keyOf(name)', replace: 'crypto.randomUUID()' }],
+  },
+  {
+    name: 'a call ignores its recorded result',
+    finding: /^repeated call/,
+    patches: [{ file: attemptCalls, find: 'found.has(call.name)', replace: 'false' }],
+  },
+  {
+    name: 'a delay loses its whole seconds',
+    finding: /^early/,
+    patches: [{ file: delayedWrites, find: 'COALESCE(delay, epoch) / 1000', replace: '0' }],
+  },
+  {
+    name: 'cancel reports success for an event that has left',
+    finding: /^unexpected payout: reminder/,
+    patches: [{ file: delayedWrites, find: "WHEN EXISTS (TABLE removed) THEN", replace: 'WHEN true THEN' }],
   },
 ];

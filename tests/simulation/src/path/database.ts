@@ -24,7 +24,8 @@ export class ServiceDatabase {
   async create(): Promise<void> {
     const { schema } = this;
     await this.#db.exec(`DROP SCHEMA IF EXISTS ${schema}, ${schema}_standby CASCADE;
-      CREATE SCHEMA ${schema}; CREATE SCHEMA ${schema}_standby; CREATE TABLE ${schema}.effects (effect text NOT NULL)`);
+      CREATE SCHEMA ${schema}; CREATE SCHEMA ${schema}_standby; CREATE TABLE ${schema}.effects (effect text NOT NULL);
+      CREATE TABLE ${schema}.notes (position serial, note jsonb NOT NULL)`);
   }
 
   async transaction(work: (transaction: Transaction) => Promise<unknown>): Promise<unknown> {
@@ -49,6 +50,21 @@ export class ServiceDatabase {
 
   async effects(): Promise<string[]> {
     const { rows } = await this.#db.query<{ effect: string }>(`TABLE ${this.schema}.effects`);
+    return rows.map(({ effect }) => effect);
+  }
+
+  /** What the application has noted in its transactions, oldest first. */
+  async notes<Note>(): Promise<Note[]> {
+    const { rows } = await this.#db.query<{ note: Note }>(`SELECT note FROM ${this.schema}.notes ORDER BY position`);
+    return rows.map(({ note }) => note);
+  }
+
+  /** The effects that the standby has, and the results of calls. */
+  async replicated(): Promise<string[]> {
+    const standby = `${this.schema}_standby`;
+    const { rows } = await this.#db.query<{ effect: string }>(
+      `TABLE ${standby}.effects UNION SELECT result::json #>> '{}' FROM ${standby}.sendonce_dedup_v7_calls`,
+    );
     return rows.map(({ effect }) => effect);
   }
 

@@ -1,17 +1,31 @@
 import type { ConsumerMessage, OutgoingEvent, TransactionContext } from '@sendonce/client';
-import { payoutsOf } from './audit.ts';
+import { interestOf, payoutsOf } from './audit.ts';
+import { noteDue, type PathWorld } from './world.ts';
+
+export type Publishing = Pick<TransactionContext, 'client' | 'publish'>;
+
+const interestDelayMs = 1_500;
 
 /** Publishes an event in a savepoint and rolls that back. The audit reports it if it has an effect. */
-export async function publishAndUndo({ client, publish }: TransactionContext, event: OutgoingEvent): Promise<void> {
+export async function publishAndUndo({ client, publish }: Publishing, event: OutgoingEvent): Promise<void> {
   await client.query('SAVEPOINT draft');
   await publish({ ...event, value: `draft of ${event.value}` });
   await client.query('ROLLBACK TO SAVEPOINT draft');
 }
 
 /** The ledger's events. They depend on the order alone, since a repeat must publish the same. */
-export async function publishPayouts({ key, value }: ConsumerMessage, context: TransactionContext): Promise<void> {
+export async function publishPayouts(
+  world: PathWorld,
+  { key, value }: ConsumerMessage,
+  context: Publishing,
+): Promise<void> {
   const order = String(value);
-  const [first, ...rest] = payoutsOf(order).map((payout) => ({ topic: 'payouts', key, value: payout }));
+  const eventOf = (payout: string): OutgoingEvent => ({ topic: 'payouts', key, value: payout });
+  for (const interest of interestOf(order)) {
+    noteDue(world, interest, interestDelayMs);
+    await context.publish({ ...eventOf(interest), delayMs: interestDelayMs });
+  }
+  const [first, ...rest] = payoutsOf(order).map(eventOf);
   await context.publish(first!);
   if (/[16]$/.test(order)) await publishAndUndo(context, first!);
   await context.publish(rest);

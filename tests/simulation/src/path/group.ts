@@ -1,7 +1,9 @@
-import type { Client, Consumer, ConsumerMessage, Publish, SqlClient, TransactionContext } from '@sendonce/client';
+import type { Call, Client, Consumer, ConsumerMessage, Publish, SqlClient } from '@sendonce/client';
 import { type LeaseStore, memoryStore } from '@sendonce/consumer-dedup';
 import type { ServiceDatabase } from './database.ts';
+import type { Publishing } from './events.ts';
 import type { ServicePlan } from './plan.ts';
+import type { Provider } from './provider.ts';
 import type { PathWorld } from './world.ts';
 
 export interface GroupOptions {
@@ -9,7 +11,9 @@ export interface GroupOptions {
   readonly topic: string;
   readonly database: ServiceDatabase;
   /** Publishes the events that follow from a message. */
-  publishFor?(message: ConsumerMessage, context: TransactionContext): Promise<void>;
+  publishFor?(world: PathWorld, message: ConsumerMessage, context: Publishing): Promise<void>;
+  /** Charges each message first. */
+  readonly provider?: Provider | undefined;
 }
 
 interface Context {
@@ -35,9 +39,9 @@ export class Group {
 
   readonly join = (client: Client, nth: number): Promise<Consumer> => {
     const { runtime, rng, coverage } = this.#world;
-    const { plan, topic, database } = this.#options;
+    const { plan, topic, database, provider } = this.#options;
     const groupId = database.schema;
-    const picked = rng.pick(plan.mode === 'offsets' ? ['single', 'batches'] : ['single', 'batches', 'concurrent']);
+    const picked = rng.pick(['single', provider ? 'single' : 'batches', ...(plan.mode === 'offsets' ? [] : ['concurrent'])]);
     const style = picked === 'single' && plan.mode !== 'leases' && nth % 2 === 0 ? 'shared' : picked;
     coverage.add(`instances: ${style}`);
     const options = {
@@ -49,7 +53,12 @@ export class Group {
             handleBatch: (messages: readonly ConsumerMessage[], context: Context) =>
               this.#handle(messages, context, true),
           }
-        : { handle: (message: ConsumerMessage, context: Context) => this.#handle([message], context, false) }),
+        : {
+            handle: async (message: ConsumerMessage, context: Context & { readonly call: Call }) => {
+              await provider?.charge(String(message.value), context.call, client);
+              await this.#handle([message], context, false);
+            },
+          }),
       ...(style === 'concurrent' && { concurrency: 3 }),
       ...(style === 'shared' && { messagesPerTransaction: 5 }),
       retryDelaysMs: [200, 1_000],
@@ -78,11 +87,11 @@ export class Group {
     const condition = isLeased ? `WHERE $1 NOT IN (TABLE ${database.schema}.effects)` : '';
     const write = async (client: SqlClient): Promise<void> => {
       for (const message of messages) {
+        const options = { ...(isBatch && { message }), ...(isLeased && { transaction: client }) };
+        await publishFor?.(this.#world, message, { client, publish: (events) => context.publish(events, options) });
         await client.query(`INSERT INTO ${database.schema}.effects SELECT $1::text ${condition}`, [
           String(message.value),
         ]);
-        const options = { ...(isBatch && { message }), ...(isLeased && { transaction: client }) };
-        await publishFor?.(message, { client, publish: (events) => context.publish(events, options) });
       }
     };
     await (context.client === undefined ? database.reliableTransaction(write) : write(context.client));

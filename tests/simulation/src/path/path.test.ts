@@ -11,13 +11,15 @@ test('each event has one effect along the whole path, through retry topics and d
       ...['single', 'shared', 'batches', 'concurrent'].map((style) => `instances: ${style}`),
       ...['transactions of the client', 'transactions of the application'].map((each) => `shop: ${each}`),
       ...['savepoint', 'rollback', 'deployments'].map((each) => `shop: ${each}`),
+      ...['recorded', 'failed', 'timed out', 'killed'].map((each) => `calls: ${each}`),
+      ...['cancelled', 'postponed', 'too late'].map((each) => `reminders: ${each}`),
       'handler calls in retry topics',
       'bank: duplicate',
     ]),
   );
 }, 300_000);
 
-test('the audit reports lost, repeated, unexpected, reordered and dead-lettered events', () => {
+test('the audit reports lost, repeated, unexpected, reordered, early and dead-lettered events', () => {
   const deliveries = (series: string, ...events: string[]) => events.map((event) => ({ series, event }));
   const evidence = {
     orders: new Set(['a']),
@@ -25,6 +27,9 @@ test('the audit reports lost, repeated, unexpected, reordered and dead-lettered 
     bookings: ['a'],
     payouts: payoutsOf('a'),
     deadLetters: [],
+    charges: ['a'],
+    reminders: [],
+    delayed: [{ event: 'd', storedMs: 5, dueMs: 5 }],
   };
   expect(auditPath(evidence)).toEqual([]);
   expect(
@@ -34,12 +39,18 @@ test('the audit reports lost, repeated, unexpected, reordered and dead-lettered 
       bookings: ['a', 'a', 'b'],
       payouts: ['a amount', 'a fee'],
       deadLetters: ['c'],
+      charges: ['a', 'a'],
+      reminders: ['r'],
+      delayed: [{ event: 'd', storedMs: 4, dueMs: 5 }],
     }),
   ).toEqual([
     'reordered: a after b',
     'repeated booking: a, 2 of 1',
     'unexpected booking: b, 1 of 0',
     'lost payout: a fee, 1 of 2',
+    'lost payout: r, 0 of 1',
+    'repeated charge: a, 2 of 1',
+    'early: d, by 1 ms',
     'dead-lettered: c',
   ]);
 });

@@ -23,6 +23,8 @@ export interface PathPlan {
   /** Whether producers have an `idempotencyKey` function, which reads the record key. */
   readonly hasKeyFunction: boolean;
   readonly shopInstances: number;
+  /** Whether the ledger charges orders through `call`, which rules out batches. */
+  readonly hasCalls: boolean;
   readonly ledger: ServicePlan;
   readonly bank: ServicePlan;
 }
@@ -38,11 +40,12 @@ export function planPath(seed: number): PathPlan {
   });
   return {
     partitions: rng.int(1, 3),
-    orders: rng.int(10, 16),
-    keylessShare: rng.pick([0, 0.5, 0.8]),
+    orders: rng.int(8, 14),
+    keylessShare: rng.pick([0, 0.3, 0.6]),
     hasKeyFunction: rng.chance(0.7),
     ledger: service(['offsets', 'offsets', 'keys', 'leases']),
     bank: service(['offsets', 'keys']),
     shopInstances: rng.int(1, 2),
+    hasCalls: rng.chance(0.7),
   };
 }

@@ -8,6 +8,8 @@ import { ServiceDatabase, useVirtualClock } from './database.ts';
 import { publishPayouts } from './events.ts';
 import { failureTopicsOf, Group } from './group.ts';
 import { type DedupMode, planPath } from './plan.ts';
+import { Provider } from './provider.ts';
+import { Reminders } from './reminders.ts';
 import { Service } from './service.ts';
 import { placeOrders } from './shop.ts';
 import { type PathWorld, sleep } from './world.ts';
@@ -35,7 +37,7 @@ export async function runPathSeed(db: PGlite, seed: number): Promise<PathResult>
   const topics = ['orders', 'payouts', ...groups.flatMap(failureTopicsOf)];
   const cluster = createMemoryCluster({
     runtime: runtime.fork('cluster'),
-    topics: Object.fromEntries(topics.map((topic) => [topic, { partitions: plan.partitions }])),
+    topics: Object.fromEntries(topics.map((topic) => [topic, { partitions: plan.partitions, timestampType: 'LogAppendTime' as const }])),
     latencyMs: { minMs: 0, maxMs: 5 },
   });
   const chance = runtime.fork('dice');
@@ -43,7 +45,8 @@ export async function runPathSeed(db: PGlite, seed: number): Promise<PathResult>
   const coverage = new Coverage();
   coverage.add(`ledger: ${plan.ledger.mode}`);
   coverage.add(`ledger: ${plan.ledger.groupProtocol} protocol`);
-  const violations = await runtime.runUntilSettled(live({ plan, runtime, cluster, rng, coverage, activeAtMs: 0 }, db));
+  const world = { plan, runtime, cluster, rng, coverage, firstDueMs: new Map(), activeAtMs: 0 };
+  const violations = await runtime.runUntilSettled(live(world, db));
   return { violations, coverage };
 }
 
@@ -54,12 +57,14 @@ async function live(world: PathWorld, db: PGlite): Promise<string[]> {
     new ServiceDatabase(db, 'ledger', rng),
     new ServiceDatabase(db, 'bank', rng),
   ];
+  const provider = plan.hasCalls ? new Provider(world) : undefined;
+  const reminders = new Reminders(world, shopData);
   const shop = new Service(world, { database: shopData, instances: plan.shopInstances, publishesTo: 'orders' });
   const ledger = new Service(world, {
     database: ledgerData,
     instances: plan.ledger.instances,
     publishesTo: 'payouts',
-    consume: new Group(world, { plan: plan.ledger, topic: 'orders', database: ledgerData, publishFor: publishPayouts })
+    consume: new Group(world, { plan: plan.ledger, topic: 'orders', database: ledgerData, publishFor: publishPayouts, provider })
       .join,
   });
   const bank = new Service(world, {
@@ -75,13 +80,18 @@ async function live(world: PathWorld, db: PGlite): Promise<string[]> {
   for (const { database } of services) database.breakChance = 0.03;
 
   const faults = Promise.all([
-    disturb(world, shop),
-    disturb(world, ledger, plan.ledger.mode),
-    disturb(world, bank, plan.bank.mode),
+    disturb(world, shop, { reminders }),
+    disturb(world, ledger, { mode: plan.ledger.mode, provider }),
+    disturb(world, bank, { mode: plan.bank.mode }),
   ]);
-  const [keyless] = await Promise.all([placeOrders(world, shop, faults), faults]);
+  const [keyless] = await Promise.all([placeOrders(world, shop, reminders, faults), faults]);
 
-  const audit = (): Promise<string[]> => evidenceOf(world, keyless, shopData, ledgerData, bankData).then(auditPath);
+  const audit = async (): Promise<string[]> => {
+    const { violations, ...delays } = await reminders.evidence();
+    const rest = await evidenceOf(world, keyless, shopData, ledgerData, bankData);
+    const found = auditPath({ ...rest, ...delays, charges: provider?.charges ?? null });
+    return [...found, ...violations, ...(provider?.violations ?? [])];
+  };
   const isBusy = async (): Promise<boolean> =>
     runtime.monotonicMs() - world.activeAtMs < quietMs || (await audit()).some((each) => each.startsWith('lost'));
   const deadlineMs = runtime.monotonicMs() + catchUpMs;
@@ -96,7 +106,7 @@ async function evidenceOf(
   shop: ServiceDatabase,
   ledger: ServiceDatabase,
   bank: ServiceDatabase,
-): Promise<PathEvidence> {
+): Promise<Omit<PathEvidence, 'charges' | 'reminders' | 'delayed'>> {
   const valuesIn = (topic: string): string[] => cluster.records(topic).map(({ value }) => String(value));
   const committed = await shop.effects();
   const published = valuesIn('orders');
@@ -114,20 +124,34 @@ async function evidenceOf(
   };
 }
 
-/** Failovers and deployments, at random times. */
-async function disturb(world: PathWorld, service: Service, mode?: DedupMode): Promise<void> {
+interface Disturbed {
+  readonly mode?: DedupMode;
+  /** These must know what a fault excuses. */
+  readonly provider?: Provider | undefined;
+  readonly reminders?: Reminders;
+}
+
+/** Failovers, deployments and kills, at random times. */
+async function disturb(world: PathWorld, service: Service, { mode, provider, reminders }: Disturbed): Promise<void> {
   const { plan, rng, coverage, runtime } = world;
   const { database } = service;
   for (let count = 0; count < failovers; count++) {
     await sleep(world, rng.int(0, 500));
+    reminders?.noteReplication();
     await database.replicate();
+    for (let waits = 0; provider?.isBusy === false && waits < 20; waits++) await sleep(world, 100);
+    if (provider?.isBusy)
+      await (rng.chance(0.5) ? service.restartInstance() : service.killInstance((client) => provider.noteKill(client)));
     // Until there is something to lose, which the relay may then publish.
     const wanted = (await database.effects()).length + rng.int(1, 5);
     for (let waits = 0; waits < 12 && (await database.effects()).length < wanted; waits++) await sleep(world, 500);
     await sleep(world, rng.int(0, 1_500));
-    if (rng.chance(0.3)) await service.restartInstance();
+    if (!provider && rng.chance(0.3)) await service.restartInstance();
     if (mode === 'leases') continue;
+    const replicated = provider ? await database.replicated() : [];
     coverage.add(`${database.schema}: effects lost in failovers`, await database.failOver());
+    provider?.noteFailover(replicated);
+    reminders?.noteFailover();
     // The group reads its topic and two retry topics.
     if (mode === 'keys') await service.rewind(3 * plan.partitions);
     else if (rng.chance(0.3)) await service.restartInstance();

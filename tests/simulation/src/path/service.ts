@@ -48,6 +48,15 @@ export class Service {
     await this.start();
   }
 
+  /** Stops an instance without waiting for its handlers, which is as near to a crash as one process gets. */
+  async killInstance(note: (client: Client) => void): Promise<void> {
+    const { client, consumer } = this.#instances.shift()!;
+    note(client);
+    await consumer?.close({ timeoutMs: 0 });
+    await client.close();
+    await this.start();
+  }
+
   /** What an operator does after a failover, without stored offsets. */
   async rewind(partitions: number): Promise<void> {
     await this.close();

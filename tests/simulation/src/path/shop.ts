@@ -2,6 +2,7 @@ import type { TransactionContext } from '@sendonce/client';
 import { createProducer } from '@sendonce/producer-core';
 import { isConnectionLost } from './database.ts';
 import { publishAndUndo } from './events.ts';
+import type { Reminders } from './reminders.ts';
 import type { Service } from './service.ts';
 import { type PathWorld, quiet, sleep } from './world.ts';
 
@@ -10,7 +11,7 @@ const cancellation = new Error('The customer has cancelled.');
 const lateOrders = 2;
 
 /** Places the orders: through the shop, or from another system that sets no key. Resolves to those of the other system. */
-export async function placeOrders(world: PathWorld, shop: Service, faults: Promise<unknown>): Promise<string[]> {
+export async function placeOrders(world: PathWorld, shop: Service, reminders: Reminders, faults: Promise<unknown>): Promise<string[]> {
   const { plan, rng, cluster, runtime } = world;
   await using other = await createProducer({
     transport: cluster.transport(),
@@ -30,7 +31,7 @@ export async function placeOrders(world: PathWorld, shop: Service, faults: Promi
     if (!isLate && rng.chance(plan.keylessShare)) {
       await other.send(order);
       sent.push(order.value);
-    } else await placeInShop(world, shop, order);
+    } else await placeInShop(world, shop, reminders, order);
   }
   return sent;
 }
@@ -39,6 +40,7 @@ export async function placeOrders(world: PathWorld, shop: Service, faults: Promi
 async function placeInShop(
   { rng, coverage }: PathWorld,
   shop: Service,
+  reminders: Reminders,
   order: { readonly topic: string; readonly key: string; readonly value: string },
 ): Promise<void> {
   const { database } = shop;
@@ -49,6 +51,8 @@ async function placeInShop(
   const work = async (context: TransactionContext): Promise<void> => {
     await context.client.query(`INSERT INTO ${database.schema}.effects VALUES ($1)`, [order.value]);
     await context.publish(order);
+    await reminders.revise(context);
+    await reminders.schedule(context, order);
     if (course === 'savepoint') await publishAndUndo(context, order);
     if (course === 'rollback') throw cancellation;
   };
@@ -57,7 +61,11 @@ async function placeInShop(
     if (owner === 'client') await sendonce.transaction(work);
     else
       await database.transaction((transaction) =>
-        work({ client: transaction, publish: (events) => sendonce.publish(events, { transaction }) }),
+        work({
+ client: transaction,
+ publish: (events) => sendonce.publish(events, { transaction }),
+ cancel: (key) => sendonce.cancel(key, { transaction }),
+ }),
       );
   } catch (error) {
     if (error !== cancellation && !isConnectionLost(error)) throw error;

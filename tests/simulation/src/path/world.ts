@@ -11,6 +11,8 @@ export interface PathWorld {
   readonly cluster: MemoryCluster;
   readonly rng: Rng;
   readonly coverage: Coverage;
+  /** For each delayed event, the earliest time for which it was ever scheduled. */
+  readonly firstDueMs: Map<string, number>;
   /** When a handler last ran, or a fault last happened. */
   activeAtMs: number;
 }
@@ -19,4 +21,11 @@ export const quiet = { info(): void {}, warn(): void {} };
 
 export function sleep({ runtime }: PathWorld, delayMs: number): Promise<void> {
   return new Promise((resolve) => void runtime.schedule(delayMs, resolve));
+}
+
+/** Called before an event is scheduled. Returns its time. */
+export function noteDue({ runtime, firstDueMs }: PathWorld, event: string, delayMs: number): number {
+  const dueMs = runtime.wallClockMs() + delayMs;
+  firstDueMs.set(event, Math.min(dueMs, firstDueMs.get(event) ?? dueMs));
+  return dueMs;
 }
