@@ -20,7 +20,7 @@ const serviceRetry = process.env.CI === undefined ? 0 : 1;
  * wait run beside ones that compute. Simulations that use every core come last, so that no run ends with idle cores.
  */
 const startOrder = [
-  ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'soak.long', 'path.long'],
+  ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'path.long'],
   ...['simulation.test', 'path.test', 'conformance', 'three-brokers', 'crash-matrix', 'docs/', 'payments-demo/'],
   '',
   ...['src/seeds.long', 'broken-'],

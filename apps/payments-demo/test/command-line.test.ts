@@ -37,22 +37,3 @@ describe('the demo as a command', () => {
     expect(await stderr).toBe('');
   });
 });
-
-describe('the soak', () => {
-  it('stops on Ctrl-C while its services start, with a sentence', async () => {
-    const child = start('soak/main.ts');
-    const closed = once(child, 'close');
-    const stderr = text(child.stderr);
-    await once(child.stdout, 'data');
-    child.kill('SIGINT');
-    expect(await closed).toEqual([130, null]);
-    expect(await stderr).toBe('Stopped before the first payment.\n');
-  });
-
-  it('says what there is when its arguments make no sense, and ends with status 2', async () => {
-    const child = start('soak/main.ts', '--minutes', 'ten');
-    const [stderr] = await Promise.all([text(child.stderr), once(child, 'close')]);
-    expect(stderr).toMatch(/^Usage: npm run soak/);
-    expect(child.exitCode).toBe(2);
-  });
-});

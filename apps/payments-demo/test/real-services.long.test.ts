@@ -1,9 +1,9 @@
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { type KafkaCluster, startKafka } from '@sendonce/test-services';
+import { join } from 'node:path';
+import { type KafkaCluster, pickPorts, startKafka } from '@sendonce/test-services';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
-import { afterAll, beforeAll, expect, it } from 'vitest';
-import { freePort } from '../src/soak/free-port.ts';
-import { ServiceProcess } from '../src/soak/service-process.ts';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { kafkaPaymentsCluster } from '../src/system/cluster/kafka-payments-cluster.ts';
 import type { ConsumerName } from '../src/system/events.ts';
 import { order, post, recognised, settledBooks } from '../src/system/memory-system.testkit.ts';
@@ -147,21 +147,28 @@ it('while Redis is down payments continue, and everybody is notified afterwards'
 
 it('on SIGTERM in the middle of a burst, the process finishes its open requests, and every payment it accepted is applied', async () => {
   const before = await settledBooks(system);
-  const service = new ServiceProcess('payments', await freePort(), {
+  const [port] = await pickPorts(1);
+  const env = {
+    ...process.env,
+    PORT: String(port),
     KAFKA_BROKERS: kafka.bootstrap.join(','),
     DATABASE_URL: postgres.url,
     REDIS_URL: redis.url,
-  });
-  await service.start();
+  };
+  const program = ['--conditions=@sendonce/source', join(import.meta.dirname, '../src/real.ts')];
+  const child = spawn(process.execPath, program, { env, stdio: 'ignore' });
+  onTestFinished(() => void child.kill('SIGKILL'));
+  const exited = once(child, 'exit');
+  const service = { url: `http://127.0.0.1:${port}` };
+  await vi.waitFor(async () => expect((await fetch(`${service.url}/readyz`)).ok).toBe(true), { timeout: 100_000 });
   let accepted = 0;
-  let stopping: Promise<number | null> | null = null;
   await Promise.all(
     keys('seventh', 400).map(async (key) => {
       const response = await post(service, order, { 'idempotency-key': key }).catch(() => null);
-      if (response?.status === 201 && ++accepted === 50) stopping = service.end('SIGTERM');
+      if (response?.status === 201 && ++accepted === 50) child.kill('SIGTERM');
     }),
   );
-  expect(await stopping).toBe(0);
+  expect(await exited).toEqual([0, null]);
   const books = await settledBooks(system);
   expect(books).toMatchObject({ differences: [], isBalanced: true });
   // What was accepted and could not be acknowledged any more is applied as well; nothing that was acknowledged is missing.

@@ -1,38 +1,37 @@
-import { transactionPool } from '@sendonce/client';
+import { type SqlClient, transactionPool } from '@sendonce/client';
+import { sql } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
-import { numeric, pgTable, text } from 'drizzle-orm/pg-core';
-import type { PoolClient } from 'pg';
-
-export interface Payment {
-  readonly key: string;
-  readonly method: 'card' | 'transfer';
-  readonly account: string;
-  readonly amount: number;
-}
+import { integer, pgTable, text } from 'drizzle-orm/pg-core';
+import type { Payment } from './payment.ts';
 
 /** Entries and receipts have no unique constraint, which would hide a repeated effect. */
-export const createTables = `CREATE TABLE charges (payment text PRIMARY KEY);
-  CREATE TABLE entries (payment text NOT NULL, account text NOT NULL, amount numeric NOT NULL);
+export const createTables = `CREATE TABLE requests (key text PRIMARY KEY, payment text NOT NULL);
+  CREATE TABLE approvals (payment text NOT NULL);
+  CREATE TABLE entries (payment text NOT NULL, charge text NOT NULL, account text NOT NULL, amount int NOT NULL);
+  CREATE TABLE balances (account text PRIMARY KEY, amount int NOT NULL);
   CREATE TABLE receipts (payment text NOT NULL)`;
 
-const entries = pgTable('entries', {
-  payment: text().notNull(),
-  account: text().notNull(),
-  amount: numeric({ mode: 'number' }).notNull(),
-});
+const entries = pgTable('entries', { payment: text(), charge: text(), account: text(), amount: integer() });
+const balances = pgTable('balances', { account: text(), amount: integer() });
 
 /** One booking in so many fails between its two writes. */
 const failEvery = 100;
 let bookings = 0;
 const failed = new Set<string>();
 
-/** Books a debit and a credit, each in a transaction of the ORM. Only the deduplication transaction keeps the two together. */
-export async function bookPayment({ key: payment, account, amount }: Payment, client: PoolClient): Promise<void> {
-  const db = drizzle(transactionPool(client));
-  await db.transaction((tx) => tx.insert(entries).values({ payment, account, amount: -amount }));
-  if (++bookings % failEvery === 0 && !failed.has(payment)) {
-    failed.add(payment);
+/** Books a debit and a credit, each in a transaction of the ORM. Only the handler's transaction keeps the two together. */
+export async function bookPayment(payment: Payment, charge: string, client: SqlClient): Promise<void> {
+  const db = drizzle({ client: transactionPool(client) });
+  const book = (account: string, amount: number): Promise<void> =>
+    db.transaction(async (tx) => {
+      await tx.insert(entries).values({ payment: payment.id, charge, account, amount });
+      const set = { amount: sql`${balances.amount} + ${amount}` };
+      await tx.insert(balances).values({ account, amount }).onConflictDoUpdate({ target: balances.account, set });
+    });
+  await book(payment.account, -payment.amount);
+  if (++bookings % failEvery === 0 && !failed.has(payment.id)) {
+    failed.add(payment.id);
     throw new Error('an injected failure between debit and credit');
   }
-  await db.transaction((tx) => tx.insert(entries).values({ payment, account: 'merchant', amount }));
+  await book('merchant', payment.amount);
 }

@@ -1,16 +1,14 @@
 import { expect, test } from 'vitest';
 import { runPaymentsChaos } from '../payments/run.ts';
 
-test('a service on the client: two minutes in which everything fails, and each payment is booked whole and once', async () => {
-  const report = await runPaymentsChaos({ seed: 7, minutes: 2, rate: 20, say: console.log });
-  expect(report.accepted).toBeGreaterThan(100);
-  expect(report.findings, JSON.stringify(report)).toEqual({
-    missing: 0,
-    appliedTwice: 0,
-    halfBooked: 0,
-    unknown: 0,
-    withoutReceipt: 0,
-    receiptedTwice: 0,
-    deadLettered: 0,
-  });
+test('a service on the client charges and books each payment once while everything fails in turn', async () => {
+  const report = await runPaymentsChaos({ seed: 7, minutes: 1, rate: 20, say: console.log });
+  const { findings, figures } = report;
+  expect(findings, JSON.stringify(report)).toEqual({});
+  expect(figures.accepted).toBeGreaterThan(500);
+  expect(figures.replayed).toBeGreaterThan(0);
+  // The kills hit the crash window, and the audit catches the planted bugs.
+  expect(figures.repeatedChargeRequests).toBeGreaterThan(0);
+  expect(figures.brokenChargedTwiceInDeploys).toBeGreaterThan(0);
+  expect(figures.brokenChargedTwiceInFaults).toBeGreaterThan(0);
 }, 900_000);
