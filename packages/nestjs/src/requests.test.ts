@@ -1,7 +1,7 @@
 import { PGlite } from '@electric-sql/pglite';
 import { BadRequestException, Logger, UseFilters } from '@nestjs/common';
 import { ClientKafka, KafkaRetriableException, MessagePattern, RpcException } from '@nestjs/microservices';
-import { createClient, type Publish } from '@sendonce/client';
+import { createClient, type HandlerContext } from '@sendonce/client';
 import { retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, Producer } from '@sendonce/producer-core';
@@ -281,14 +281,17 @@ describe('requests', () => {
 
 describe('with a client', () => {
   // PGlite compiles Postgres first, which takes long on a busy machine.
-  test('a request has one effect and one event, and its reply follows the commit', { timeout: 180_000 }, async () => {
+  test('a request has one charge, effect and event, and a reply after the commit', { timeout: 180_000 }, async () => {
     const cluster = createMemoryCluster({ brokers: 1, topics });
     const db = new PGlite();
     onTestFinished(() => db.close());
     await db.exec('create table booked (id text unique deferrable initially deferred)');
     const client = await createClient({ kafka: cluster, postgres: db, logger: () => {} });
+    // The retriable error passes Nest's filters, and uses no attempt.
+    const charge = vi.fn().mockRejectedValueOnce(Object.assign(new Error('503'), { retriable: true }));
     const handle: Handler = async (payload, context) => {
-      const own = context.getMessageContext() as unknown as { client: PGlite; publish: Publish; attempt: number };
+      const own = context.getMessageContext() as HandlerContext<PGlite>;
+      await own.call('charge', charge);
       // The first attempt fails at its commit.
       for (const id of own.attempt === 1 ? ['same', 'same'] : [`${context.getTopic()} ${payload}`])
         await own.client.query('insert into booked values ($1)', [id]);
@@ -313,6 +316,7 @@ describe('with a client', () => {
     expect(client.health().state).toBe('closed');
     expect((await db.query('select * from booked')).rows).toEqual([{ id: 'sum r-1' }]);
     expect(cluster.records('orders')).toHaveLength(1);
+    expect(charge).toHaveBeenCalledTimes(2);
   });
 
   test('close() ends the wait for brokers, and options of the parts are refused', async () => {

@@ -1,0 +1,53 @@
+import type { PGlite } from '@electric-sql/pglite';
+import type { Pool, PoolClient } from 'pg';
+import { expectTypeOf, it } from 'vitest';
+import { type Call, type Client, createClient, type HandlerContext } from '../index.ts';
+
+// The compiler checks these functions. None of them runs.
+
+it('a call’s result has the type that it has after JSON', () => {
+  const resultsOf = async (call: Call) => ({
+    charge: await call('charge', async () => ({ id: 'ch_1', at: new Date(), items: [{ at: new Date() }] })),
+    status: await call('status', (): 'paid' | null => null, { timeoutMs: 1 }),
+    key: await call('key', ({ idempotencyKey, signal }) => (signal.aborted ? '' : idempotencyKey)),
+  });
+  expectTypeOf(resultsOf).returns.resolves.toEqualTypeOf<{
+    charge: { id: string; at: string; items: { at: string }[] };
+    status: 'paid' | null;
+    key: string;
+  }>();
+});
+
+it('every handler but a batch’s has call, and one without keys has no client', () => {
+  const group = { groupId: 'billing', topics: ['orders'] };
+  const consume = (sendonce: Client<PoolClient>) => [
+    sendonce.consume({ ...group, handle: (_, all) => expectTypeOf(all).toEqualTypeOf<HandlerContext<PoolClient>>() }),
+    sendonce.consume({ ...group, handleBatch: (_, context) => expectTypeOf(context).not.toHaveProperty('call') }),
+    sendonce.consume({
+      ...group,
+      dedup: false,
+      handle(_, context) {
+        expectTypeOf(context).not.toHaveProperty('client');
+        expectTypeOf(context.call).toEqualTypeOf<Call>();
+      },
+    }),
+  ];
+  expectTypeOf(consume).toBeFunction();
+});
+
+it('a service that takes a Client runs on a pool and on PGlite, without a cast', () => {
+  const startBilling = (sendonce: Client) =>
+    sendonce.consume({
+      groupId: 'billing',
+      topics: ['orders'],
+      async handle(_, { call, cancel, client }) {
+        const { rows } = await client.query<{ id: string }>('SELECT $1 AS id', [await call('charge', () => 'ch_1')]);
+        expectTypeOf(await cancel(rows[0]!.id)).toEqualTypeOf<boolean>();
+      },
+    });
+  const startBoth = async (pool: Pool, db: PGlite) => [
+    startBilling(await createClient({ postgres: pool })),
+    startBilling(await createClient({ postgres: db })),
+  ];
+  expectTypeOf(startBoth).toBeFunction();
+});
