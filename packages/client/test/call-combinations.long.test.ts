@@ -43,7 +43,8 @@ const orms = {
   async TypeORM({ url }) {
     const source = await new DataSource({ type: 'postgres', url }).initialize();
     onTestFinished(() => source.destroy());
-    return (client, id, then) => typeormManager(source, client).transaction((tx) => invoice(tx, id).then(() => then(tx)));
+    return (client, id, then) =>
+      typeormManager(source, client).transaction((tx) => invoice(tx, id).then(() => then(tx)));
   },
 };
 
@@ -124,7 +125,9 @@ describe('with stored offsets', () => {
     const { pool, connect } = await newDatabase();
     const doomed = connect();
     const { sendonce, kafka } = await start({ postgres: doomed });
-    await sendonce.producer.sendBatch(inOrder('abcdefgh').map((each) => ({ ...each, value: JSON.stringify(each.value) })));
+    await sendonce.producer.sendBatch(
+      inOrder('abcdefgh').map((each) => ({ ...each, value: JSON.stringify(each.value) })),
+    );
     const work = vi.fn();
     const recorded = Promise.withResolvers<void>();
     const hang = (id) => id === 'f' && new Promise(() => recorded.resolve());

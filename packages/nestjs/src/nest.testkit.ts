@@ -10,12 +10,13 @@ import {
   type ServerTCP,
   type Transport,
 } from '@nestjs/microservices';
+import type { HandlerContext } from '@sendonce/client';
 import { onTestFinished } from 'vitest';
 import type { SendonceContext, SendonceStrategy } from './index.ts';
 
 export const onEvent = EventPattern as (pattern: string | RegExp, transport?: Transport) => MethodDecorator;
 
-export type Handler = (payload: unknown, context: SendonceContext<{ client: PGlite }>) => unknown;
+export type Handler = (payload: unknown, context: SendonceContext<HandlerContext<PGlite>>) => unknown;
 
 /** A controller with one method. Decorators are applied by hand, since Node does not run their syntax. */
 export function controller(

@@ -1,7 +1,7 @@
 import { PGlite } from '@electric-sql/pglite';
 import { BadRequestException, Logger, UseFilters } from '@nestjs/common';
 import { ClientKafka, KafkaRetriableException, MessagePattern, RpcException } from '@nestjs/microservices';
-import { createClient, type HandlerContext } from '@sendonce/client';
+import { createClient } from '@sendonce/client';
 import { retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, Producer } from '@sendonce/producer-core';
@@ -290,7 +290,7 @@ describe('with a client', () => {
     // The retriable error passes Nest's filters, and uses no attempt.
     const charge = vi.fn().mockRejectedValueOnce(Object.assign(new Error('503'), { retriable: true }));
     const handle: Handler = async (payload, context) => {
-      const own = context.getMessageContext() as HandlerContext<PGlite>;
+      const own = context.getMessageContext();
       await own.call('charge', charge);
       // The first attempt fails at its commit.
       for (const id of own.attempt === 1 ? ['same', 'same'] : [`${context.getTopic()} ${payload}`])

@@ -1,7 +1,7 @@
 import { replayDeadLetters } from '@sendonce/consumer';
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Call, UnprocessableError } from '../index.ts';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
@@ -133,6 +133,17 @@ describe('call', () => {
     expect(reasons[1]).toMatch(/The call \\"charge\\" has to wait.*503 from the provider/);
     expect(reasons[2]).toContain('took longer than its timeoutMs (20)');
     expect(deadLetters(kafka)).toEqual([]);
+  });
+
+  it('times out under fake timers too', async () => {
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    onTestFinished(() => void vi.useRealTimers());
+    const { sendonce } = await start();
+    const work = vi.fn().mockImplementationOnce(untilAborted);
+    await sendonce.consume({ ...billing, handle: (_, { call }) => call('charge', work, { timeoutMs: 20 }) });
+    await sendonce.publish(order('a'));
+    await sendonce.idle();
+    expect(work).toHaveBeenCalledTimes(2);
   });
 
   it('is left to finish by close(), and named by health() meanwhile', async () => {

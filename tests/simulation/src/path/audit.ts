@@ -35,7 +35,9 @@ export function auditPath(evidence: PathEvidence): string[] {
     ...differences('booking', [...orders], bookings),
     ...differences('payout', [...caused, ...reminders], payouts),
     ...(charges === null ? [] : differences('charge', [...orders], charges)),
-    ...delayed.flatMap(({ event, storedMs, dueMs }) => (storedMs < dueMs ? [`early: ${event}, by ${dueMs - storedMs} ms`] : [])),
+    ...delayed.flatMap(({ event, storedMs, dueMs }) =>
+      storedMs < dueMs ? [`early: ${event}, by ${dueMs - storedMs} ms`] : [],
+    ),
     ...deadLetters.map((letter) => `dead-lettered: ${letter}`),
   ];
 }

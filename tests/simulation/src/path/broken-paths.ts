@@ -94,6 +94,6 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'cancel reports success for an event that has left',
     finding: /^unexpected payout: reminder/,
-    patches: [{ file: delayedWrites, find: "WHEN EXISTS (TABLE removed) THEN", replace: 'WHEN true THEN' }],
+    patches: [{ file: delayedWrites, find: 'WHEN EXISTS (TABLE removed) THEN', replace: 'WHEN true THEN' }],
   },
 ];

@@ -59,7 +59,8 @@ export class Provider {
     } catch (error) {
       const { code, cause } = error as { code?: string; cause?: { code?: string } };
       if (this.#killed.has(instance)) coverage.add('calls: killed');
-      else if (hasResponded || cause?.code === 'PARTITION_REVOKED') this.violations.push(`dropped result: ${order}, ${error}`);
+      else if (hasResponded || cause?.code === 'PARTITION_REVOKED')
+        this.violations.push(`dropped result: ${order}, ${error}`);
       else coverage.add(code === 'CALL_TIMEOUT' ? 'calls: timed out' : 'calls: failed');
       throw error;
     }

@@ -87,7 +87,9 @@ export class Reminders {
   }
 
   async #note(client: SqlClient, note: Note): Promise<void> {
-    await client.query(`INSERT INTO ${this.#database.schema}.notes (note) VALUES ($1::text::jsonb)`, [JSON.stringify(note)]);
+    await client.query(`INSERT INTO ${this.#database.schema}.notes (note) VALUES ($1::text::jsonb)`, [
+      JSON.stringify(note),
+    ]);
   }
 
   /** When the broker first stored each payout. */

@@ -37,7 +37,9 @@ export async function runPathSeed(db: PGlite, seed: number): Promise<PathResult>
   const topics = ['orders', 'payouts', ...groups.flatMap(failureTopicsOf)];
   const cluster = createMemoryCluster({
     runtime: runtime.fork('cluster'),
-    topics: Object.fromEntries(topics.map((topic) => [topic, { partitions: plan.partitions, timestampType: 'LogAppendTime' as const }])),
+    topics: Object.fromEntries(
+      topics.map((topic) => [topic, { partitions: plan.partitions, timestampType: 'LogAppendTime' as const }]),
+    ),
     latencyMs: { minMs: 0, maxMs: 5 },
   });
   const chance = runtime.fork('dice');
@@ -64,8 +66,13 @@ async function live(world: PathWorld, db: PGlite): Promise<string[]> {
     database: ledgerData,
     instances: plan.ledger.instances,
     publishesTo: 'payouts',
-    consume: new Group(world, { plan: plan.ledger, topic: 'orders', database: ledgerData, publishFor: publishPayouts, provider })
-      .join,
+    consume: new Group(world, {
+      plan: plan.ledger,
+      topic: 'orders',
+      database: ledgerData,
+      publishFor: publishPayouts,
+      provider,
+    }).join,
   });
   const bank = new Service(world, {
     database: bankData,

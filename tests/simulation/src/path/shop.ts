@@ -11,7 +11,12 @@ const cancellation = new Error('The customer has cancelled.');
 const lateOrders = 2;
 
 /** Places the orders: through the shop, or from another system that sets no key. Resolves to those of the other system. */
-export async function placeOrders(world: PathWorld, shop: Service, reminders: Reminders, faults: Promise<unknown>): Promise<string[]> {
+export async function placeOrders(
+  world: PathWorld,
+  shop: Service,
+  reminders: Reminders,
+  faults: Promise<unknown>,
+): Promise<string[]> {
   const { plan, rng, cluster, runtime } = world;
   await using other = await createProducer({
     transport: cluster.transport(),
@@ -62,10 +67,10 @@ async function placeInShop(
     else
       await database.transaction((transaction) =>
         work({
- client: transaction,
- publish: (events) => sendonce.publish(events, { transaction }),
- cancel: (key) => sendonce.cancel(key, { transaction }),
- }),
+          client: transaction,
+          publish: (events) => sendonce.publish(events, { transaction }),
+          cancel: (key) => sendonce.cancel(key, { transaction }),
+        }),
       );
   } catch (error) {
     if (error !== cancellation && !isConnectionLost(error)) throw error;
