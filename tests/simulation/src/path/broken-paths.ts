@@ -10,7 +10,7 @@ export interface BrokenPath {
 
 const handlerCall = 'consumer-dedup/src/run/handler-call.ts';
 const attemptCalls = 'client/src/calls/attempt-calls.ts';
-const delayedWrites = 'outbox/src/postgres/delayed-writes.ts';
+const writeStatements = 'outbox/src/postgres/write-statements.ts';
 
 export const brokenPaths: readonly BrokenPath[] = [
   {
@@ -89,11 +89,14 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'a delay loses its whole seconds',
     finding: /^early/,
-    patches: [{ file: delayedWrites, find: 'COALESCE(delay, epoch) / 1000', replace: '0' }],
+    patches: [{ file: writeStatements, find: 'COALESCE(delay, epoch) / 1000', replace: '0' }],
   },
   {
-    name: 'cancel reports success for an event that has left',
+    name: 'cancel reports success and leaves the event',
     finding: /^unexpected payout: reminder/,
-    patches: [{ file: delayedWrites, find: 'WHEN EXISTS (TABLE removed) THEN', replace: 'WHEN true THEN' }],
+    patches: [
+      { file: writeStatements, find: 'AS (DELETE', replace: 'AS (SELECT' },
+      { file: writeStatements, find: ' RETURNING 1)', replace: ')' },
+    ],
   },
 ];
