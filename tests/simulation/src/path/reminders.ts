@@ -17,8 +17,8 @@ export class Reminders {
   readonly #database: ServiceDatabase;
   readonly #events: string[] = [];
   #publishedAtReplication = new Set<string>();
-  /** Those that may have left just before a failover. The standby does not know, so it may publish them or not, whatever `cancel` says. */
-  readonly #inDoubt = new Set<string>();
+  /** Those that may have left just before a failover, and its time. The standby does not know, so a later `cancel` may succeed. */
+  readonly #inDoubt = new Map<string, number>();
 
   constructor(world: PathWorld, database: ServiceDatabase) {
     this.#world = world;
@@ -54,7 +54,7 @@ export class Reminders {
     const { firstDueMs, runtime } = this.#world;
     for (const event of this.#events) {
       if (firstDueMs.get(event)! <= runtime.wallClockMs() && !this.#publishedAtReplication.has(event))
-        this.#inDoubt.add(event);
+        this.#inDoubt.set(event, this.#inDoubt.get(event) ?? runtime.wallClockMs());
     }
   }
 
@@ -63,16 +63,22 @@ export class Reminders {
     const stored = this.#stored();
     const pending = new Map<string, number>();
     const violations: string[] = [];
+    const cancelledAtMs = new Map<string, number>();
     for (const { event, action, atMs } of await this.#database.notes<Note>()) {
       if (action === 'scheduled') pending.set(event, atMs);
-      else if (action === 'cancelled') pending.delete(event);
-      else if (atMs < (pending.get(event) ?? 0)) violations.push(`not cancelled: ${event}, although it was not due`);
+      else if (action === 'cancelled') {
+        pending.delete(event);
+        cancelledAtMs.set(event, atMs);
+      } else if (atMs < (pending.get(event) ?? 0)) violations.push(`not cancelled: ${event}, although it was not due`);
     }
     const delayed = [...this.#world.firstDueMs].flatMap(([event, firstMs]) => {
       const dueMs = this.#inDoubt.has(event) ? firstMs : (pending.get(event) ?? firstMs);
       return stored.has(event) ? [{ event, storedMs: stored.get(event)!, dueMs }] : [];
     });
-    const reminders = this.#events.filter((each) => pending.has(each) || (this.#inDoubt.has(each) && stored.has(each)));
+    // A failover excuses no cancel that came before it, and survived it.
+    const isExcused = (event: string): boolean =>
+      this.#inDoubt.has(event) && (cancelledAtMs.get(event) ?? Infinity) >= this.#inDoubt.get(event)!;
+    const reminders = this.#events.filter((each) => pending.has(each) || (isExcused(each) && stored.has(each)));
     return { reminders, delayed, violations };
   }
 
