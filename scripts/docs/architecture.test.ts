@@ -7,7 +7,7 @@ const read = (path: string): string => readFileSync(join(repositoryRoot, path), 
 
 test("the architecture page draws the consumer's middleware in the order of the pipeline", () => {
   const [, list] = /const middleware\b.*= \[([^\]]+)\]/.exec(read('packages/consumer/src/middleware/pipeline.ts'))!;
-  const names = list!.replaceAll(/\/\/.*/g, '').match(/\w+/g)!;
+  const names = list!.match(/(?<=\(next\) => )\w+/g)!;
   expect(read('docs/internals/architecture.md').replaceAll(/\s+/g, ' ')).toContain(
     `▼ ${[...names, 'handler'].join(' ─► ')} `,
   );
