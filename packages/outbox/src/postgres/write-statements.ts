@@ -52,10 +52,10 @@ export function scheduleSql(names: TableNames, rows: readonly NewRow[], values: 
   ON CONFLICT (digest) DO UPDATE SET ${replaced}`;
 }
 
-/** `changed`: the statement's snapshot has the row, but another transaction has removed it since. `refused`: the condition is false. */
-export type CancelOutcome = 'cancelled' | 'absent' | 'changed' | 'refused';
-
-/** Selects a {@link CancelOutcome}. */
+/**
+ * Selects `cancelled`, `absent`, `refused` (the condition is false) or `changed`: the statement's snapshot has the row, but another
+ * transaction has removed it since.
+ */
 export function cancelSql(names: TableNames, digest: string, values: string[], condition = 'true'): string {
   const row = `FROM ${names.delayed} WHERE digest = pg_catalog.decode($${values.push(digest)}::text, 'hex')`;
   return `WITH removed AS (DELETE ${row} AND (SELECT ${condition}) RETURNING 1)
