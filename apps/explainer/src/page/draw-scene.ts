@@ -1,6 +1,7 @@
-import { type Box, layoutIn } from '../stage/layout.ts';
+import { layoutIn } from '../stage/layout.ts';
 import type { View } from '../stage/painting.ts';
 import { leaderShare, pictureAt } from '../stage/picture.ts';
+import type { Box } from '../stage/shapes.ts';
 import type { Sprite } from '../stage/sprite.ts';
 import { timelineOf } from '../stage/timeline.ts';
 import type { Trace } from '../story/trace.ts';

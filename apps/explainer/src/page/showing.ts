@@ -1,7 +1,7 @@
 import { EventFinder } from '../film/event-finder.ts';
 import { type Film, filmOf, storyMsAt } from '../film/film.ts';
 import { narrateChanges } from '../film/narrate-changes.ts';
-import type { Size } from '../stage/layout.ts';
+import type { Size } from '../stage/shapes.ts';
 import type { Sprite } from '../stage/sprite.ts';
 import { play } from '../story/play.ts';
 import type { Trace } from '../story/trace.ts';

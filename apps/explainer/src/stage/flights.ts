@@ -1,6 +1,6 @@
 import type { Flight } from '../story/trace.ts';
-import type { Point } from './layout.ts';
 import { landMs, lookOf, type Painting, tagMs, textOn } from './painting.ts';
+import type { Point } from './shapes.ts';
 import { moved, type Sprite } from './sprite.ts';
 import { ease } from './timeline.ts';
 

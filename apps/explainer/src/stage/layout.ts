@@ -1,21 +1,5 @@
 import { type PathLayout, pathLayoutIn, pathWidthMin } from './path-layout.ts';
-
-export interface Box {
-  readonly x: number;
-  readonly y: number;
-  readonly w: number;
-  readonly h: number;
-}
-
-export interface Size {
-  readonly w: number;
-  readonly h: number;
-}
-
-export interface Point {
-  readonly x: number;
-  readonly y: number;
-}
+import type { Box, Point, Size } from './shapes.ts';
 
 /** Where a broker's things are. */
 export interface BrokerLayout {

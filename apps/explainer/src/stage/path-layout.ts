@@ -1,4 +1,4 @@
-import type { Box, Point } from './layout.ts';
+import type { Box, Point } from './shapes.ts';
 
 /** A straight line, in the direction in which a payment moves. */
 export interface Link {

@@ -1,8 +1,9 @@
 import type { PathCounts, Trace } from '../story/trace.ts';
-import { type Box, mix } from './layout.ts';
+import { mix } from './layout.ts';
 import { landedAt, landMs, type Painting } from './painting.ts';
 import type { Link, PathLayout } from './path-layout.ts';
 import { moneyOf } from './service.ts';
+import type { Box } from './shapes.ts';
 import type { Sprite } from './sprite.ts';
 import { at, deliveryMs, ease } from './timeline.ts';
 

@@ -1,4 +1,5 @@
-import { type Box, mix } from './layout.ts';
+import { mix } from './layout.ts';
+import type { Box } from './shapes.ts';
 
 /** What the visitor can break. */
 export type Target =

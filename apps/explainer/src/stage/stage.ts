@@ -1,4 +1,4 @@
-import type { Size } from './layout.ts';
+import type { Size } from './shapes.ts';
 import type { Sprite, Target } from './sprite.ts';
 
 interface Shown {
