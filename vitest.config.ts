@@ -44,6 +44,8 @@ export default defineConfig({
       '--conditions=@sendonce/source',
       '--disable-warning=TimeoutNegativeWarning',
       '--disable-warning=SendonceWarning',
+      // Simulations allocate quickly. A larger young generation saves them a tenth of their time.
+      '--min-semi-space-size=32',
     ],
     pool: 'forks',
     // The projects share one queue. Tests with services wait about as long as they compute, so two more workers than cores keep the cores busy.

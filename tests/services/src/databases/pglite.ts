@@ -26,8 +26,11 @@ export async function withQuickStart(Original: typeof PGlite): Promise<typeof PG
 async function emptyDataDirectory(Original: typeof PGlite): Promise<Blob> {
   const require = createRequire(import.meta.url);
   const { version } = require(join(require.resolve('@electric-sql/pglite'), '../../package.json'));
-  const folder = await fetchOnce(join('pglite', version), async (unfinished) => {
-    await using db = await Original.create();
+  const folder = await fetchOnce(join('pglite', `${version}-small`), async (unfinished) => {
+    // Loading takes time by the megabyte, and so does clearing the buffers.
+    await using db = await Original.create({ initDbStartParams: ['--wal-segsize=1', '-c', 'shared_buffers=16MB'] });
+    await db.exec('UPDATE pg_database SET datistemplate = false');
+    for (const name of ['template0', 'template1']) await db.exec(`DROP DATABASE ${name}`);
     const dump = await db.dumpDataDir('none');
     writeFileSync(join(unfinished, 'data.tar'), await dump.bytes());
   });
