@@ -20,7 +20,7 @@ import { TimeLimit } from './model/time.ts';
 import { Publisher } from './publishing/publisher.ts';
 import type { Settings } from './settings/options.ts';
 
-interface Parts extends Databases {
+interface Dependencies extends Databases {
   readonly settings: Settings;
   readonly log: Log;
   readonly producer: Producer;
@@ -36,7 +36,7 @@ export class RunningClient implements Client {
   readonly producer: Client['producer'];
   readonly outbox: Client['outbox'];
   readonly relay: Client['relay'];
-  readonly #parts: Parts;
+  readonly #deps: Dependencies;
   readonly #keyStore: KeyStore;
   readonly #publisher: Publisher;
   readonly #consumers: RunningConsumer[] = [];
@@ -51,9 +51,9 @@ export class RunningClient implements Client {
   #acceptsEvents = true;
   #closing: Promise<void> | null = null;
 
-  constructor(parts: Parts) {
-    const { settings, producer, postgres, redisProbe, relay, log } = parts;
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    const { settings, producer, postgres, redisProbe, relay, log } = deps;
+    this.#deps = deps;
     this.producer = producer;
     this.outbox = postgres?.outbox ?? null;
     this.relay = relay;
@@ -79,8 +79,8 @@ export class RunningClient implements Client {
     const options = readConsumeOptions(given as ConsumeOptions, this.#keyStore);
     // `list.map(client.consume)` passes an index.
     const adapt = (typeof adapter === 'function' ? adapter : (same: object) => same) as ConsumeParts['adapt'];
-    const store = isPlain(given) ? null : this.#parts.store;
-    const parts = { ...this.#parts, store, publisher: this.#publisher, ensureTopics: this.#ensureRetryTopics, adapt };
+    const store = isPlain(given) ? null : this.#deps.store;
+    const parts = { ...this.#deps, store, publisher: this.#publisher, ensureTopics: this.#ensureRetryTopics, adapt };
     const running = await this.#retryTopicReaders.admit(options, () =>
       this.#withTransport((transport) => startConsumer(options, { ...parts, transport })),
     );
@@ -105,7 +105,7 @@ export class RunningClient implements Client {
   };
 
   readonly #ensureTopics: ConsumeParts['ensureTopics'] = async (names, plan) => {
-    const { settings, log } = this.#parts;
+    const { settings, log } = this.#deps;
     const ensure = (waitMs: number): Promise<void> =>
       this.#withTransport((transport) => ensureTopics(transport, plan, waitMs, log).finally(() => transport.close()));
     try {
@@ -129,23 +129,23 @@ export class RunningClient implements Client {
     const consumers = (): Consumer[] =>
       this.#consumers.map(({ consumer }) => consumer).filter((each) => !each.health().state.startsWith('clos'));
     const { producer, outbox } = this;
-    const untraced = this.#parts.settings.telemetry?.untraced ?? outsideCallers;
+    const untraced = this.#deps.settings.telemetry?.untraced ?? outsideCallers;
     await untraced(() => untilIdle({ producer, outbox, consumers, reasons: () => this.health().reasons }, timeoutMs));
   };
 
   readonly health = (): ClientHealth =>
     healthOf({
       state: this.#state,
-      refusal: this.#parts.guard?.refusal?.message ?? null,
-      idleTransactions: this.#parts.postgres?.watch.idleTransactions() ?? null,
-      postgres: this.#parts.postgres?.probe.health() ?? null,
-      redis: this.#parts.redisProbe?.health() ?? null,
+      refusal: this.#deps.guard?.refusal?.message ?? null,
+      idleTransactions: this.#deps.postgres?.watch.idleTransactions() ?? null,
+      postgres: this.#deps.postgres?.probe.health() ?? null,
+      redis: this.#deps.redisProbe?.health() ?? null,
       producer: this.producer.health(),
       relay: this.relay?.health() ?? null,
       consumers: this.#consumers.map(({ consumer }) => ({ groupId: consumer.groupId, ...consumer.health() })),
     });
 
-  readonly transport = (): ProtocolTransport => this.#parts.settings.kafka.transport();
+  readonly transport = (): ProtocolTransport => this.#deps.settings.kafka.transport();
 
   readonly close = async (options: ClientCloseOptions = {}): Promise<void> => {
     const { timeoutMs } = readOptions<{ timeoutMs: number }>('close', options, { timeoutMs: duration(25_000) });
@@ -165,8 +165,8 @@ export class RunningClient implements Client {
     const relay = new TimeLimit(timeoutMs * relayShare);
     const end = new TimeLimit(timeoutMs);
     this.#state = 'closing';
-    this.#parts.postgres?.probe.close();
-    this.#parts.redisProbe?.close();
+    this.#deps.postgres?.probe.close();
+    this.#deps.redisProbe?.close();
     const closings = [
       ...Array.from(this.#connecting, (transport) => transport.close()),
       ...this.#consumers.map(({ consumer, dedup }) =>
@@ -178,7 +178,7 @@ export class RunningClient implements Client {
     await drain.wait(Promise.allSettled(this.#calls));
     await this.relay?.close({ timeoutMs: relay.leftMs });
     await Promise.all([
-      end.wait(Promise.resolve(this.#parts.guard?.close())),
+      end.wait(Promise.resolve(this.#deps.guard?.close())),
       this.producer.close({ timeoutMs: end.leftMs }),
     ]);
     this.#state = 'closed';

@@ -9,7 +9,7 @@ import { isRetriable, misused, timedOut, waiting, withCauses } from './errors.ts
 import type { CallHost } from './host.ts';
 import { decodeResult, encodeResult } from './result.ts';
 
-export interface AttemptParts {
+interface Dependencies {
   readonly host: CallHost;
   /** `null` without Postgres. */
   readonly records: CallRecords | null;
@@ -34,7 +34,7 @@ const longestRecordBackoffMs = 2_000;
 
 /** The calls of one run of a handler. */
 export class AttemptCalls {
-  readonly #parts: AttemptParts;
+  readonly #deps: Dependencies;
   /** Of the calls that are running or have succeeded. */
   readonly #names = new Set<string>();
   readonly #checks: (() => Promise<unknown>)[] = [];
@@ -43,10 +43,10 @@ export class AttemptCalls {
   /** Set when a call was held up on our side. A handler that catches that must not commit as if the provider had refused. */
   #interruption: Error | null = null;
 
-  constructor(parts: AttemptParts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
     // Each of a partition's concurrent calls listens.
-    setMaxListeners(0, parts.host.abandoned);
+    setMaxListeners(0, deps.host.abandoned);
   }
 
   call(name: unknown, work: unknown, options: unknown = {}): Promise<unknown> {
@@ -68,7 +68,7 @@ export class AttemptCalls {
     }
     const outage = this.#interruption ?? (failure && this.#outageBehind(failure.error));
     if (outage !== null) {
-      this.#parts.host.markAsOutage(outage);
+      this.#deps.host.markAsOutage(outage);
       throw outage;
     }
     if (failure !== null) throw failure.error;
@@ -81,7 +81,7 @@ export class AttemptCalls {
   }
 
   async #start(name: unknown, work: unknown, options: unknown): Promise<unknown> {
-    const { host, records, trace } = this.#parts;
+    const { host, records, trace } = this.#deps;
     if (typeof name !== 'string' || !validName.test(name))
       return fail('name', 'the name of the call: 1 to 128 characters, without control characters', name);
     const call: OneCall = {
@@ -125,10 +125,10 @@ export class AttemptCalls {
   /** Waits for the function even after its signal has aborted: many SDKs take none, and a late result is still worth recording. */
   async #invoke(call: OneCall): Promise<string | null> {
     const { name, work, timeoutMs } = call;
-    const { host, runtime } = this.#parts;
+    const { host, runtime } = this.#deps;
     const { abandoned } = host;
     if (abandoned.aborted) this.#interrupt(call, abandoned.reason);
-    const idempotencyKey = this.#parts.keyOf(name);
+    const idempotencyKey = this.#deps.keyOf(name);
     const controller = new AbortController();
     const { signal } = controller;
     const abandon = (): void => controller.abort(abandoned.reason);
@@ -152,7 +152,7 @@ export class AttemptCalls {
 
   /** Only this process has the result, so it waits out an outage of the database for as long as it has the partition. */
   async #record(call: OneCall, json: string | null, records: CallRecords): Promise<string | null> {
-    const { abandoned } = this.#parts.host;
+    const { abandoned } = this.#deps.host;
     const description = `The call "${call.name}" waits for Postgres to record its result`;
     call.description = description;
     for (let backoffMs = firstRecordBackoffMs; ; backoffMs = Math.min(2 * backoffMs, longestRecordBackoffMs)) {
@@ -168,7 +168,7 @@ export class AttemptCalls {
 
   /** Ends early when the partition is abandoned. */
   #pause(delayMs: number): Promise<void> {
-    const { host, runtime } = this.#parts;
+    const { host, runtime } = this.#deps;
     return new Promise((resolve) => {
       const end = (): void => {
         runtime.cancel(timer);

@@ -8,7 +8,7 @@ import { AttemptCalls } from './attempt-calls.ts';
 import { misused } from './errors.ts';
 import type { CallHost } from './host.ts';
 
-interface CallerParts {
+interface Dependencies {
   readonly groupId: string;
   readonly isDeduplicated: boolean;
   readonly trace: TraceCall | undefined;
@@ -19,19 +19,19 @@ interface CallerParts {
 
 /** Gives one consumer's handlers their `call`. */
 export class Caller {
-  readonly #parts: CallerParts;
+  readonly #deps: Dependencies;
   #readKey: ReturnType<typeof callKeyReader> | undefined;
   #hasWarned = false;
 
-  constructor(parts: CallerParts) {
-    this.#parts = parts;
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
   }
 
   /** Runs a handler. `host` is `undefined` for a batch. */
   async run<T>(host: CallHost | undefined, handler: (call: (...args: never[]) => Promise<unknown>) => T): Promise<T> {
     if (host === undefined) return handler(refuseInBatch);
     // Now, since `call` may be reached through a queue that runs it in another message's async context.
-    const claim = this.#parts.isDeduplicated ? handlerCalls.current() : undefined;
+    const claim = this.#deps.isDeduplicated ? handlerCalls.current() : undefined;
     let calls: AttemptCalls | undefined;
     let hasEnded = false;
     const call = (name: unknown, work: unknown, options?: unknown): Promise<unknown> => {
@@ -58,12 +58,12 @@ export class Caller {
     const records = claim?.callRecords() ?? null;
     if (records === null) this.#warnOfNoRecords();
     const keyOf = (name: string): string => claim?.callKey(name) ?? this.#unclaimedKey(host, name);
-    const { trace, runtime } = this.#parts;
+    const { trace, runtime } = this.#deps;
     return new AttemptCalls({ host, records, keyOf, trace, runtime });
   }
 
   #unclaimedKey({ message, position }: CallHost, name: string): string {
-    this.#readKey ??= callKeyReader(this.#parts.groupId);
+    this.#readKey ??= callKeyReader(this.#deps.groupId);
     try {
       return this.#readKey(message, position, name);
     } catch (cause) {
@@ -75,7 +75,7 @@ export class Caller {
   }
 
   #warnOfNoRecords(): void {
-    const { groupId, log } = this.#parts;
+    const { groupId, log } = this.#deps;
     if (this.#hasWarned) return;
     this.#hasWarned = true;
     log(

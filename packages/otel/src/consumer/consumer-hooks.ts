@@ -48,20 +48,22 @@ export function createConsumerHooks(parts: ConsumerHookParts): ConsumerTelemetry
   };
 }
 
+type AttemptDependencies = Pick<ConsumerHookParts, 'spans' | 'tracer' | 'metrics' | 'clock' | 'isEnabled'>;
+
 class AttemptWatch {
   readonly #groupId: string;
-  readonly #parts: ConsumerHookParts;
+  readonly #deps: AttemptDependencies;
   /** The consumer's unfinished attempts, which include this one until it ends. */
   readonly #open: Set<AttemptWatch>;
   readonly #trace: AttemptTrace;
   readonly #running: RunningAttempt;
   readonly #startMs: number;
 
-  constructor(attempt: ObservedAttempt, groupId: string, parts: ConsumerHookParts, open: Set<AttemptWatch>) {
+  constructor(attempt: ObservedAttempt, groupId: string, deps: AttemptDependencies, open: Set<AttemptWatch>) {
     this.#groupId = groupId;
-    this.#parts = parts;
-    this.#startMs = parts.clock.elapsedMs();
-    this.#trace = parts.tracer.start(attempt, groupId);
+    this.#deps = deps;
+    this.#startMs = deps.clock.elapsedMs();
+    this.#trace = deps.tracer.start(attempt, groupId);
     this.#running = new RunningAttempt(this.#trace.deliveries);
     this.#open = open.add(this);
   }
@@ -78,7 +80,7 @@ class AttemptWatch {
   onEnded(failure: Failure): void {
     if (!this.#open.delete(this)) return;
     this.#running.end();
-    const { spans, tracer, metrics, clock, isEnabled } = this.#parts;
+    const { spans, tracer, metrics, clock, isEnabled } = this.#deps;
     const { deliveries, batchSpan } = this.#trace;
     const durationMs = clock.elapsedMs() - this.#startMs;
     const ofAttempt = failure === null ? undefined : errorTypeOf(failure.error);

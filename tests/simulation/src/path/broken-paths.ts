@@ -79,7 +79,7 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'a call gets a random key',
     finding: /^repeated charge/,
-    patches: [{ file: attemptCalls, find: 'this.#parts.keyOf(name)', replace: 'crypto.randomUUID()' }],
+    patches: [{ file: attemptCalls, find: 'this.#deps.keyOf(name)', replace: 'crypto.randomUUID()' }],
   },
   {
     name: 'a call ignores its recorded result',
