@@ -102,7 +102,7 @@ test('a poison message is found by its key, and followed through a replay and a 
 });
 
 test('rows wait without a relay; `relay` publishes them, and a failed one holds back its key', async () => {
-  const { kafka, pool, environment, json, states } = await start();
+  const { kafka, pool, url, environment, json, states } = await start();
   await using client = await createClient({ kafka, postgres: pool, relay: false, logger });
   const values = ['small', 'x'.repeat(5_000), 'last'];
   await client.publish(
@@ -126,8 +126,19 @@ test('rows wait without a relay; `relay` publishes them, and a failed one holds 
     .poll(async () => (await states('order-1')).sort(), pollOptions)
     .toEqual(['failed', 'held-back', 'in-kafka']);
   expect((await sendonce('find order-1', environment)).out).toMatch(
-    /row 2 for orders: failed.*TOO_LARGE.*held back by failed row 2/s,
+    /row 2 for orders: failed.*failed at +2\d{3}-.*TOO_LARGE.*held back by failed row 2/s,
   );
+  const failedAt = async () => (await json<Timeline>('find é"1')).events[0]?.row?.failedAt;
+  const firstFailedAt = await failedAt();
+  await sendonce('outbox retry 2', environment);
+  await expect.poll(failedAt, pollOptions).toSatisfy((time) => time > firstFailedAt!);
+
+  const both = `--postgres ${url} --postgres ${(await newDatabase()).url}`;
+  const name = url.split('@')[1];
+  expect((await sendonce(`find order-1 ${both}`, environment)).out).toMatch(
+    new RegExp(`with only the --postgres of ${name}\n.*Databases searched: ${name}, `, 's'),
+  );
+  expect((await sendonce(`outbox status ${both}`, environment)).err).toContain('uses the last --postgres');
   expect(await json('status')).toMatchObject({
     outboxes: [{ failed: [{ id: '2' }], relay: { id: expect.any(String) } }],
     problems: [{ part: 'outbox' }],

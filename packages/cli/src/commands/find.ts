@@ -40,13 +40,17 @@ export async function find(
   return { json, lines: linesOf(json), exitCode };
 }
 
-function linesOf({ events, hasMore, searched, unknown }: Timeline): string[] {
+function linesOf({ events, hasMore, searched, databases, unknown }: Timeline): string[] {
   const { partitions, ofPartitions, records } = searched;
   const rest = partitions < ofPartitions ? ' Add --all-partitions to read the others too.' : '';
   return [
-    ...events.flatMap((event) => [...eventLines(event), '']),
+    ...events.flatMap((event) => [...eventLines(event, databases.length > 1), '']),
     `Found ${counted(events.length, 'event')}${hasMore ? ', and there are more: raise --limit' : ''}.`,
     `Searched ${counted(records, 'record')} in ${partitions} of ${counted(ofPartitions, 'partition')}.${rest}`,
+    `Databases searched: ${databases.join(', ') || 'none'}. Add others with --postgres.`,
+    ...(events.length === 0
+      ? ['An event that was cancelled, discarded in the outbox or rolled back leaves no trace.']
+      : []),
     ...unknown.map(({ subject, reason }) => `Unknown: ${subject}: ${reason}.`),
   ];
 }
@@ -59,7 +63,7 @@ const textOf = (bytes: JsonBytes, max = 250): string =>
     max,
   );
 
-function eventLines(event: FoundEvent): string[] {
+function eventLines(event: FoundEvent, hasSeveralDatabases: boolean): string[] {
   const { time, key, businessKey, value, row, position, groups } = event;
   const details = [
     ['key', textOf(key)],
@@ -68,8 +72,12 @@ function eventLines(event: FoundEvent): string[] {
     ...(row?.code == null
       ? []
       : [
+          ['failed at', row.failedAt!],
           ['reason', `${row.code}: ${row.reason}`],
-          ['', `-> sendonce outbox retry ${row.id}, or discard ${row.id}`],
+          [
+            '',
+            `-> sendonce outbox retry ${row.id}, or discard ${row.id}${hasSeveralDatabases ? `, with only the --postgres of ${row.database}` : ''}`,
+          ],
         ]),
     ...groups.flatMap((outcome) =>
       [...outcomeLines(outcome, event), ...callLines(outcome)].map((line, index) => [

@@ -57,7 +57,7 @@ export async function searchOutbox(
   const table = (await database.tables()).outbox;
   if (!(await hasTable(pool, table))) return [];
   const { rows } = await pool.query(
-    `SELECT id::text, created_at, topic, key, headers, ${valueColumn(search)},
+    `SELECT id::text, created_at, failed_at, topic, key, headers, ${valueColumn(search)},
       CASE WHEN failed_at IS NOT NULL THEN coalesce(error_code, '') END AS code,
       CASE WHEN failed_at IS NOT NULL THEN coalesce(error_message, '') END AS reason,
       (SELECT min(f.id)::text FROM ${quoted(table)} f WHERE f.failed_at IS NOT NULL AND r.failed_at IS NULL
@@ -66,10 +66,11 @@ export async function searchOutbox(
       ORDER BY failed_at IS NULL, id DESC LIMIT $5) r ORDER BY r.id`,
     [...parametersOf(search), limit],
   );
-  return rows.map(({ created_at, headers, ...row }) => ({
+  return rows.map(({ created_at, failed_at, headers, ...row }) => ({
     ...row,
     database: name,
     time: created_at.toISOString(),
+    failedAt: failed_at?.toISOString() ?? null,
     businessKey: businessKeyIn(headers),
   }));
 }

@@ -130,7 +130,7 @@ function checkRetention(topics: readonly TopicFacts[], keyRetentionMs: Fact<numb
   const check = 'kafka.retention';
   const howToSet = 'Pass the deduplicator’s retentionMs as --key-retention, such as 7d.';
   if (keyRetentionMs instanceof Unknown) return [findingOf(check, unknown(keyRetentionMs, howToSet))];
-  if (keyRetentionMs === null) return [findingOf(check, skipped('No deduplication store is in use.', howToSet))];
+  if (keyRetentionMs === null) return [findingOf(check, skipped('No deduplication store was found.', howToSet))];
   const keys = durationText(keyRetentionMs);
   const evaluate = (topic: TopicFacts): Assessment | null =>
     withRetention(topic, (retentionMs) => {

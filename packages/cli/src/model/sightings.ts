@@ -45,7 +45,8 @@ export interface OutboxRow {
   readonly key: Buffer | null;
   readonly businessKey: string | null;
   readonly value: Buffer | null;
-  /** Both `null` unless it has failed. */
+  /** All three `null` unless it has failed. A retry that fails again sets a new time. */
+  readonly failedAt: string | null;
   readonly code: string | null;
   readonly reason: string | null;
   /** The ID of another row of its key that has failed. */

@@ -1,5 +1,5 @@
 import type { VNode } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import type { Status } from '../reports/status.ts';
 import type { Settings } from '../ui/routes.ts';
 import { Confirmation, type Proposal, Propose } from './changes.tsx';
@@ -36,6 +36,12 @@ export function App(): VNode {
   const history = useLagHistory(report);
   const refresh = (): void => setRevision((last) => last + 1);
   const status = report.value;
+  const main = useRef<HTMLElement>(null);
+  const endProposal = (): void => {
+    setProposal(null);
+    // The change may have removed the button that had the focus.
+    if (!main.current!.contains(document.activeElement)) main.current!.focus({ preventScroll: true });
+  };
   return (
     <Propose.Provider value={settings?.allowsChanges ? setProposal : null}>
       <header>
@@ -55,7 +61,7 @@ export function App(): VNode {
           <Freshness report={report} />
         </div>
       </header>
-      <main>
+      <main ref={main} tabIndex={-1}>
         {search.get('key') ? (
           <Search search={search} topics={status?.topics ?? []} revision={revision} onRepeat={refresh} />
         ) : (
@@ -78,7 +84,7 @@ export function App(): VNode {
           </>
         )}
       </main>
-      {proposal && <Confirmation proposal={proposal} onChanged={refresh} onClose={() => setProposal(null)} />}
+      {proposal && <Confirmation proposal={proposal} onChanged={refresh} onClose={endProposal} />}
     </Propose.Provider>
   );
 }

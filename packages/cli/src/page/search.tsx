@@ -111,14 +111,15 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
           ) : (
             <p class="empty">
               No event with this record key or business key was found. The whole key must match, in the same letter
-              case.
+              case. A cancelled event leaves no trace.
             </p>
           )}
           <p class="muted">
             Found {counted(timeline.events.length, 'event')}
             {timeline.hasMore && ', and there are more'}. Records searched: {figure(timeline.searched.records)}, in{' '}
             {figure(timeline.searched.partitions)} of {counted(timeline.searched.ofPartitions, 'partition')}, as of{' '}
-            <Time iso={new Date(readAt!).toISOString()} />. {progress !== null && `${visible(progress)}…`}
+            <Time iso={new Date(readAt!).toISOString()} />. Databases:{' '}
+            {visible(timeline.databases.join(', ') || 'none', 2_000)}. {progress !== null && `${visible(progress)}…`}
           </p>
           {timeline.hasMore && !search.has('limit') && (
             <button type="button" class="link" onClick={() => go(search, 'limit', mostEvents)}>

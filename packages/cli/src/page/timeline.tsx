@@ -64,6 +64,9 @@ function Entry({ event }: { readonly event: FoundEvent }): VNode {
         {row && state === 'failed' && (
           <div class="failure">
             <p>{errorText(row.code, row.reason)}</p>
+            <p class="muted">
+              Last failed at <Time iso={row.failedAt} />
+            </p>
             <RowButtons database={row.database} id={row.id} recordKey={key} />
           </div>
         )}

@@ -49,7 +49,13 @@ function withTables(command: Command): Command {
 }
 
 function withPostgres(command: Command): Command {
-  return withTables(command.option('--postgres <url>', 'default: DATABASE_URL, or the PG* variables'));
+  // `find` and `status` take several, so a reader expects that here too.
+  const readLast = (url: string, earlier: string | undefined): string => {
+    if (earlier !== undefined)
+      command.configureOutput().writeErr?.('warning: This command takes one database, and uses the last --postgres.\n');
+    return url;
+  };
+  return withTables(command.option('--postgres <url>', 'default: DATABASE_URL, or the PG* variables', readLast));
 }
 
 function withKeys(command: Command): Command {

@@ -39,6 +39,8 @@ export interface Timeline {
   /** Whether the limit has left out older ones, or scheduled ones that are due later. */
   readonly hasMore: boolean;
   readonly searched: SearchResult['searched'];
+  /** The names of those that were searched. */
+  readonly databases: readonly string[];
   readonly unknown: readonly UnknownPart[];
 }
 
@@ -71,6 +73,7 @@ export async function timelineOf(sources: Sources, options: TimelineOptions): Pr
     ].sort(byTime),
     hasMore: hasMoreRows || (inKafka?.hasMore ?? false),
     searched: inKafka?.searched ?? { partitions: 0, ofPartitions: 0, records: 0 },
+    databases: sources.databases.map(({ name }) => name),
     unknown: gaps.parts,
   };
 }

@@ -27,7 +27,7 @@ export interface FoundEvent {
   readonly businessKey: JsonBytes;
   /** Only if values were asked for, and the record still exists. */
   readonly value?: JsonBytes;
-  readonly row: Pick<OutboxRow, 'database' | 'id' | 'code' | 'reason' | 'heldBackBy'> | null;
+  readonly row: Pick<OutboxRow, 'database' | 'id' | 'failedAt' | 'code' | 'reason' | 'heldBackBy'> | null;
   readonly position: Position | null;
   /** Where a replayed record was first. */
   readonly replayOf: Position | null;

@@ -68,7 +68,7 @@ export interface Evidence {
 export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled' || state === 'duplicate';
 
 const noKey =
-  'The group has passed it, but no key was found. Its keys are in another database or in Redis, have expired, or it keeps none.';
+  'The group has passed it, but no key was found. If its keys are in another database, add that with --postgres. Otherwise they are in Redis, have expired, or it keeps none.';
 
 export function outcomeOf(evidence: Evidence): Outcome {
   const { record, group, moves, rows, keys, committedAt } = evidence;

@@ -61,6 +61,7 @@ async function confirm(page: Page, button: RegExp, result: string): Promise<void
     .toEqual([expect.stringContaining(result)]);
   await page.keyboard.press('Escape');
   await page.getByRole('dialog').waitFor({ state: 'detached' });
+  expect(await page.locator('main:focus-within').count()).toBe(1);
 }
 
 test('a poison message, a failed row and a new event type are found by a hostile key, and fixed', {
