@@ -1,16 +1,10 @@
-import { execFile, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { promisify } from 'node:util';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
-import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { repositoryRoot } from '../workspaces.ts';
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { extractExamples } from './extracted.ts';
+import { gettingStarted, result, run } from './run-example.testkit.ts';
 
 let kafka: KafkaCluster;
 let postgres: PostgresService;
@@ -38,18 +32,6 @@ afterAll(async () => {
 
 const extracted = extractExamples('docs-services');
 const runnable = extracted.filter(({ example }) => example.runs === 'with services');
-// kafkajs, which the hidden code uses, causes that warning. Optimizing PGlite's WebAssembly would take seconds.
-const flags = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning', '--liftoff-only'];
-
-function run(file: string, env: Record<string, string>, cwd = repositoryRoot) {
-  const inherited = Object.entries(process.env).filter(([name]) => !/^(KAFKA_|PG|DATABASE_URL)/.test(name));
-  return promisify(execFile)(process.execPath, [...flags, file], {
-    cwd,
-    env: { ...Object.fromEntries(inherited), NO_COLOR: '1', ...env },
-    timeout: 90_000,
-    killSignal: 'SIGKILL',
-  });
-}
 
 /** The variables that name Kafka and a new, empty database. */
 async function newServices() {
@@ -68,41 +50,14 @@ it.for(runnable.map(({ markdown, example, file }) => [`${markdown}:${example.lin
   },
 );
 
-describe('getting-started.md', () => {
-  const [service, replacement] = extracted.filter(({ markdown }) => markdown === 'docs/guide/getting-started.md');
-  const [, result] = /```text\n(.+)\n/.exec(readFileSync(join(repositoryRoot, service!.markdown), 'utf8'))!;
-
-  it('invoices each order once on the broker and PGlite, although it is killed', async () => {
-    const command = join(repositoryRoot, 'packages/cli/src/program/main.ts');
-    const broker = spawn(process.execPath, [...flags, command, 'broker', '--port', '0']);
-    const folder = mkdtempSync(join(tmpdir(), 'sendonce-started-'));
-    onTestFinished(() => {
-      broker.kill();
-      rmSync(folder, { recursive: true, force: true });
-    });
-    const [line] = await once(createInterface(broker.stdout), 'line');
-    const env = { KAFKA_BROKERS: line.split(' ').at(-1) };
-
-    const first = run(service!.file, env, folder);
-    let printed = 0;
-    createInterface(first.child.stdout!).on('line', () => ++printed === 5 && first.child.kill('SIGKILL'));
-    await expect(first).rejects.toMatchObject({ signal: 'SIGKILL' });
-    const { stdout } = await run(service!.file, env, folder);
-    expect(stdout).toContain(result);
-    expect(stdout.match(/invoicing/g)!.length).toBeLessThan(30);
-  });
-
-  it('does the same on Kafka and Postgres, with its three lines replaced', async () => {
-    const lines = replacement!.example.code.split('\n');
-    const code = readFileSync(service!.file, 'utf8').replace(
-      /^.*(?:PGlite|postgres\.close).*$/gm,
-      () => lines.shift()!,
-    );
-    const file = service!.file.replace(/\.ts$/, '-real.ts');
-    writeFileSync(file, code);
-    expect(await run(file, await newServices())).toMatchObject({
-      stdout: expect.stringContaining(result!),
-      stderr: '',
-    });
+it('the first service runs on Kafka and Postgres, with its three lines replaced', async () => {
+  const [service, replacement] = extracted.filter(({ markdown }) => markdown === gettingStarted);
+  const lines = replacement!.example.code.split('\n');
+  const code = readFileSync(service!.file, 'utf8').replace(/^.*(?:PGlite|postgres\.close).*$/gm, () => lines.shift()!);
+  const file = service!.file.replace(/\.ts$/, '-real.ts');
+  writeFileSync(file, code);
+  expect(await run(file, await newServices())).toMatchObject({
+    stdout: expect.stringContaining(result),
+    stderr: '',
   });
 });

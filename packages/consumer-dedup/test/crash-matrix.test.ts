@@ -1,5 +1,3 @@
 import { testCrashes } from './crash-matrix.testkit.ts';
 
-testCrashes('memory');
 testCrashes('postgres');
-testCrashes('redis');

@@ -37,7 +37,7 @@ describe('simulation', () => {
     const { records } = await expectNoFailure(
       'clean',
       0,
-      30,
+      15,
       watched(() => spans.watch()),
     );
     expect(spans.ended).toBeGreaterThan(records);

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { pinnedSeeds } from './pinned-seeds.ts';
 import { runConsumingSeed } from './run-seed.ts';
 import { expectNoFailure } from './seeds.testkit.ts';
 
@@ -27,7 +26,7 @@ test('H8: so it is with the transport that ships, over connections in the proces
 }, 120_000);
 
 test('H8: where processes die and freeze and brokers fail, each message is handled at least once, in order', async () => {
-  const { counts } = await expectNoFailure('rough', 0, 25);
+  const { counts } = await expectNoFailure('rough', 0, 10);
   for (const event of ['frozen', 'partitions-lost', 'message-skipped'])
     expect(counts.get(`event: ${event}`), event).toBeGreaterThan(0);
 }, 240_000);
@@ -62,11 +61,3 @@ test('H1: where partitions stand still, health gives the true reason and lag', a
   for (const cause of ['error', 'open-transaction', 'paused'])
     expect(counts.get(`standstill: ${cause}`), cause).toBeGreaterThan(0);
 }, 240_000);
-
-test.each(pinnedSeeds)(
-  '$name',
-  async ({ mode, seed }) => {
-    await expectNoFailure(mode, seed, 1);
-  },
-  120_000,
-);

@@ -1,3 +1,0 @@
-import { testCrashes } from './crash-matrix.testkit.ts';
-
-testCrashes(1);

@@ -1,0 +1,22 @@
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { repositoryRoot } from '../workspaces.ts';
+
+// kafkajs, which the hidden code uses, causes that warning. Optimizing PGlite's WebAssembly would take seconds.
+export const flags = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning', '--liftoff-only'];
+
+export function run(file: string, env: Record<string, string>, cwd = repositoryRoot) {
+  const inherited = Object.entries(process.env).filter(([name]) => !/^(KAFKA_|PG|DATABASE_URL)/.test(name));
+  return promisify(execFile)(process.execPath, [...flags, file], {
+    cwd,
+    env: { ...Object.fromEntries(inherited), NO_COLOR: '1', ...env },
+    timeout: 90_000,
+    killSignal: 'SIGKILL',
+  });
+}
+
+export const gettingStarted = 'docs/guide/getting-started.md';
+/** What that page says its service prints last. */
+export const result = /```text\n(.+)\n/.exec(readFileSync(join(repositoryRoot, gettingStarted), 'utf8'))![1]!;
