@@ -5,7 +5,7 @@ import { planPath } from './plan.ts';
 import { runPathSeed } from './run-seed.ts';
 
 /** The seeds of `npm test`. They pass without patches, and each of `brokenPaths` fails one of them. */
-export const quickSeeds: readonly number[] = [9, 3, 7];
+export const quickSeeds: readonly number[] = [9, 3, 7, 0, 11];
 
 export async function expectOneEffectEach(seeds: readonly number[]): Promise<Coverage> {
   await using db = await PGlite.create();
