@@ -90,6 +90,7 @@ beforeAll(async () => {
     canPublish: true,
     backlog: 3,
     oldestAgeMs: 400_000,
+    delayed: 2,
     failedRows: 1,
     blockedTopics: [],
   };
