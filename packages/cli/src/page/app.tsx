@@ -37,10 +37,10 @@ export function App(): VNode {
   const refresh = (): void => setRevision((last) => last + 1);
   const status = report.value;
   const main = useRef<HTMLElement>(null);
-  const endProposal = (): void => {
+  const endProposal = (wasConfirmed: boolean): void => {
     setProposal(null);
-    // The change may have removed the button that had the focus.
-    if (!main.current!.contains(document.activeElement)) main.current!.focus({ preventScroll: true });
+    // The next refresh may remove the button that had the focus.
+    if (wasConfirmed) main.current!.focus({ preventScroll: true });
   };
   return (
     <Propose.Provider value={settings?.allowsChanges ? setProposal : null}>

@@ -115,7 +115,7 @@ export function DeadLetterButtons({ topic, one }: DeadLetters): VNode {
 interface ConfirmationProps {
   readonly proposal: Proposal;
   onChanged(): void;
-  onClose(): void;
+  onClose(wasConfirmed: boolean): void;
 }
 
 type Step = { readonly state: 'asking' | 'running' | 'done' | 'failed'; readonly text: string };
@@ -140,7 +140,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
     onChanged();
   };
   // It stays open until the result is known, so that no failure goes unseen.
-  const closed = (): void => (state === 'running' ? dialog.current!.showModal() : onClose());
+  const closed = (): void => (state === 'running' ? dialog.current!.showModal() : onClose(state !== 'asking'));
   return (
     <dialog ref={dialog} aria-labelledby="question" onClose={closed}>
       <h2 id="question">
