@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, expect, it } from 'vitest';
 
-// What only a process can show. The rest is in src/demo.test.ts and src/start/run.test.ts.
+// What only a process can show. The rest is in src/demo.long.test.ts and src/start/run.test.ts.
 
 type Started = ChildProcess & { stdout: NodeJS.ReadableStream; stderr: NodeJS.ReadableStream };
 

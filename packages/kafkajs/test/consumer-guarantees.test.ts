@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { eventually } from './cluster.testkit.ts';
 import { eventsOf, heartbeats, libraries, range, startGroup } from './consumers.testkit.ts';
 
-// What the consumer does differently from kafkajs's. What they share is in consumer-compatibility.test.ts.
+// What the consumer does differently from kafkajs's. What they share is in consumer-compatibility.long.test.ts.
 
 const { alias, kafkajs } = libraries;
 const start = startGroup.bind(null, alias);
