@@ -79,6 +79,26 @@ describe.each(['Postgres', 'PgBouncer'])('the next claim in the request that com
     expect(await stored()).toEqual(['abcd', 5n]);
   });
 
+  it.each([
+    [1n, 'processed', [2n, 8n]],
+    [5n, 'STORE_BEHIND', [1n]],
+  ])(
+    'a batch of several partitions stores its offsets with the COMMIT, expecting %s',
+    async (expected, result, offsets) => {
+      const { dedup } = await setUp();
+      const messages = [
+        { ...messageOf('a', Number(expected)), topic: 'other', partition: 0 },
+        { ...messageOf('b', 7), topic: 'other', partition: 1 },
+      ];
+      const at = { topic: 'other', partition: 0, expectedOffset: expected };
+      const outcomes = await dedup.processBatch(messages, () => {}, { at });
+      const outcome = result === 'processed' ? { status: result } : { status: 'failed', error: { code: result } };
+      expect(outcomes).toMatchObject([outcome, outcome]);
+      expect(requests[1]).toMatch(/COMMIT$/);
+      expect((await dedup.offsets(['other'])).map(({ nextOffset }) => nextOffset)).toEqual(offsets);
+    },
+  );
+
   it('D7: a claim whose message does not follow is released', async () => {
     const { process, stored } = await setUp();
     await process('a', 0, 'b');

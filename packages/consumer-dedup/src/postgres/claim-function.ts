@@ -2,7 +2,6 @@ import { safeSearchPath } from '@sendonce/postgres';
 import { tablesInUse } from './generations.ts';
 import type { TableNames } from './names.ts';
 
-// Small claims travel with BEGIN as hexadecimal literals, which saves a round trip; large ones use binary parameters.
 // Released functions never change, so migrations can run under load.
 
 /** A key that was already processed. `key` and `fingerprint` are hexadecimal. */

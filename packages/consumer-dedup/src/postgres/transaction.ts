@@ -180,8 +180,11 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   async storeOffsets(offsets: readonly NextOffset[], mayDefer = false): Promise<void> {
-    if (offsets.length !== 1 || !this.#hasScalarFunctions || !mayDefer) return this.#storeAtOnce(offsets);
-    const offset = offsets[0]!;
+    if (!this.#hasScalarFunctions || !mayDefer) return this.#storeAtOnce(offsets);
+    for (const offset of offsets) this.#storeWithCommit(offset);
+  }
+
+  #storeWithCommit(offset: NextOffset): void {
     const { topic, partition, nextOffset, topicId, processedFrom, reader, expectedOffset } = offset;
     const position = [this.#settings.namespace, topic, partition, textOf(nextOffset), topicId ?? null];
     const values = [...position, textOf(processedFrom), reader ?? null, textOf(expectedOffset)];
@@ -192,6 +195,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     });
   }
 
+  /** For tables before migration 5, and for a wrapper of the store that does not pass `mayDefer` on. */
   async #storeAtOnce(offsets: readonly NextOffset[]): Promise<void> {
     const rows = await this.#query(this.#statements.storeOffsets, offsetColumns(offsets));
     for (const next of offsets) {
