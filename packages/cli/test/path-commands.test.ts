@@ -201,6 +201,8 @@ test('an event type that is waiting for a deploy is found by its key, and by a k
     .toMatchObject({ events: [{ groups: [{ state: 'handled' }] }, { groups: [waiting] }] });
   const { out } = await sendonce('find order-1', environment);
   expect(out).toMatch(/stands at this event of type "refunded".*\n +-> .*add "refunded" to defineTopic and deploy/);
+  // The command cannot distinguish this from an outage, so it must not blame the type alone.
+  expect(out).toMatch(/-> .*provider’s outage or a failing handler/);
   expect(out).not.toContain('private');
   expect((await sendonce('find order-2', environment)).out).toContain(
     `stands at orders:${partition}:1, an earlier event of type "refunded"`,

@@ -44,7 +44,7 @@ export function groupProblems({ group: name, members, lag, ageMs, retrying }: Gr
   if (ageMs === null || ageMs <= longDelayMs) return [];
   return problem(
     `It is ${durationText(ageMs)} behind.`,
-    'If it is advancing, add consumers or concurrency. If not, "sendonce find" with a late key shows an event type that is waiting for a deploy, and its health() a failing handler.',
+    'If it is advancing, add consumers or concurrency. If not, its log or health() gives the reason, such as a provider’s outage, a failing handler or an unknown event type. "sendonce find" with a late key shows where it waits.',
   );
 }
 

@@ -18,7 +18,7 @@ export function typeOf(value: Buffer | null): string | null {
   }
 }
 
-/** Only the consumer knows whether it is waiting for a deploy, so this states the evidence and the likely remedy. */
+/** Only the consumer knows why it is waiting, so this states the evidence and the possible causes. */
 export function waitingAt(outcome: Outcome, own: Position, next: NextEvent): Outcome {
   const type = `"${inOneLine(next.type, maxTypeLength)}"`;
   const where = next.position.offset === own.offset ? 'this event' : `${positionText(next.position)}, an earlier event`;
@@ -26,6 +26,6 @@ export function waitingAt(outcome: Outcome, own: Position, next: NextEvent): Out
     ...outcome,
     next,
     reason: `The group has members, and stands at ${where} of type ${type}.`,
-    remedy: `If that lasts, its release may not know this type: add ${type} to defineTopic and deploy. The consumer’s health() gives the reason.`,
+    remedy: `If that lasts, the consumer’s log or health() gives the reason, such as a provider’s outage or a failing handler. If it does not know this type, add ${type} to defineTopic and deploy.`,
   };
 }
