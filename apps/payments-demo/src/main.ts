@@ -11,7 +11,10 @@ function catchInterrupts(): AbortSignal {
 // `npm run demo | head`: the reader has seen enough.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
-  process.exit(0);
+  if (process.platform === 'win32') process.exit(0);
+  // `process.exit` can deadlock with a busy V8 thread. Node ignores SIGPIPE until its last listener is removed.
+  process.on('SIGPIPE', () => {}).removeAllListeners('SIGPIPE');
+  process.kill(process.pid, 'SIGPIPE');
 });
 
 process.exitCode = await runDemo({

@@ -33,7 +33,7 @@ describe('the demo as a command', () => {
     const stderr = text(child.stderr);
     await once(child.stdout, 'data');
     (child.stdout as NodeJS.ReadableStream & { destroy: () => void }).destroy();
-    await closed;
+    expect(await closed).toEqual([null, 'SIGPIPE']);
     expect(await stderr).toBe('');
   });
 });
