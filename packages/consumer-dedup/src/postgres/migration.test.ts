@@ -30,6 +30,8 @@ const released = [
   [3, 'f994c47345c19e8febcd28fa8f0595e9da1fb9a67fcbfbdf2f452efa68cfcfe8'],
   [4, '012fc8040b23b84c15a44dac5d32dbe6b2660a1838e7f7dd4db6db2df8b0de2e'],
   [5, 'd21e69098a6e644b3e4889b28d780f109568af143b53f56a9b94f57ceb224169'],
+  [6, '327bde289085df3013d13de30c950c5a602c0924bb7dc4210ce394090bdf50e2'],
+  [7, 'ffd802e4e8f55635a2bcc2d500d60a540e5f9190ee3b11ea19f1b7c88e17e7b1'],
 ] as const;
 
 it.each(released)('released migration %i is unchanged', async (version, sha256) => {

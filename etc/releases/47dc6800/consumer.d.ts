@@ -170,6 +170,7 @@ export declare interface ConsumerLogger {
 }
 export declare interface ConsumerMessage<Value = Buffer | null> {
     readonly topic: string;
+    readonly sourceTopic?: string | undefined;
     readonly partition: number;
     readonly offset: bigint;
     readonly leaderEpoch?: number | undefined;
@@ -183,6 +184,7 @@ export declare interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, 
     readonly groupId: string;
     readonly topics: string | RegExp | readonly (string | RegExp)[];
     readonly decode?: Decoder<Value> | undefined;
+    readonly unknownTypes?: 'wait' | 'skip' | undefined;
     readonly handle?: MessageHandler<Claim & InTransaction<Transaction>, NoInfer<Value>> | undefined;
     readonly handleBatch?: BatchHandler<BatchClaim & BatchMarks<NoInfer<Value>> & InTransaction<Transaction>, NoInfer<Value>> | undefined;
     readonly maxBatchMessages?: number | undefined;
@@ -234,7 +236,12 @@ export declare interface DecodeContext {
     readonly headers: MessageHeaders;
 }
 export declare type DecodeFunction<Value> = (value: Buffer | null, context: DecodeContext) => Value | PromiseLike<Value>;
+export declare function decodeFunctionOf<Value>(decoder: Decoder<Value>): DecodeFunction<Value>;
 export declare type Decoder<Value> = ValueSchema<Value> | DecodeFunction<Value>;
+export declare interface DedupCheckpoint {
+    store(): Promise<void>;
+    interrupt(): void;
+}
 export declare interface DedupGroupWatch {
     check(topics: readonly string[]): Promise<Error | null>;
     checkProcess(): Error | null;
@@ -331,6 +338,7 @@ export declare interface MessageDeduplicator<Claim, BatchClaim> {
     readonly checksOffsets?: boolean | undefined;
     readonly namespace?: string | undefined;
     offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
+    createCheckpoint?(isSuperseded: (stored: EffectOffset) => boolean): DedupCheckpoint;
     watchGroup?(groupId: string, topics: readonly string[]): DedupGroupWatch | null;
 }
 export declare type MessageHandler<Claim = unknown, Value = Buffer | null> = (message: ConsumerMessage<Value>, context: MessageContext & Claim) => unknown;
@@ -382,6 +390,7 @@ export declare interface ReadPosition extends TopicPartition {
     readonly expectedOffset?: bigint | undefined;
     readonly next?: ConsumerMessage | undefined;
     readonly isCopied?: true | undefined;
+    readonly checkpoint?: DedupCheckpoint | undefined;
 }
 export declare interface RedactOptions {
     readonly redact?: Redactor | undefined;
@@ -453,8 +462,10 @@ export declare interface SharedDedupCall {
 }
 export declare interface SharedDedupTransaction<Claim> {
     readonly count: number;
+    readonly hazard?: SharingHazard | null;
     run(handler: (message: ConsumerMessage, claim: Claim) => unknown): Promise<SharedDedupCall>;
 }
+export declare type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock' | 'call';
 export declare interface Standstill {
     readonly cause: StandstillCause;
     readonly since: string;

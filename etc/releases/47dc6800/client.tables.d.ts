@@ -1,3 +1,4 @@
+import { FieldReader } from './kafka-protocol.option-reader.js';
 import type { OutboxPGlite } from './outbox.js';
 import type { OutboxPool } from './outbox.js';
 import type { PGliteDatabaseLike } from './consumer-dedup.postgres.js';
@@ -11,10 +12,11 @@ export declare interface ClientTables {
         readonly keys: boolean;
     };
 }
-export declare function locateTables(postgres: Postgres): Promise<ClientTables>;
+export declare function locateTables(postgres: Postgres, schema?: string): Promise<ClientTables>;
 declare type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & {
     query(sql: string): Promise<unknown>;
 };
 declare type Pool = PostgresPool & OutboxPool;
 export declare type Postgres = Pool | PGlite;
+export declare const readSchema: FieldReader<string>;
 export { }

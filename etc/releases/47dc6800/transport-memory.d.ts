@@ -56,33 +56,43 @@ declare class ClusterConfigs {
 export declare type ClusterEvent = {
     readonly atMs: number;
 } & ClusterEventBody;
-declare type ClusterEventBody = ({
+declare type ClusterEventBody = 
+({
     readonly type: 'request-lost';
-} & OfRequest) | ({
+} & OfRequest)
+| ({
     readonly type: 'reply-lost';
-} & OfRequest) | ({
+} & OfRequest)
+| ({
     readonly type: 'request-delayed';
     readonly delayMs: number;
-} & OfRequest) | ({
+} & OfRequest)
+| ({
     readonly type: 'request-held-back';
     readonly afterCloseMs: number;
-} & OfRequest) | ({
+} & OfRequest)
+| ({
     readonly type: 'reply-delayed';
     readonly delayMs: number;
-} & OfRequest) | ({
+} & OfRequest)
+| ({
     readonly type: 'request-duplicated';
     readonly afterMs: number;
-} & OfRequest) | ({
+} & OfRequest)
+| ({
     readonly type: 'connection-reset';
     readonly when: 'before' | 'after';
-} & OfRequest) | ({
+} & OfRequest)
+| ({
     readonly type: 'error-injected';
     readonly errorCode: number;
     readonly when: 'before' | 'after';
-} & OfRequest) | {
+} & OfRequest)
+| {
     readonly type: 'connection-opened';
     readonly brokerId: number;
-} | ({
+}
+| ({
     readonly type: 'request-sent';
 } & OfRequest)
 | {
@@ -94,96 +104,122 @@ declare type ClusterEventBody = ({
     readonly type: 'connection-expired';
     readonly brokerId: number;
     readonly idleMs: number;
-} | {
+}
+| {
     readonly type: 'request-timed-out';
     readonly brokerId: number;
     readonly api: OfRequest['api'];
-} | {
+}
+| {
     readonly type: 'broker-killed';
     readonly brokerId: number;
-} | {
+}
+| {
     readonly type: 'broker-stopped';
     readonly brokerId: number;
-} | {
+}
+| {
     readonly type: 'broker-started';
     readonly brokerId: number;
-} | {
+}
+| {
     readonly type: 'broker-paused';
     readonly brokerId: number;
-} | {
+}
+| {
     readonly type: 'broker-resumed';
     readonly brokerId: number;
-} | {
+}
+| {
     readonly type: 'broker-fenced';
     readonly brokerId: number;
-} | {
+}
+| {
     readonly type: 'producer-id-block';
     readonly brokerId: number;
     readonly firstId: bigint;
     readonly size: number;
-} | {
+}
+| {
     readonly type: 'controller-restarted';
-} | {
+}
+| {
     readonly type: 'topic-created';
     readonly topic: string;
     readonly topicId: string;
     readonly partitions: number;
-} | {
+}
+| {
     readonly type: 'topic-deleted';
     readonly topic: string;
     readonly topicId: string;
-} | {
+}
+| {
     readonly type: 'partitions-added';
     readonly topic: string;
     readonly partitions: number;
-} | ({
+}
+| ({
     readonly type: 'leader-elected';
     readonly leader: number;
     readonly leaderEpoch: number;
-} & OfPartition) | ({
+} & OfPartition)
+| ({
     readonly type: 'partition-offline';
-} & OfPartition) | ({
+} & OfPartition)
+| ({
     readonly type: 'isr-shrunk';
     readonly isr: readonly number[];
-} & OfReplica) | ({
+} & OfReplica)
+| ({
     readonly type: 'isr-expanded';
     readonly isr: readonly number[];
-} & OfReplica) | ({
+} & OfReplica)
+| ({
     readonly type: 'log-truncated';
     readonly toOffset: number;
     readonly recordsRemoved: number;
-} & OfReplica) | ({
+} & OfReplica)
+| ({
     readonly type: 'unclean-election';
     readonly leader: number;
     readonly logEndOffset: number;
     readonly recordsLost: number;
-} & OfPartition) | ({
+} & OfPartition)
+| ({
     readonly type: 'records-deleted';
     readonly logStartOffset: number;
-} & OfPartition) | ({
+} & OfPartition)
+| ({
     readonly type: 'snapshot-refused';
     readonly offset: number;
     readonly reason: string;
-} & OfReplica) | ({
+} & OfReplica)
+| ({
     readonly type: 'producer-forgotten';
     readonly producerId: bigint;
     readonly reason: 'idle' | 'retention';
-} & OfReplica) | ({
+} & OfReplica)
+| ({
     readonly type: 'batch-stored';
     readonly baseOffset: number;
-} & OfBatch) | ({
+} & OfBatch)
+| ({
     readonly type: 'batch-recognised';
     readonly baseOffset: number;
-} & OfBatch) | ({
+} & OfBatch)
+| ({
     readonly type: 'batch-refused';
     readonly errorCode: number;
     readonly reason: string;
     readonly expectedSequence: number | null;
-} & OfBatch) | ({
+} & OfBatch)
+| ({
     readonly type: 'batch-damaged';
     readonly errorCode: number;
     readonly reason: string;
-} & OfReplica) | {
+} & OfReplica)
+| {
     readonly type: 'transaction-ended';
     readonly transactionalId: string;
     readonly producerId: bigint;
@@ -196,12 +232,14 @@ declare type ClusterEventBody = ({
     readonly producerId: bigint;
     readonly producerEpoch: number;
     readonly timeoutMs: number;
-} | {
+}
+| {
     readonly type: 'group-rebalanced';
     readonly groupId: string;
     readonly generation: number;
     readonly members: readonly string[];
-} | ({
+}
+| ({
     readonly type: 'consumer-position-reset';
     readonly groupId: string;
     readonly fromOffset: number;

@@ -22,6 +22,7 @@ import type { OutboxHooks } from './outbox.js';
 import type { OutboxOptions } from './outbox.js';
 import type { OutboxPGlite } from './outbox.js';
 import type { OutboxPool } from './outbox.js';
+import type { OutboxRecord } from './outbox.js';
 import type { OutboxRelay } from './outbox.js';
 import type { PGliteDatabaseLike } from './consumer-dedup.postgres.js';
 import type { PGliteTransaction } from './consumer-dedup.postgres.js';
@@ -33,27 +34,45 @@ import type { Producer } from './producer-core.js';
 import type { ProducerHealth } from './producer-core.js';
 import type { ProducerHooks } from './producer-core.js';
 import type { ProducerOptions } from './producer-core.js';
-import type { ProducerRecord } from './producer-core.js';
 import type { ProtocolTransport } from './kafka-protocol.transport.js';
 import type { RecordBytes } from './producer-core.js';
 import type { RedisClient } from './consumer-dedup.redis.js';
 import type { RedisStoreOptions } from './consumer-dedup.redis.js';
 import type { RelayHealth } from './outbox.js';
 import type { RelayOptions } from './outbox.js';
+import type { SchemaResult } from './consumer.js';
 import { SendonceError } from './kafka-protocol.common.js';
 import { transactionPool } from './consumer-dedup.postgres.js';
 import { typeormManager } from './consumer-dedup.postgres.js';
 import { UnprocessableError } from './consumer.js';
+import type { ValueSchema } from './consumer.js';
 import { withPrisma } from './consumer-dedup.postgres.js';
-export declare type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = HandlerContext<Sql, Store, LeaseBatchContext>;
+export declare interface AnyTopicDefinition<Name extends string = string, Event = unknown> extends ValueSchema<Event> {
+    readonly name: Name;
+}
+export declare type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = CommonContext<Sql, Store, LeaseBatchContext>;
+export declare type Call = <T>(name: string, work: (context: CallContext) => T | PromiseLike<T>, options?: CallOptions) => Promise<Recorded<T>>;
+export declare interface CallContext {
+    readonly idempotencyKey: string;
+    readonly signal: AbortSignal;
+}
+export declare interface CallOptions {
+    readonly timeoutMs?: number | undefined;
+}
+export declare type Cancel = (idempotencyKey: string, options?: CancelOptions) => Promise<boolean>;
+export declare type CancelOptions = Pick<PublishOptions, 'transaction'>;
 export declare interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> extends AsyncDisposable {
     transaction<T>(work: (context: TransactionContext<Sql>) => T | Promise<T>): Promise<T>;
     readonly publish: Publish;
-    consume<Value = Buffer | null>(options: ConsumeOptions<Value, Sql, Store>): Promise<Consumer>;
-    consume<Value = Buffer | null>(options: ConsumeOptions<Value, Sql, 'redis'> & {
+    readonly cancel: Cancel;
+    consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(options: ConsumeOptions<Value, Sql, Store, Subscribed>): Promise<Consumer>;
+    consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(options: ConsumeOptions<Value, Sql, 'redis', Subscribed> & {
         readonly dedup: {
             readonly store: LeaseStore;
         };
+    }): Promise<Consumer>;
+    consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(options: Omit<ConsumeOptions<Value, Sql, 'none', Subscribed>, 'dedup'> & {
+        readonly dedup: false;
     }): Promise<Consumer>;
     ensureTopics(topics: Topics): Promise<void>;
     idle(options?: IdleOptions): Promise<void>;
@@ -86,7 +105,9 @@ export declare interface ClientOptions<Database extends Postgres | undefined = P
     }) | TransportSource | undefined;
     readonly postgres?: Database;
     readonly redis?: Redis;
+    readonly schema?: string | undefined;
     readonly migrate?: boolean | undefined;
+    readonly maxTransactionMs?: number | undefined;
     readonly waitForBrokersMs?: number | undefined;
     readonly logger?: AnyLogger | undefined;
     readonly telemetry?: ClientTelemetry | undefined;
@@ -101,12 +122,19 @@ export declare interface ClientTelemetry {
     readonly consumerHooks: ConsumerHooks;
     readonly dedupHooks: DedupHooks;
     readonly outboxHooks: OutboxHooks;
+    readonly traceCall?: TraceCall | undefined;
     readonly untraced?: (<T>(work: () => T) => T) | undefined;
 }
+declare type CommonContext<Sql, Store extends KeyStore, Lease> = Omit<MessageContext, 'group'> & {
+    postgres: TransactionContext<Sql>;
+    redis: Lease & Publishing;
+    none: Publishing;
+}[Store];
 export { ConfigError }
-export declare interface ConsumeOptions<Value = Buffer | null, Sql = SqlClient, Store extends KeyStore = 'postgres'> extends Omit<ConsumerOptions<unknown, unknown, never, Value, FailureAction>, 'transport' | 'transactions' | 'dedup' | 'handle' | 'handleBatch'> {
-    readonly handle?: ((message: ConsumerMessage<NoInfer<Value>>, context: HandlerContext<Sql, Store>) => unknown) | undefined;
-    readonly handleBatch?: ((messages: readonly ConsumerMessage<NoInfer<Value>>[], context: BatchContext<Sql, Store> & BatchMarks<NoInfer<Value>>) => unknown) | undefined;
+export declare interface ConsumeOptions<Value = Buffer | null, Sql = SqlClient, Store extends KeyStore = 'postgres', Topics extends Subscription = TopicNames> extends Omit<ConsumerOptions<unknown, unknown, never, Value, FailureAction>, 'transport' | 'transactions' | 'topics' | 'dedup' | 'handle' | 'handleBatch'> {
+    readonly topics: Topics;
+    readonly handle?: ((message: MessageOf<NoInfer<Topics>, NoInfer<Value>>, context: HandlerContext<Sql, Store>) => unknown) | undefined;
+    readonly handleBatch?: ((messages: readonly MessageOf<NoInfer<Topics>, NoInfer<Value>>[], context: BatchContext<Sql, Store> & BatchMarks<MessageOf<NoInfer<Topics>, NoInfer<Value>>['value']>) => unknown) | undefined;
     readonly deadLetterTopic?: string | undefined;
     readonly attempts?: number | undefined;
     readonly retryDelaysMs?: readonly number[] | undefined;
@@ -119,17 +147,46 @@ export declare interface DatabaseHealth {
     readonly isAvailable: boolean;
     readonly reason: string | null;
 }
-export declare type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres', Lease = LeaseContext> = Omit<MessageContext, 'group'> & {
-    postgres: TransactionContext<Sql>;
-    redis: Lease & Publishing;
-    none: Publishing;
-}[Store];
+export declare function defineTopic<const Name extends string, Events extends EventSchemas>(name: Name, options: DefineTopicOptions<Events>): TopicDefinition<Name, Events>;
+export declare interface DefineTopicOptions<Events extends EventSchemas> {
+    readonly events: Events;
+    readonly key?: ((event: EventUnion<NoInfer<Events>>) => string | number | Uint8Array | null) | undefined;
+}
+export declare type EventFields<Fields> = Fields extends {
+    readonly type: unknown;
+} ? Omit<Fields, 'type'> : Fields;
+export declare type EventOf<Topic> = Topic extends AnyTopicDefinition<string, infer Event> ? Event : never;
+export declare type EventOptions = Omit<OutgoingEvent, 'topic' | 'value'>;
+export declare interface EventSchema {
+    readonly '~standard': {
+        readonly version: 1;
+        readonly validate: (value: unknown) => SchemaResult<object> | Promise<SchemaResult<object>>;
+        readonly types?: {
+            readonly input: unknown;
+            readonly output: object;
+        } | undefined;
+    };
+}
+export declare type EventSchemas = Readonly<Record<string, EventSchema>>;
+export declare type EventUnion<Events extends EventSchemas> = {
+    [Type in keyof Events & string]: Tagged<Type, FieldsOf<Events[Type], 'output'>>;
+}[keyof Events & string];
+export declare type FieldsOf<Schema extends EventSchema, Side extends 'input' | 'output'> = NonNullable<Schema['~standard']['types']> extends Readonly<Record<Side, infer Fields>> ? unknown extends Fields ? object : Fields : object;
+export declare type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres', Lease = LeaseContext> = CommonContext<Sql, Store, Lease> & {
+    readonly call: Call;
+};
 export declare interface IdleOptions {
     readonly timeoutMs?: number | undefined;
 }
 export declare type KeyStore = 'postgres' | 'redis' | 'none';
 export declare type KeyStoreOf<Database, Redis> = Redis extends undefined ? Database extends undefined ? 'none' : 'postgres' : 'redis';
-export declare interface OutgoingEvent extends Omit<ProducerRecord, 'value'> {
+export declare type MessageOf<Topics extends Subscription, Value = Buffer | null> = [Topics] extends [TopicNames] ? ConsumerMessage<Value> : MessageOfEntry<Topics extends readonly (infer Entry)[] ? Entry : Topics, Value>;
+export declare type MessageOfEntry<Entry, Value> = Entry extends AnyTopicDefinition<infer Name, infer Event> ? ConsumerMessage<Event> & {
+    readonly sourceTopic: Name;
+} : ConsumerMessage<Value> & {
+    readonly sourceTopic: Entry extends string ? Entry : string;
+};
+export declare interface OutgoingEvent extends Omit<OutboxRecord, 'value'> {
     readonly value: RecordBytes | object | number | boolean;
     readonly idempotencyKey?: string | undefined;
 }
@@ -141,27 +198,47 @@ declare type Pool = PostgresPool & OutboxPool;
 export declare type Postgres = Pool | PGlite;
 export { prismaPool }
 export declare type Publish = (events: OutgoingEvents, options?: PublishOptions) => Promise<void>;
-declare type Publishing = Pick<TransactionContext, 'publish'>;
+declare type Publishing = Pick<TransactionContext, 'publish' | 'cancel'>;
 export declare interface PublishOptions {
     readonly transaction?: OutboxClient | undefined;
     readonly message?: AddOptions['message'];
 }
+export declare type Recorded<T> = unknown extends T ? T : T extends {
+    toJSON(): infer Json;
+} ? Json : T extends (...args: never[]) => unknown ? undefined : T extends string | number | boolean ? T : T extends object ? {
+    [Field in keyof T]: Recorded<T[Field]>;
+} : T;
 export { SendonceError }
 export declare interface SqlClient {
     query<Row extends object = Record<string, unknown>>(sql: string, parameters?: unknown[]): Promise<{
         rows: Row[];
+        rowCount?: number | null | undefined;
     }>;
 }
 export declare type SqlClientOf<Database> = [Database] extends [undefined] ? never : [Database] extends [PostgresPool] ? ClientOf<Database> : [Database] extends [PGliteDatabaseLike<infer Transaction>] ? Transaction : SqlClient;
+export declare type Subscription = TopicNames | AnyTopicDefinition | readonly (string | RegExp | AnyTopicDefinition)[];
+export declare type Tagged<Type, Fields> = Fields extends Readonly<Record<string, never>> ? string extends keyof Fields ? {
+    readonly type: Type;
+} : {
+    readonly type: Type;
+} & Fields : {
+    readonly type: Type;
+} & Fields;
+export declare interface TopicDefinition<Name extends string, Events extends EventSchemas> extends AnyTopicDefinition<Name, EventUnion<Events>> {
+    event<Type extends keyof Events & string>(type: Type, value: EventFields<FieldsOf<Events[NoInfer<Type>], 'input'>>, options?: EventOptions): OutgoingEvent;
+}
+export declare type TopicNames = string | RegExp | readonly (string | RegExp)[];
 export declare interface TopicOptions {
     readonly partitions?: number | undefined;
     readonly replicationFactor?: number | undefined;
     readonly config?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 export declare type Topics = Readonly<Record<string, TopicOptions>>;
+export declare type TraceCall = <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;
 export declare interface TransactionContext<Sql = SqlClient> {
     readonly client: Sql;
     readonly publish: Publish;
+    readonly cancel: Cancel;
 }
 export { transactionPool }
 export declare interface TransportSource {

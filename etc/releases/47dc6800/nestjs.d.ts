@@ -66,7 +66,8 @@ export declare type SendonceStrategyClientOptions<Client extends SendonceClient>
 } & Pick<SendonceStrategyOptions, 'parser' | 'deserializer' | 'serializer' | 'producer'> & (Client extends {
     consume(options: infer Plain): unknown;
     consume(options: infer WithStore): unknown;
-} ? Omit<Plain, 'topics' | 'handle' | 'handleBatch'> | Omit<WithStore, 'topics' | 'handle' | 'handleBatch'> : never);
+    consume(options: infer WithoutKeys): unknown;
+} ? Omit<Plain, 'topics' | 'handle' | 'handleBatch'> | Omit<WithStore, 'topics' | 'handle' | 'handleBatch'> | Omit<WithoutKeys, 'topics' | 'handle' | 'handleBatch'> : never);
 export declare interface SendonceStrategyOptions<Action extends FailureAction = Verdict> extends Omit<ConsumerOptions<unknown, unknown, OffsetTransaction, unknown, Action>, 'topics' | 'handle' | 'handleBatch'> {
     readonly parser?: {
         readonly keepBinary?: boolean;

@@ -1,4 +1,5 @@
 import type { IdempotencyKeyReader } from './producer-core.js';
+import { OutboxClient } from './postgres.js';
 import type { Producer } from './producer-core.js';
 import type { ProducerOptions } from './producer-core.js';
 import type { ProducerRecord } from './producer-core.js';
@@ -30,29 +31,15 @@ export declare interface FailedRow {
 export declare interface Outbox {
     ensureSchema(): Promise<void>;
     inspectSchema(): Promise<OutboxSchema>;
-    add(client: OutboxClient, records: ProducerRecord | readonly ProducerRecord[], options?: AddOptions): Promise<void>;
+    add(client: OutboxClient, records: OutboxRecord | readonly OutboxRecord[], options?: AddOptions): Promise<void>;
+    cancel(client: OutboxClient, idempotencyKey: string): Promise<boolean>;
+    makeDue(): Promise<number>;
     startRelay(options: RelayOptions): OutboxRelay;
     stats(): Promise<OutboxStats>;
     retry(selector?: RowSelector): Promise<number>;
     discard(selector: RowSelector): Promise<number>;
 }
-export declare type OutboxClient = {
-    query(sql: string, parameters: string[]): Promise<unknown>;
-} | {
-    execute(query: never): unknown;
-} | {
-    executeQuery(query: never): Promise<unknown>;
-} | {
-    $queryRawUnsafe(sql: string, ...parameters: string[]): PromiseLike<unknown>;
-} | {
-    raw(sql: string): unknown;
-} | {
-    afterCommit(callback: never): unknown;
-} | {
-    getTransactionContext(): unknown;
-} | {
-    unsafe(sql: string): unknown;
-};
+export { OutboxClient }
 export declare interface OutboxHooks {
     onAdd?: ((record: ProducerRecord) => RecordHeaders | undefined) | undefined;
     aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>) => void) | undefined;
@@ -75,6 +62,10 @@ export declare interface OutboxPool {
         text: string;
     }): Promise<unknown>;
 }
+export declare interface OutboxRecord extends ProducerRecord {
+    readonly delayMs?: number | undefined;
+    readonly at?: Date | number | undefined;
+}
 export declare interface OutboxRelay extends AsyncDisposable {
     health(): RelayHealth;
     flush(options?: RelayFlushOptions): Promise<void>;
@@ -90,6 +81,7 @@ export declare function outboxSchemaSql(table?: string): string;
 export declare interface OutboxStats {
     readonly backlog: number;
     readonly oldestAgeMs: number;
+    readonly delayed: number | null;
     readonly failedRows: number;
     readonly failed: readonly FailedRow[];
 }
@@ -105,6 +97,7 @@ export declare interface RelayHealth {
     readonly reason: string | null;
     readonly backlog: number | null;
     readonly oldestAgeMs: number | null;
+    readonly delayed: number | null;
     readonly failedRows: number | null;
     readonly failed: readonly FailedRow[];
     readonly measuredAt: string | null;

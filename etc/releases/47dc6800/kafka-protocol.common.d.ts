@@ -38,6 +38,7 @@ export declare function ignoreErrorEvents(pool: object): void;
 export declare function inOneLine(text: string, maxCharacters: number): string;
 export declare function isEarlierPosition(entry: Position, own: Omit<Position, 'topicId'> & Partial<Position>): boolean;
 export declare function isLogger(given: unknown): given is AnyLogger;
+export declare function issuesText(issues: readonly unknown[]): string;
 export declare const isTopicName: (name: unknown) => name is string;
 export declare function log(logger: AnyLogger | undefined, level: LogEntry['level'], message: string, details: LogDetails): void;
 export declare interface LogDetails extends Omit<LogFields, 'err' | 'offset'> {

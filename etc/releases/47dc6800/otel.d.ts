@@ -59,6 +59,7 @@ export declare interface ObservedRelay {
         readonly canPublish: boolean;
         readonly backlog: number | null;
         readonly oldestAgeMs: number | null;
+        readonly delayed?: number | null;
         readonly failedRows: number | null;
         readonly blockedTopics: readonly unknown[];
     };
@@ -74,6 +75,7 @@ export declare interface Telemetry {
     readonly consumerHooks: ConsumerTelemetry;
     readonly dedupHooks: DedupHooks;
     readonly outboxHooks: OutboxTelemetry;
+    readonly traceCall?: <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;
     readonly untraced?: <T>(work: () => T) => T;
     readonly openSpans: number;
     readonly instrumentationName: string;

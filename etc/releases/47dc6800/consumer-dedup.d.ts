@@ -1,4 +1,11 @@
+import { DedupConfigError } from './postgres.js';
+import { DedupError } from './postgres.js';
+import { DedupErrorOptions } from './postgres.js';
+import { InProgressError } from './postgres.js';
+import { LeaseLostError } from './postgres.js';
 import { LoggedError } from './kafka-protocol.common.js';
+import { StoreSetupError } from './postgres.js';
+import { StoreUnavailableError } from './postgres.js';
 export declare interface Announcement {
     readonly entry: string;
     readonly atMs: number;
@@ -29,6 +36,10 @@ export declare interface ClaimsForgottenEvent {
 }
 export declare type Committable<R = unknown> = Processed<R> | Duplicate;
 export declare function committable<R>(outcome: Outcome<R>): Committable<R>;
+export declare interface CommittedKey {
+    readonly key: Buffer;
+    readonly processedAtMs: number;
+}
 export declare interface Conflict {
     readonly status: 'conflict';
     readonly key: Buffer;
@@ -51,21 +62,9 @@ export declare interface ConsumedMessage {
 }
 export declare type ContextOf<S extends DedupStore> = S extends TransactionStore<infer Client> ? TransactionContext<Client> : LeaseContext;
 export declare function createDeduplicator<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage>(options: DeduplicatorOptions<S, M>): Deduplicator<S, M>;
-export declare class DedupConfigError extends DedupError {
-    readonly name = "DedupConfigError";
-    readonly fields: readonly string[];
-    constructor(message: string, fields: readonly string[], options?: ErrorOptions);
-}
-export declare class DedupError extends Error {
-    readonly name: string;
-    readonly code: string;
-    readonly retriable: boolean;
-    constructor(message: string, { code, retriable, ...options }: DedupErrorOptions);
-}
-export declare interface DedupErrorOptions extends ErrorOptions {
-    readonly code: string;
-    readonly retriable?: boolean | undefined;
-}
+export { DedupConfigError }
+export { DedupError }
+export { DedupErrorOptions }
 export declare interface DedupHooks {
     onMessage?: ((message: ConsumedMessage, source: MessageSource) => MessageWatch | undefined) | undefined;
     onOutcome?: ((event: OutcomeEvent) => void) | undefined;
@@ -76,6 +75,7 @@ export declare interface DedupHooks {
     onBatchRepeated?: ((event: BatchRepeatedEvent) => void) | undefined;
     onTransactionRetry?: ((event: TransactionRetryEvent) => void) | undefined;
     onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
+    aroundUpkeep?: ((start: () => void) => void) | undefined;
 }
 export declare interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
     process<T extends M, R>(message: T, handler: Handler<T, ContextOf<S>, R>, at?: TopicPartition): Promise<Outcome<R>>;
@@ -88,6 +88,7 @@ export declare interface Deduplicator<S extends DedupStore, M extends ConsumedMe
     readonly checksOffsets?: boolean | undefined;
     readonly namespace?: string | undefined;
     offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]>;
+    createCheckpoint?(isSuperseded: (stored: StoredOffset) => boolean): OffsetCheckpoint;
     watchGroup?(groupId: string, topics: readonly string[]): GroupWatch | null;
     maintain(): Promise<MaintenanceStep>;
     close(): Promise<void>;
@@ -132,8 +133,12 @@ export declare interface DedupTransaction<Client> {
     readonly client: Client;
     readonly startedAtMs: number;
     readonly attempt: number;
+    readonly expiry?: Promise<never> | null;
+    readonly maxTransactionMs?: number | null;
     claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
     endHandler?(isShared?: boolean): Promise<void>;
+    readonly changesSettings?: boolean;
+    watchPool?<T>(onUse: () => Error | null, handler: () => T): T;
     forget(keys: readonly Buffer[]): Promise<void>;
     keepResults(results: readonly {
         readonly key: Buffer;
@@ -144,7 +149,10 @@ export declare interface DedupTransaction<Client> {
         readonly key: Buffer;
         readonly note: string;
     }[]): Promise<void>;
-    expectNext?(request: ClaimRequest): void;
+    expectNext?(request: ClaimRequest, previous?: CommittedKey): void;
+    readonly findsKeys?: boolean | undefined;
+    expectKey?(key: CommittedKey): void;
+    readonly hasExpectedKey?: boolean | undefined;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
 }
@@ -217,10 +225,7 @@ export declare interface InProgress {
     readonly key: Buffer;
     readonly error: InProgressError;
 }
-export declare class InProgressError extends DedupError {
-    readonly name = "InProgressError";
-    constructor(message: string, options?: ErrorOptions);
-}
+export { InProgressError }
 export declare function isCommittable<R>(outcome: Outcome<R>): outcome is Committable<R>;
 export declare type Isolation = 'batch' | 'message';
 export declare function isUnprocessable(outcome: Outcome): outcome is Conflict | Failed;
@@ -257,10 +262,7 @@ export declare interface LeasedAnswer {
     readonly takeover: boolean;
     readonly handle?: unknown;
 }
-export declare class LeaseLostError extends DedupError {
-    readonly name = "LeaseLostError";
-    constructor(message: string, options?: ErrorOptions);
-}
+export { LeaseLostError }
 export declare interface LeaseLostEvent {
     readonly namespace: string;
     readonly keys: readonly Buffer[];
@@ -330,6 +332,10 @@ export declare interface NextOffset extends StoredOffset {
     readonly processedFrom: bigint | null;
     readonly expectedOffset?: bigint | undefined;
 }
+export declare interface OffsetCheckpoint {
+    store(): Promise<void>;
+    interrupt(): void;
+}
 export declare interface OffsetGap {
     readonly topic: string;
     readonly partition: number;
@@ -379,8 +385,10 @@ export declare interface SharedCall {
 }
 export declare interface SharedTransaction<M, Context> {
     readonly count: number;
+    readonly hazard?: SharingHazard | null;
     run(handler: Handler<M, Context, unknown>): Promise<SharedCall>;
 }
+export declare type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock' | 'call';
 export declare class StoreBehindError extends DedupError implements OffsetGap {
     readonly name = "StoreBehindError";
     readonly topic: string;
@@ -412,17 +420,8 @@ export declare interface StoreOperationEvent {
     readonly durationMs: number;
     readonly error: unknown;
 }
-export declare class StoreSetupError extends DedupError {
-    readonly name = "StoreSetupError";
-    constructor(message: string, options?: ErrorOptions);
-}
-export declare class StoreUnavailableError extends DedupError {
-    readonly name = "StoreUnavailableError";
-    readonly commit: 'not-done' | 'unknown';
-    constructor(message: string, { commit, ...options }?: ErrorOptions & {
-        commit?: 'not-done' | 'unknown';
-    });
-}
+export { StoreSetupError }
+export { StoreUnavailableError }
 export declare interface TopicPartition {
     readonly topic: string;
     readonly partition: number;
@@ -433,6 +432,7 @@ export declare interface TopicPartition {
     originalPosition?(message: ConsumedMessage): LogPosition | null;
     readonly next?: ConsumedMessage | undefined;
     readonly isCopied?: boolean | undefined;
+    readonly checkpoint?: OffsetCheckpoint | undefined;
 }
 export declare interface TopicWithId {
     readonly topic: string;
@@ -463,6 +463,10 @@ export declare interface TransactionStore<Client> {
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     transaction<T>(settings: TransactionSettings, work: (transaction: DedupTransaction<Client>) => Promise<T>): Promise<T>;
     offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
+    checkpoint?(namespace: string, partitions: readonly {
+        readonly offset: NextOffset;
+        readonly key: CommittedKey;
+    }[], decide: (stored: readonly (StoredOffset | null)[]) => readonly NextOffset[]): Promise<void>;
     maintain(): Promise<MaintenanceStep>;
 }
 export declare type Uncommittable = Conflict | InProgress | Failed;

@@ -1,4 +1,18 @@
-import type { EventEmitter } from 'node:events';
+import { ClientOf } from './postgres.js';
+import { CompatiblePool } from './postgres.js';
+import { HandlerClient } from './postgres.js';
+import { IsolationLevel } from './postgres.js';
+import { PGliteDatabaseLike } from './postgres.js';
+import { PGliteTransaction } from './postgres.js';
+import { PostgresClient } from './postgres.js';
+import { PostgresPool } from './postgres.js';
+import { prismaPool } from './postgres.js';
+import { PrismaTransactions } from './postgres.js';
+import { TransactionPool } from './postgres.js';
+import { transactionPool } from './postgres.js';
+import { TypeormDataSource } from './postgres.js';
+import { typeormManager } from './postgres.js';
+import { withPrisma } from './postgres.js';
 declare interface Announcement {
     readonly entry: string;
     readonly atMs: number;
@@ -9,23 +23,22 @@ declare interface ClaimRequest {
     readonly source: MessageSource;
     readonly note: string | null;
 }
-export declare type ClientOf<Pool extends PostgresPool> = Pool['connect'] extends {
-    (): Promise<infer Client extends PostgresClient>;
-    (callback: never): unknown;
-} ? Client : never;
-export declare interface CompatiblePool extends EventEmitter, Readonly<Record<UnusedPoolMember, never>> {
-    connect<Connection = PostgresClient>(): Promise<Connection>;
-    query<Result = Promise<{
-        readonly rows: unknown[];
-    }>>(query: unknown, values?: unknown): Result;
-    end(): Promise<void>;
+export { ClientOf }
+declare interface CommittedKey {
+    readonly key: Buffer;
+    readonly processedAtMs: number;
 }
+export { CompatiblePool }
 declare interface DedupTransaction<Client> {
     readonly client: Client;
     readonly startedAtMs: number;
     readonly attempt: number;
+    readonly expiry?: Promise<never> | null;
+    readonly maxTransactionMs?: number | null;
     claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
     endHandler?(isShared?: boolean): Promise<void>;
+    readonly changesSettings?: boolean;
+    watchPool?<T>(onUse: () => Error | null, handler: () => T): T;
     forget(keys: readonly Buffer[]): Promise<void>;
     keepResults(results: readonly {
         readonly key: Buffer;
@@ -36,14 +49,15 @@ declare interface DedupTransaction<Client> {
         readonly key: Buffer;
         readonly note: string;
     }[]): Promise<void>;
-    expectNext?(request: ClaimRequest): void;
+    expectNext?(request: ClaimRequest, previous?: CommittedKey): void;
+    readonly findsKeys?: boolean | undefined;
+    expectKey?(key: CommittedKey): void;
+    readonly hasExpectedKey?: boolean | undefined;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
 }
-export declare interface HandlerClient {
-    query(sql: string, parameters?: never[]): Promise<unknown>;
-}
-export declare type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';
+export { HandlerClient }
+export { IsolationLevel }
 declare interface LegacyKeysAnswer {
     readonly keys: 'present' | 'absent' | 'undecided';
     readonly warnings?: readonly string[] | undefined;
@@ -65,26 +79,13 @@ declare interface NextOffset extends StoredOffset {
     readonly processedFrom: bigint | null;
     readonly expectedOffset?: bigint | undefined;
 }
-export declare interface PGliteDatabaseLike<Transaction extends PGliteTransaction> {
-    transaction(work: (transaction: Transaction) => Promise<unknown>): Promise<unknown>;
-}
+export { PGliteDatabaseLike }
 export declare function pgliteStore<Transaction extends PGliteTransaction>(options: PostgresStoreOptions & {
     readonly db: PGliteDatabaseLike<Transaction>;
 }): PostgresStore<Transaction>;
-export declare interface PGliteTransaction {
-    query(sql: string, parameters?: unknown[]): Promise<Results>;
-    exec(sql: string): Promise<readonly Results[]>;
-    rollback(): Promise<void>;
-}
-export declare interface PostgresClient {
-    query(sql: string, parameters?: unknown[]): Promise<unknown>;
-    release(destroy?: boolean | Error): void;
-    on(event: 'error', listener: (error: Error) => void): unknown;
-    removeListener(event: 'error', listener: (error: Error) => void): unknown;
-}
-export declare interface PostgresPool<Client extends PostgresClient = PostgresClient> {
-    connect(): Promise<Client>;
-}
+export { PGliteTransaction }
+export { PostgresClient }
+export { PostgresPool }
 export declare interface PostgresPoolOptions {
     readonly reservedConnections?: number | undefined;
 }
@@ -100,17 +101,10 @@ export declare interface PostgresStoreOptions {
     readonly table?: string | undefined;
     readonly isolationLevel?: IsolationLevel | undefined;
     readonly maxAttempts?: number | undefined;
+    readonly maxTransactionMs?: number | undefined;
 }
-export declare function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool;
-export declare interface PrismaTransactions<Transaction> {
-    $transaction<T>(work: (transaction: Transaction) => Promise<T>, options: {
-        maxWait: number;
-        timeout: number;
-    }): Promise<T>;
-}
-declare interface Results {
-    readonly rows: unknown[];
-}
+export { prismaPool }
+export { PrismaTransactions }
 export declare interface SchemaStatus {
     readonly version: number;
     readonly requiredVersion: number;
@@ -132,13 +126,8 @@ declare interface StoredRecord {
     readonly note: string | null;
     readonly result: string | null;
 }
-export declare type TransactionPool<Client> = {
-    connect(): Promise<Client>;
-    end(): Promise<void>;
-    options: object;
-} & Client;
-export declare function transactionPool<Client extends PostgresClient>(client: Client): TransactionPool<Client>;
-export declare function transactionPool(client: HandlerClient): CompatiblePool;
+export { TransactionPool }
+export { transactionPool }
 declare interface TransactionSettings {
     readonly namespace: string;
     readonly waitMs: number;
@@ -155,15 +144,13 @@ declare interface TransactionStore<Client> {
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     transaction<T>(settings: TransactionSettings, work: (transaction: DedupTransaction<Client>) => Promise<T>): Promise<T>;
     offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
+    checkpoint?(namespace: string, partitions: readonly {
+        readonly offset: NextOffset;
+        readonly key: CommittedKey;
+    }[], decide: (stored: readonly (StoredOffset | null)[]) => readonly NextOffset[]): Promise<void>;
     maintain(): Promise<MaintenanceStep>;
 }
-export declare interface TypeormDataSource<Manager> {
-    createQueryRunner(): {
-        readonly manager: Manager;
-        connect(): Promise<unknown>;
-    };
-}
-export declare function typeormManager<Manager>(dataSource: TypeormDataSource<Manager>, client: HandlerClient): Manager;
-declare type UnusedPoolMember = 'totalCount' | 'idleCount' | 'waitingCount' | 'expiredCount' | 'ending' | 'ended' | 'options';
-export declare function withPrisma<Transaction, T>(prisma: PrismaTransactions<Transaction>, client: HandlerClient, work: (transaction: Transaction) => Promise<T>): Promise<T>;
+export { TypeormDataSource }
+export { typeormManager }
+export { withPrisma }
 export { }

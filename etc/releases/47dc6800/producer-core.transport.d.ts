@@ -6,6 +6,7 @@ import { BrokerMetadata } from './kafka-protocol.transport.js';
 import { ClusterMetadata } from './kafka-protocol.transport.js';
 import { ConfigError } from './kafka-protocol.common.js';
 import { CoordinatorKey } from './kafka-protocol.transport.js';
+import { HeaderPairs } from './kafka-protocol.record-batch.js';
 import { inOneLine } from './kafka-protocol.common.js';
 import { LogDetails } from './kafka-protocol.common.js';
 import { LogEntry } from './kafka-protocol.common.js';
@@ -55,6 +56,7 @@ export { ClusterMetadata }
 export { ConfigError }
 export { CoordinatorKey }
 export declare function forwarded<R extends ProducerRecord>(record: R): R;
+export declare type HandledHeaders = () => readonly HeaderPairs[];
 declare type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Array | undefined;
 export { inOneLine }
 export declare function isForwarded(record: Pick<ProducerRecord, 'topic'> & {
@@ -66,6 +68,7 @@ export { LogEntry }
 export { LogFields }
 export { LoggedError }
 export { lookUpCoordinator }
+export declare function markReceivedKey(headers: HeaderPairs): void;
 export { maxPartitions }
 export { MetadataOptions }
 export { NextStartAttempt }
@@ -115,5 +118,6 @@ export { TransportError }
 export { TransportErrorKind }
 export declare function withFixedKey(record: ProducerRecord): ProducerRecord;
 export declare function withIdempotencyKey(record: ProducerRecord, read: IdempotencyKeyReader): ProducerRecord;
+export declare function withoutCopiedHeaders(record: ProducerRecord, handled: HandledHeaders | undefined): ProducerRecord;
 export { writeLog }
 export { }

@@ -1,3 +1,5 @@
+import { DedupError } from './postgres.js';
+import { InProgressError } from './postgres.js';
 declare interface Announcement {
     readonly entry: string;
     readonly atMs: number;
@@ -9,6 +11,10 @@ declare interface ClaimRequest {
     readonly fingerprint: Buffer | null;
     readonly source: MessageSource;
     readonly note: string | null;
+}
+declare interface CommittedKey {
+    readonly key: Buffer;
+    readonly processedAtMs: number;
 }
 declare interface Conflict {
     readonly status: 'conflict';
@@ -54,23 +60,17 @@ export declare interface CrashRun {
     effect(context: AnyContext): Promise<void>;
     atPoint(): Promise<never>;
 }
-declare class DedupError extends Error {
-    readonly name: string;
-    readonly code: string;
-    readonly retriable: boolean;
-    constructor(message: string, { code, retriable, ...options }: DedupErrorOptions);
-}
-declare interface DedupErrorOptions extends ErrorOptions {
-    readonly code: string;
-    readonly retriable?: boolean | undefined;
-}
 declare type DedupStore<Client = unknown> = LeaseStore | TransactionStore<Client>;
 declare interface DedupTransaction<Client> {
     readonly client: Client;
     readonly startedAtMs: number;
     readonly attempt: number;
+    readonly expiry?: Promise<never> | null;
+    readonly maxTransactionMs?: number | null;
     claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
     endHandler?(isShared?: boolean): Promise<void>;
+    readonly changesSettings?: boolean;
+    watchPool?<T>(onUse: () => Error | null, handler: () => T): T;
     forget(keys: readonly Buffer[]): Promise<void>;
     keepResults(results: readonly {
         readonly key: Buffer;
@@ -81,7 +81,10 @@ declare interface DedupTransaction<Client> {
         readonly key: Buffer;
         readonly note: string;
     }[]): Promise<void>;
-    expectNext?(request: ClaimRequest): void;
+    expectNext?(request: ClaimRequest, previous?: CommittedKey): void;
+    readonly findsKeys?: boolean | undefined;
+    expectKey?(key: CommittedKey): void;
+    readonly hasExpectedKey?: boolean | undefined;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
 }
@@ -116,10 +119,6 @@ declare interface InProgress {
     readonly status: 'in-progress';
     readonly key: Buffer;
     readonly error: InProgressError;
-}
-declare class InProgressError extends DedupError {
-    readonly name = "InProgressError";
-    constructor(message: string, options?: ErrorOptions);
 }
 declare interface Lease {
     readonly key: Buffer;
@@ -228,6 +227,10 @@ declare interface TransactionStore<Client> {
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     transaction<T>(settings: TransactionSettings, work: (transaction: DedupTransaction<Client>) => Promise<T>): Promise<T>;
     offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
+    checkpoint?(namespace: string, partitions: readonly {
+        readonly offset: NextOffset;
+        readonly key: CommittedKey;
+    }[], decide: (stored: readonly (StoredOffset | null)[]) => readonly NextOffset[]): Promise<void>;
     maintain(): Promise<MaintenanceStep>;
 }
 export { }

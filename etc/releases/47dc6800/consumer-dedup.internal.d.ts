@@ -1,0 +1,42 @@
+import { Setup } from './postgres.js';
+export declare function callKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition, name: string) => string;
+declare interface ConsumedMessage {
+    readonly topic?: string | undefined;
+    readonly partition?: number | undefined;
+    readonly offset?: string | number | bigint | undefined;
+    readonly key?: Uint8Array | string | null | undefined;
+    readonly value?: Uint8Array | string | null | undefined;
+    readonly decodedValue?: unknown;
+    readonly headers?: MessageHeaders | null | undefined;
+    readonly timestamp?: unknown;
+}
+declare type HeaderValue = Uint8Array | string | null | undefined;
+export declare function keyTablesSetup(table: string): Setup;
+declare interface LogPosition {
+    readonly topic: string;
+    readonly partition: number;
+    readonly offset: bigint;
+    readonly topicId?: string | undefined;
+}
+declare type MessageHeaders = Readonly<Record<string, HeaderValue | readonly HeaderValue[]>> | ReadonlyMap<string | Uint8Array, HeaderValue | readonly HeaderValue[]> | readonly (readonly [name: string | Uint8Array, value: HeaderValue])[] | readonly Readonly<Record<string, HeaderValue>>[];
+declare interface OffsetCheckpoint {
+    store(): Promise<void>;
+    interrupt(): void;
+}
+declare type OriginalTopic = string | {
+    readonly header: string;
+};
+export declare function storedKeysOf(topic: string, key: Uint8Array | LogPosition): Buffer[];
+declare interface TopicPartition {
+    readonly topic: string;
+    readonly partition: number;
+    readonly topicId?: string | undefined;
+    readonly reader?: string | undefined;
+    readonly expectedOffset?: bigint | undefined;
+    readonly originalTopic?: OriginalTopic | undefined;
+    originalPosition?(message: ConsumedMessage): LogPosition | null;
+    readonly next?: ConsumedMessage | undefined;
+    readonly isCopied?: boolean | undefined;
+    readonly checkpoint?: OffsetCheckpoint | undefined;
+}
+export { }

@@ -1,0 +1,431 @@
+import type { EventEmitter } from 'node:events';
+import { SendonceError } from './kafka-protocol.common.js';
+export declare class ArrayParameter {
+    #private;
+    readonly values: readonly Element[];
+    constructor(type: keyof typeof oids, values: readonly Element[]);
+    binary(): Buffer | string;
+}
+declare interface Attempt<Client> {
+    readonly database: SqlDatabase<Client>;
+    readonly handovers: Handovers<Client>;
+    readonly timeouts: Timeouts;
+    readonly attempt: number;
+    readonly isolationLevel: IsolationLevel | null;
+    readonly maxTransactionMs: number | null;
+}
+export declare const bare: (name: string) => string;
+declare interface Begun<Client> {
+    readonly connection: Connection<Client>;
+    readonly results: Results;
+}
+export declare interface CallRecords {
+    readonly isTooLate: boolean;
+    during<T>(work: (found: Promise<ReadonlyMap<string, string | null>>) => Promise<T>): Promise<T>;
+    record(name: string, result: string | null): Promise<string | null>;
+}
+declare interface Checkouts extends Preparing {
+    readonly mayKeepConnection: boolean;
+    readonly stream: unknown;
+}
+declare class ClientLink {
+    #private;
+    client: object;
+    send: Send;
+    attach(client: object): void;
+    detach(): void;
+    invoke(method: PropertyKey, args: readonly unknown[]): unknown;
+}
+export declare type ClientOf<Pool extends PostgresPool> = Pool['connect'] extends {
+    (): Promise<infer Client extends PostgresClient>;
+    (callback: never): unknown;
+} ? Client : never;
+export declare function columnNames(table: string): string;
+export declare function columnsOf<T>(rows: readonly T[]): (type: keyof typeof oids, read: (row: T) => Element) => ArrayParameter;
+export declare interface CompatiblePool extends EventEmitter, Readonly<Record<UnusedPoolMember, never>> {
+    connect<Connection = PostgresClient>(): Promise<Connection>;
+    query<Result = Promise<{
+        readonly rows: unknown[];
+    }>>(query: unknown, values?: unknown): Result;
+    end(): Promise<void>;
+}
+declare interface Connection<Client> {
+    readonly outage: DedupError | null;
+    readonly isLeaseLost: boolean;
+    readonly isOutsideTransaction: boolean;
+    readonly mayBeKept: boolean;
+    noteBackend?(processId: unknown): void;
+    send(statements: readonly Statement[], timeoutMs: number | null): Promise<Response_2>;
+    sendWithNext(statements: readonly Statement[], onResults: (results: Results) => void): boolean;
+    keepAlive(leaseMs: number, isBusy: () => boolean): void;
+    verify(): Promise<void>;
+    clientFor(session: HandlerSession): Client;
+    rollback(): Promise<void>;
+    release(isBroken: boolean): void;
+}
+export declare function createSchema(schema: string): string;
+export declare class DedupConfigError extends DedupError {
+    readonly name = "DedupConfigError";
+    readonly fields: readonly string[];
+    constructor(message: string, fields: readonly string[], options?: ErrorOptions);
+}
+export declare class DedupError extends SendonceError {
+    readonly name: string;
+}
+export declare interface DedupErrorOptions extends ErrorOptions {
+    readonly code: string;
+    readonly retriable?: boolean | undefined;
+}
+declare type Element = Buffer | string | number | bigint | null;
+export declare function explain(cause: unknown): unknown;
+declare interface Explained extends Statement {
+    explain(error: unknown): unknown;
+}
+export declare type ForeignQuery = (sql: string, parameters: string[]) => Promise<unknown>;
+export declare interface HandlerCall {
+    readonly hasTransaction: boolean;
+    readonly headers: () => unknown;
+    nextKey(message: object | undefined, subject: string): string | null;
+    callKey(name: string): string;
+    callRecords(): CallRecords | null;
+}
+export declare const handlerCalls: {
+    areFollowed: boolean;
+    run<T>(call: HandlerCall, client: unknown, handler: () => T): T;
+    current: () => HandlerCall | undefined;
+    of: (client: object) => HandlerCall | undefined;
+};
+export declare interface HandlerClient {
+    query(sql: string, parameters?: never[]): Promise<unknown>;
+}
+declare class HandlerSession {
+    #private;
+    mayHaveAborted: boolean;
+    hasRolledBackToSavepoint: boolean;
+    changesSettings: boolean;
+    rollbacks: number;
+    isOver: boolean;
+    isUsed: boolean;
+    readonly link: ClientLink;
+    constructor(host: SessionHost);
+    get idleMs(): number;
+    get closed(): boolean;
+    get failure(): unknown;
+    get retryCause(): unknown;
+    get busy(): boolean;
+    run<Result>(sender: Sender, request: TextRequest<Result>): Promise<Result>;
+    runOpaque<Result>(sender: Sender, sql: string, send: () => Promise<Result>): Promise<Result>;
+    defer<Item>(sender: Sender, writerFor: (host: SessionHost) => Writer<Item> | Promise<Writer<Item>>, items: readonly Item[], bytes: number): Promise<void>;
+    runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result>;
+    close(timeoutMs: number): Promise<void>;
+}
+declare class Handovers<Client> {
+    #private;
+    offer(id: string, begun: Begun<Client>): void;
+    take(id: string): Begun<Client> | null;
+}
+export declare class InProgressError extends DedupError {
+    readonly name = "InProgressError";
+    constructor(message: string, options?: ErrorOptions);
+}
+export declare const insufficientPrivilege = "42501";
+export declare function intercept<T>(mark: string, send: () => Promise<T>, instead: (use: SessionUse) => Promise<void>): Promise<T>;
+export declare function isIdentifier(name: unknown, maxLength?: number): name is string;
+export declare type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';
+export declare const isolationLevels: readonly IsolationLevel[];
+export declare class LeaseLostError extends DedupError {
+    readonly name = "LeaseLostError";
+    constructor(message: string, options?: ErrorOptions);
+}
+export declare const lockNotAvailable = "55P03";
+export declare function missingPrivilege(cause: unknown): string;
+export declare function networkCode(cause: unknown): string;
+export declare function noTransactionError(): SendonceError;
+declare const oids: {
+    readonly bytea: 17;
+    readonly int8: 20;
+    readonly int4: 23;
+    readonly text: 25;
+};
+export declare interface Opening {
+    readonly lock: Statement;
+    readonly statement: Statement;
+    readonly id: string | null;
+}
+export declare type OutboxClient = {
+    query(sql: string, parameters: string[]): Promise<unknown>;
+} | {
+    execute(query: never): unknown;
+} | {
+    executeQuery(query: never): Promise<unknown>;
+} | {
+    $queryRawUnsafe(sql: string, ...parameters: string[]): PromiseLike<unknown>;
+} | {
+    raw(sql: string): unknown;
+} | {
+    afterCommit(callback: never): unknown;
+} | {
+    getTransactionContext(): unknown;
+} | {
+    unsafe(sql: string): unknown;
+};
+export declare const ownRefusal = "SDUP1";
+export declare function ownTransaction<T>(database: SqlDatabase<unknown>, preamble: string, work: (query: Query, rows: readonly Row[]) => T | Promise<T>, preambleTimeoutMs?: number): Promise<T>;
+export declare function parseTable(given: unknown, maxLength: number): {
+    schema: string;
+    name(suffix: string): string;
+} | null;
+declare class PendingWrites {
+    #private;
+    get isFull(): boolean;
+    get isUsed(): boolean;
+    add<Item>(writer: Writer<Item>, items: readonly Item[], bytes: number): void;
+    take(isCommit: boolean): Explained[];
+    follow(action: SavepointAction, given: string | null): boolean;
+}
+declare class PgConnection<Client extends PostgresClient> implements Connection<Client> {
+    #private;
+    outage: DedupError | null;
+    isLeaseLost: boolean;
+    constructor(client: Client, checkouts: Checkouts);
+    get isOutsideTransaction(): boolean;
+    get mayBeKept(): boolean;
+    noteBackend(processId: unknown): void;
+    send(given: readonly Statement[], timeoutMs: number | null): Promise<Response_2>;
+    sendWithNext(statements: readonly Statement[], onResults: (results: Results) => void): boolean;
+    clientFor(session: HandlerSession): Client;
+    verify(): Promise<void>;
+    keepAlive(leaseMs: number, isBusy: () => boolean): void;
+    rollback(): Promise<void>;
+    release(isBroken: boolean): void;
+}
+export declare class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Client>, Checkouts {
+    #private;
+    readonly name = "postgres";
+    readonly isRemote = true;
+    readonly size: number | null;
+    readonly limiter: PoolLimiter;
+    hasChangingSessions: boolean;
+    static of<Client extends PostgresClient>(pool: PostgresPool<Client>): PgDatabase<Client>;
+    private constructor();
+    withPoolSlot<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T>;
+    watchPool<T>(onUse: () => Error | null, work: () => T): T;
+    connect(timeoutMs: number): Promise<PgConnection<Client>>;
+    script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
+    get stream(): unknown;
+    get mayKeepConnection(): boolean;
+}
+export declare class PGliteDatabase<Transaction extends PGliteTransaction> implements SqlDatabase<Transaction> {
+    #private;
+    readonly name = "pglite";
+    readonly isRemote = false;
+    constructor(db: PGliteDatabaseLike<Transaction> | {
+        exec(sql: string): Promise<unknown>;
+    });
+    connect(_: number, waitMs: number): Promise<Connection<Transaction>>;
+    script(sql: string, _: number, check?: (results: Results) => void): Promise<Results>;
+}
+export declare interface PGliteDatabaseLike<Transaction extends PGliteTransaction> {
+    transaction(work: (transaction: Transaction) => Promise<unknown>): Promise<unknown>;
+}
+export declare interface PGliteTransaction {
+    query(sql: string, parameters?: unknown[]): Promise<Result>;
+    exec(sql: string): Promise<readonly Result[]>;
+    rollback(): Promise<void>;
+}
+export declare function pinned(statements: string, declarations?: string): string;
+declare class PoolLimiter {
+    #private;
+    lowerTo(limit: number): void;
+    get hasWaiting(): boolean;
+    run<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T>;
+}
+declare interface PoolSlot {
+    leave(): void;
+    retake(): Promise<void>;
+}
+export declare interface PostgresClient {
+    query(sql: string, parameters?: unknown[]): Promise<unknown>;
+    release(destroy?: boolean | Error): void;
+    on(event: 'error', listener: (error: Error) => void): unknown;
+    removeListener(event: 'error', listener: (error: Error) => void): unknown;
+}
+export declare interface PostgresPool<Client extends PostgresClient = PostgresClient> {
+    connect(): Promise<Client>;
+}
+declare interface Preparing {
+    hasChangingSessions: boolean;
+}
+export declare function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool;
+export declare interface PrismaTransactions<Transaction> {
+    $transaction<T>(work: (transaction: Transaction) => Promise<T>, options: {
+        maxWait: number;
+        timeout: number;
+    }): Promise<T>;
+}
+export declare type Query = (sql: string, values?: readonly Value[], timeoutMs?: number) => Promise<readonly Row[]>;
+export declare function queryOf(client: OutboxClient): ForeignQuery;
+export declare function relation(name: string, column?: string): string;
+declare interface Response_2 {
+    readonly results: readonly (readonly Row[])[];
+    readonly error: unknown;
+}
+declare interface Result {
+    readonly rows: unknown[];
+}
+export declare type Results = readonly (readonly Row[])[];
+export declare type Row = Readonly<Record<string, unknown>>;
+declare interface Run extends Timeouts {
+    readonly takesPoolSlot: boolean;
+    onRetry(attempt: number, error: unknown): void;
+}
+export declare const safeSearchPath = "pg_catalog, pg_temp";
+declare type SavepointAction = 'savepoint' | 'release' | 'rollback to';
+export declare function schemaOid(name: string): string;
+declare type Send = (query: unknown, values?: unknown) => Promise<unknown>;
+declare type Sender = object;
+export declare interface SessionHost {
+    readonly database: object;
+    readonly writes: PendingWrites;
+    readonly fault: DedupError | null;
+    isolationLevel(): Promise<IsolationLevel>;
+    resume(): Promise<void> | undefined;
+    noteStatement(changes: SettingChanges): void;
+    exec(sql: string): Promise<readonly Row[]>;
+    query(statement: Statement): Promise<readonly Row[]>;
+    verify(): Promise<void>;
+    abandon(cause: DedupError): void;
+}
+export declare function sessionOf(client: unknown): SessionUse | undefined;
+export declare interface SessionUse {
+    readonly session: HandlerSession;
+    readonly sender: Sender;
+}
+export declare function setTimeoutAfterIo(delayMs: number, callback: () => void): NodeJS.Timeout;
+declare interface SettingChanges {
+    readonly mayOutlast: boolean;
+    readonly mayChangeUser: boolean;
+}
+export declare interface Setup {
+    readonly sql: string;
+    readonly privileges: readonly (readonly [kind: string, name: string, privileges: string])[];
+}
+export declare interface SqlDatabase<Client> {
+    readonly name: string;
+    readonly isRemote: boolean;
+    connect(timeoutMs: number, waitMs: number): Promise<Connection<Client>>;
+    script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
+    withPoolSlot?<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T>;
+    watchPool?<T>(onUse: () => Error | null, work: () => T): T;
+}
+export declare function sqlState(error: unknown): string | null;
+export declare interface Statement {
+    readonly sql: string;
+    readonly values?: readonly Value[] | undefined;
+    readonly isFrequent?: boolean | undefined;
+}
+export declare class StoreSetupError extends DedupError {
+    readonly name = "StoreSetupError";
+    constructor(message: string, options?: ErrorOptions);
+}
+export declare class StoreUnavailableError extends DedupError {
+    readonly name = "StoreUnavailableError";
+    readonly commit: 'not-done' | 'unknown';
+    constructor(message: string, { commit, ...options }?: ErrorOptions & {
+        commit?: 'not-done' | 'unknown';
+    });
+}
+declare interface Suspendable {
+    leave(): Promise<void>;
+    enter(): Promise<void>;
+    fail(fault: DedupError): void;
+}
+export declare class Suspension {
+    #private;
+    failure: unknown;
+    constructor(transaction: Suspendable);
+    leaveAfter<T>(last: () => Promise<T>): Promise<T>;
+    during<T>(work: () => Promise<T>): Promise<T>;
+    resume(): Promise<void>;
+    end(): Promise<void>;
+}
+declare interface TextRequest<Result> {
+    readonly sql: string;
+    readonly values?: unknown;
+    send(statement?: string): Promise<Result>;
+    emulate(command: string): Result;
+    combine(results: readonly Result[]): Result;
+}
+declare interface Timeouts {
+    readonly timeoutMs: number;
+    readonly waitMs: number;
+    readonly leaseMs: number;
+}
+export declare class Transaction<Client> implements SessionHost {
+    #private;
+    readonly attempt: number;
+    readonly writes: PendingWrites;
+    expiry: Promise<never> | null;
+    changesSettings: boolean;
+    constructor(plan: Attempt<Client>);
+    run<T>(work: (transaction: this) => Promise<T>, slot?: PoolSlot): Promise<T>;
+    begin(opening: Opening | null): Promise<readonly Row[]>;
+    get client(): Client;
+    get isUsed(): boolean;
+    suspend(beginAgain: () => Promise<void>): Suspension;
+    resume(): Promise<void> | undefined;
+    get idleMs(): number;
+    endHandler(isShared?: boolean): Promise<void>;
+    query(statement: Statement): Promise<readonly Row[]>;
+    savepoint<T>(work: () => Promise<T>, willRestart: (error: unknown) => boolean): Promise<T>;
+    withCommit({ sql, values, isFrequent }: Statement, explainError: (error: unknown) => unknown): void;
+    expectNext(opening: Opening): void;
+    get maxTransactionMs(): number | null;
+    get database(): SqlDatabase<Client>;
+    get fault(): DedupError | null;
+    noteStatement(changes: SettingChanges): void;
+    isolationLevel(): Promise<IsolationLevel>;
+    exec(sql: string): Promise<readonly Row[]>;
+    verify(): Promise<void>;
+    abandon(cause: DedupError): void;
+}
+export declare type TransactionPool<Client> = {
+    connect(): Promise<Client>;
+    end(): Promise<void>;
+    options: object;
+} & Client;
+export declare function transactionPool<Client extends PostgresClient>(client: Client): TransactionPool<Client>;
+export declare function transactionPool(client: HandlerClient): CompatiblePool;
+export declare interface TransactionRules {
+    readonly isolationLevel: IsolationLevel | null;
+    readonly maxAttempts: number;
+    readonly maxTransactionMs: number | null;
+}
+export declare class Transactions<Client> {
+    #private;
+    readonly database: SqlDatabase<Client>;
+    constructor(database: SqlDatabase<Client>, rules: TransactionRules);
+    idleTimesMs(): number[];
+    withClient<T>(work: (client: Client) => T | Promise<T>): Promise<T>;
+    run<T>(timeouts: Run, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T>;
+}
+export declare interface TypeormDataSource<Manager> {
+    createQueryRunner(): {
+        readonly manager: Manager;
+        connect(): Promise<unknown>;
+    };
+}
+export declare function typeormManager<Manager>(dataSource: TypeormDataSource<Manager>, client: HandlerClient): Manager;
+export declare const unqualified: (name: string) => string;
+export declare const unquoted: (name: string) => string;
+declare type UnusedPoolMember = 'totalCount' | 'idleCount' | 'waitingCount' | 'expiredCount' | 'ending' | 'ended' | 'options';
+export declare type Value = string | number | null | ArrayParameter;
+export declare const versionsColumns = "version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now()";
+export declare function wantsRestart(error: unknown): boolean;
+export declare function watchTable(name: string): void;
+export declare function withPrisma<Transaction, T>(prisma: PrismaTransactions<Transaction>, client: HandlerClient, work: (transaction: Transaction) => Promise<T>): Promise<T>;
+export declare function withTimeout<T>(request: Promise<T>, timeoutMs: number, what: string): Promise<T>;
+export declare interface Writer<Item = unknown> {
+    statementFor(items: readonly Item[], isLast: boolean): Explained;
+}
+export { }
