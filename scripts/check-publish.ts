@@ -58,8 +58,6 @@ async function problemsOf({ folder, manifest }: Workspace, packFolder: string): 
       tarball,
       '--profile',
       'node16',
-      // Only the KafkaJS alias's bundler reads it.
-      ...['--exclude-entrypoints', './internal'],
       '--no-color',
       '--no-emoji',
     ],

@@ -388,7 +388,10 @@ export function createConsumer<Claim = unknown, BatchClaim = unknown, Transactio
 export async function createConsumer<Claim, BatchClaim, Transaction extends OffsetTransaction, Value>(
   options: ConsumerOptions<Claim, BatchClaim, Transaction, Value, FailureAction>,
 ): Promise<Consumer> {
-  const resolved = resolveOptions(options);
+  return await startConsumer(resolveOptions(options));
+}
+
+export async function startConsumer(resolved: ResolvedOptions): Promise<Consumer> {
   const { transport, waitForBrokersMs, runtime } = resolved;
   const observer = new Observer(resolved);
   for (const warning of paddedIdWarnings(resolved)) observer.warn(warning, 'SENDONCE_PADDED_ID');

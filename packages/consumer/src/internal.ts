@@ -1,6 +1,7 @@
-/** For `@sendonce/kafkajs`, which bundles it. Not public: any release may change it. */
+/** For the client and `@sendonce/kafkajs`. Not public: any release may change it. */
 
-import { Consumer } from './consumer.ts';
+import { Consumer, startConsumer } from './consumer.ts';
+import type { RunHandler } from './model/handler-host.ts';
 import { type ConsumerOptions, resolveOptions } from './options.ts';
 import type { Driver } from './partition/driver.ts';
 
@@ -8,10 +9,16 @@ export { matchingTopics } from './cluster/matching-topics.ts';
 export { Coordinator } from './group/coordinator.ts';
 export { groupActionFor } from './group/group-errors.ts';
 export type { JoinedGeneration } from './group/group-member.ts';
+export type { HandlerHost, RunHandler } from './model/handler-host.ts';
 export type { Driver } from './partition/driver.ts';
 export type { FetchedBatch } from './partition/fetched-batch.ts';
 export type { PartitionFeed } from './partition/partition-feed.ts';
 export { TimeSlicer } from './time/time-slicer.ts';
+
+/** As `createConsumer`, with each call of the handler made by `runHandler`. */
+export function startHosted(options: object, runHandler: RunHandler): Promise<Consumer> {
+  return startConsumer({ ...resolveOptions(options as ConsumerOptions), runHandler });
+}
 
 /** Starts a classic member on a connected transport. Of the options, those for handlers and commits have no effect. */
 export function startDriven(

@@ -33,6 +33,7 @@ import type { DecodeFunction, Decoder } from './model/decoder.ts';
 import type { MessageDeduplicator } from './model/deduplicator.ts';
 import { type FailureAction, type FailurePolicy, retryForever, type Verdict } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
+import type { RunHandler } from './model/handler-host.ts';
 import { type RetryTopic, retryTopics } from './model/retry-topic.ts';
 import type { StartPosition } from './model/topic-partition.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
@@ -266,6 +267,8 @@ export type InTransaction<Transaction> = [Transaction] extends [never] ? unknown
 
 /** Options with every default filled in. */
 export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> {
+  /** The client's. */
+  readonly runHandler?: RunHandler;
   readonly hooks: HookCaller;
   /** The topics that are subscribed to by name. */
   readonly topics: readonly string[];

@@ -1,4 +1,4 @@
-import { type HandlerCall, handlerCalls, noTransactionError, type OutboxClient, sessionOf } from '@sendonce/postgres';
+import { Attempt, type Claim, noTransactionError, type OutboxClient, sessionOf } from '@sendonce/postgres';
 import { digestOf, dueOf, type OutboxRecord, readIdempotencyKey } from './model/delay.ts';
 import { type AddOptions, derivedKey, readMessages } from './model/derived-key.ts';
 import { unconfirmedError } from './model/errors.ts';
@@ -85,13 +85,13 @@ export function createOutbox(options: OutboxOptions): Outbox {
       if (guard?.refusal) throw guard.refusal;
       const records: readonly OutboxRecord[] = Array.isArray(given) ? [...given] : [given];
       const messages = readMessages(addOptions, records.length);
-      const rowsFor = (owner: HandlerCall | undefined): NewRow[] =>
+      const rowsFor = (owner: Claim | null): NewRow[] =>
         records.map((record, index) =>
           newRow(record, settings, (checked) => derivedKey(checked, messages[index], owner, dueOf(record))),
         );
       const use = sessionOf(client);
       await (use
-        ? own.add(use, rowsFor(handlerCalls.of(client)))
+        ? own.add(use, rowsFor(Attempt.claimOf(client)))
         : foreign.add(client, rowsFor, Boolean(addOptions.message)));
       lastRelay?.expectRows();
     },

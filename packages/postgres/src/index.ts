@@ -4,6 +4,7 @@
  */
 
 export { ArrayParameter, columnsOf } from './model/array-parameter.ts';
+export type { CallRecords } from './model/call-records.ts';
 export { explain, missingPrivilege } from './model/classification.ts';
 export {
   DedupConfigError,
@@ -36,8 +37,8 @@ export { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from 
 export { columnNames, relation, schemaOid } from './schema/catalog.ts';
 export { createSchema, ownRefusal, pinned, type Setup, versionsColumns } from './schema/migration.ts';
 export { bare, isIdentifier, parseTable, safeSearchPath, unqualified, unquoted } from './schema/names.ts';
+export { Attempt, type Claim } from './session/attempt.ts';
 export type { SqlDatabase } from './session/connection.ts';
-export { type CallRecords, type HandlerCall, handlerCalls } from './session/handler-calls.ts';
 export { intercept, type SessionHost, type SessionUse, sessionOf } from './session/handler-session.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';
 export { type IsolationLevel, isolationLevels } from './session/transaction-control.ts';

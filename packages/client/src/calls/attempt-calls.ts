@@ -1,16 +1,17 @@
 import { setMaxListeners } from 'node:events';
 import { UnprocessableError } from '@sendonce/consumer';
+import type { HandlerHost } from '@sendonce/consumer/internal';
 import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
 import { callback, duration, fail, readOptions } from '@sendonce/kafka-protocol/option-reader';
-import type { CallRecords } from '@sendonce/postgres';
+import type { Attempt, CallRecords } from '@sendonce/postgres';
 import type { CallContext, TraceCall } from '../model/call.ts';
 import { watched } from '../publishing/watched.ts';
 import { isRetriable, misused, timedOut, waiting, withCauses } from './errors.ts';
-import type { CallHost } from './host.ts';
 import { decodeResult, encodeResult } from './result.ts';
 
 interface Dependencies {
-  readonly host: CallHost;
+  readonly attempt: Attempt;
+  readonly host: HandlerHost;
   /** `null` without Postgres. */
   readonly records: CallRecords | null;
   readonly trace: TraceCall | undefined;
@@ -136,7 +137,7 @@ export class AttemptCalls {
     abandoned.addEventListener('abort', abandon);
     let result: unknown;
     try {
-      result = await work({ idempotencyKey, signal });
+      result = await this.#deps.attempt.runCall(() => work({ idempotencyKey, signal }));
     } catch (thrown) {
       if (abandoned.aborted) this.#interrupt(call, thrown);
       // Each library has its own error for an aborted request.

@@ -3,11 +3,11 @@ import {
   type ConsumerMessage,
   type ConsumerOptions,
   combineConsumerHooks,
-  createConsumer,
   type FailurePolicy,
   retryThenDeadLetter,
   retryTopicsThenDeadLetter,
 } from '@sendonce/consumer';
+import { startHosted } from '@sendonce/consumer/internal';
 import {
   createDeduplicator,
   type DedupHooks,
@@ -18,16 +18,14 @@ import {
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
-import { Caller } from '../calls/caller.ts';
-import { type CallHost, takingCallHost } from '../calls/host.ts';
 import { ignoreOutageAtStart } from '../kafka/outage.ts';
 import type { TopicPlan } from '../kafka/topics.ts';
 import type { KeyStore } from '../model/context.ts';
-import { whileHandling } from '../model/handled-messages.ts';
 import { mergedHooks } from '../model/hooks.ts';
 import type { Log } from '../model/log.ts';
 import type { Publisher } from '../publishing/publisher.ts';
 import type { Settings } from '../settings/options.ts';
+import { HandlerRunner } from './handler-runner.ts';
 import type { ConsumeOptions } from './options.ts';
 import { retryTopicsOf, topicsFor, warnOfUnreadRetryTopic } from './retry-topics.ts';
 
@@ -55,7 +53,7 @@ export const consumingGuarantees: Readonly<Record<KeyStore, string>> = {
 };
 
 export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts): Promise<RunningConsumer> {
-  const { deadLetterTopic, attempts, retryDelaysMs = [], handle, handleBatch, hooks = {}, ...rest } = options;
+  const { deadLetterTopic, attempts, retryDelaysMs = [], hooks = {}, ...rest } = options;
   const { settings, transport, producer, publisher, log } = parts;
   const store: DedupStore | null = options.dedup?.store ?? parts.store;
   const { logger, telemetry, waitForBrokersMs } = settings;
@@ -65,26 +63,15 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
       ? retryTopicsThenDeadLetter({ producer, topic, delays: retryTopics })
       : retryThenDeadLetter({ producer, topic, attempts });
   const onFailure = deadLetterTopic === undefined ? options.onFailure : policyFor(deadLetterTopic);
-  const caller = new Caller({
+  const runner = new HandlerRunner({
+    publisher,
+    isBatch: options.handle === undefined,
     groupId: options.groupId,
     isDeduplicated: store !== null,
     trace: telemetry?.traceCall,
     runtime: options.runtime ?? platformRuntime,
     log,
   });
-  // What the consumer would refuse, such as a generator, reaches it unwrapped.
-  const withPublish = <Given extends ConsumerMessage | readonly ConsumerMessage[]>(
-    handler: ((given: Given, context: never) => unknown) | undefined,
-  ) =>
-    /^\[object (Async)?Function\]$/.test(Object.prototype.toString.call(handler))
-      ? takingCallHost((given: Given, context: object, host?: CallHost) =>
-          whileHandling(given, () =>
-            publisher.scoped(context, (own) =>
-              caller.run(host, (call) => handler!(given, Object.assign(own, { call }) as never)),
-            ),
-          ),
-        )
-      : (handler as undefined);
 
   const dedup = store === null ? undefined : deduplicatorFor(options, store, parts);
   try {
@@ -95,7 +82,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     const names = retryTopics.map(({ topic }) => topic);
     if (names.length > 0) await parts.ensureTopics(names, (admin) => topicsFor(retryTopics, options, admin));
     if ((rest.waitForBrokersMs ?? waitForBrokersMs) === undefined) ignoreOutageAtStart(transport);
-    const consumer = await createConsumer(
+    const consumer = await startHosted(
       parts.adapt({
         ...rest,
         logger: rest.logger ?? logger,
@@ -104,9 +91,8 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
         transport,
         dedup,
         onFailure,
-        handle: withPublish(handle),
-        handleBatch: withPublish(handleBatch),
       }),
+      runner.run,
     );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);

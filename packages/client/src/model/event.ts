@@ -1,9 +1,10 @@
 import { checkFields, fail } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { OutboxRecord } from '@sendonce/outbox';
+import { Attempt } from '@sendonce/postgres';
 import type { RecordBytes } from '@sendonce/producer-core';
+import type { HandledHeaders } from '@sendonce/producer-core/transport';
 import { checkRecord, withFixedKey, withIdempotencyKey, withoutCopiedHeaders } from '@sendonce/producer-core/transport';
-import { handledHeaders } from './handled-messages.ts';
 import { jsonOf } from './json.ts';
 
 /** An event to publish: a Kafka record whose value may also be an object. */
@@ -36,7 +37,10 @@ export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
     const delay = delayMs === undefined && at === undefined ? null : { delayMs, at };
     const given = { ...rest, value: bytesOf(value) };
     checkRecord(given);
-    const record = withoutCopiedHeaders(given, handledHeaders());
+    const record = withoutCopiedHeaders(
+      given,
+      Attempt.find(({ headers }) => headers)?.headers as HandledHeaders | undefined,
+    );
     if (idempotencyKey === undefined) return delay === null ? record : { ...record, ...delay };
     if (typeof idempotencyKey !== 'string' || idempotencyKey.trim() === '')
       fail('idempotencyKey', 'text that is not blank', idempotencyKey);

@@ -1,9 +1,8 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { deriveIdempotencyKey, type OutboxClient } from '@sendonce/outbox';
-import { sessionOf } from '@sendonce/postgres';
+import { Attempt } from '@sendonce/postgres';
 import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
@@ -12,23 +11,11 @@ import { type OutgoingEvents, recordsOf } from '../model/event.ts';
 import { isValidating, validated } from '../model/validating.ts';
 import { watched } from './watched.ts';
 
-interface Scope {
-  /** That of the transaction, if there is one. */
-  readonly session: { readonly isOver: boolean; readonly rollbacks: number } | undefined;
-  isOpen: boolean;
-}
-
-/** A transaction also waits for statements that were not awaited, and so for the code that continues after them. */
-function isRunning(scope: Scope | undefined): scope is Scope {
-  return scope !== undefined && (scope.isOpen || scope.session?.isOver === false);
-}
-
 /** Sends events through the outbox or, without Postgres, directly. */
 export class Publisher {
   readonly #producer: Producer;
   readonly #postgres: OpenPostgres | null;
   readonly #readKey: IdempotencyKeyReader | undefined;
-  readonly #scopes = new AsyncLocalStorage<Scope>();
 
   constructor(producer: Producer, postgres: OpenPostgres | null, readKey: IdempotencyKeyReader | undefined) {
     this.#producer = producer;
@@ -38,19 +25,27 @@ export class Publisher {
 
   /** Whether the caller is a running handler or transaction. */
   get isInScope(): boolean {
-    return isRunning(this.#scopes.getStore());
+    return this.#attempt?.isRunning === true;
+  }
+
+  /** The caller's, of this client. */
+  get #attempt(): Attempt | null {
+    return Attempt.find(({ owner }) => owner === this);
   }
 
   async transaction<T>(work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#postgres === null) throw needsPostgres('transaction');
-    const outer = this.#scopes.getStore();
-    if (isRunning(outer) && outer.session !== undefined) {
+    const outer = this.#attempt;
+    if (outer?.isRunning && outer.session !== null) {
       throw new SendonceError(
         "A handler or transaction is running, and this call would commit even if that rolls back. Use the client and publish that it was given, not the sendonce client's own transaction or publish. The same holds for cancel.",
         { code: 'NESTED_TRANSACTION' },
       );
     }
-    return this.#postgres.transaction((client) => this.scoped({ client: client as never }, work));
+    return this.#postgres.transaction((client) => {
+      const attempt = new Attempt(client);
+      return attempt.run(() => this.scoped(attempt, { client: client as never }, work));
+    });
   }
 
   async publish(events: OutgoingEvents, options: PublishOptions = {}, client?: OutboxClient): Promise<void> {
@@ -79,7 +74,7 @@ export class Publisher {
 
   /** Until then the events have no place among the transaction's statements, so a rollback would not undo them. */
   async #validated(events: OutgoingEvents): Promise<OutgoingEvents> {
-    const session = this.#scopes.getStore()?.session;
+    const session = this.#attempt?.session;
     const before = session?.rollbacks;
     const valid = await validated(events);
     if (session?.rollbacks === before) return valid;
@@ -102,26 +97,30 @@ export class Publisher {
    * and fails for one whose error nobody awaited, so a forgotten `await` loses none.
    */
   async scoped<Context extends object, T>(
+    attempt: Attempt,
     context: Context,
     work: (context: Context & Pick<TransactionContext, 'publish' | 'cancel'>) => T | Promise<T>,
   ): Promise<T> {
     const { client } = context as { readonly client?: OutboxClient };
-    const scope: Scope = { session: sessionOf(client)?.session, isOpen: true };
+    let isOpen = true;
     const checks: (() => Promise<unknown>)[] = [];
     const watch = <Result>(writing: Promise<Result>): Promise<Result> => {
-      if (!scope.isOpen) return writing;
+      if (!isOpen) return writing;
       const { promise, check } = watched(writing);
       checks.push(check);
       return promise;
     };
     const publish: Publish = (events, options) => watch(this.publish(events, options, client));
     const cancel: Cancel = (idempotencyKey, options) => watch(this.cancel(idempotencyKey, options, client));
+    const own = { ...context, publish, cancel };
+    attempt.owner = this;
+    attempt.context = own;
     try {
-      const result = await this.#scopes.run(scope, work, { ...context, publish, cancel });
+      const result = await work(own);
       for (const check of checks) await check();
       return result;
     } finally {
-      scope.isOpen = false;
+      isOpen = false;
     }
   }
 }

@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { type CallRecords, handlerCalls } from '@sendonce/postgres';
+import { Attempt, type CallRecords, type Claim } from '@sendonce/postgres';
 import { warn } from '../model/logger.ts';
 import { type ConsumedMessage, headerPairsOf } from '../model/message.ts';
 import type { Settings } from '../options.ts';
@@ -15,23 +15,22 @@ export function callHandler<M, R, Context>(
   settings: Settings,
   callRecords: () => CallRecords | null = noRecords,
 ): Promise<readonly R[]> {
-  if (!handlerCalls.areFollowed) return job.invoke(groups, context);
-  const call = new HandlerCall(groups, job.isBatch, client !== null, settings, callRecords);
-  return handlerCalls.run(call, client, () => job.invoke(groups, context)).finally(() => call.end());
+  if (client === null && !Attempt.isAlwaysNeeded) return job.invoke(groups, context);
+  const claim = new HandlerClaim(groups, job.isBatch, client !== null, settings, callRecords);
+  return new Attempt(client, claim).run(() => job.invoke(groups, context));
 }
 
 const noRecords = (): null => null;
 const warned = new WeakSet<Settings>();
 
 /** One call of a handler, as the source of idempotency keys. A repeated call gives the same keys in the same order. */
-class HandlerCall {
+class HandlerClaim implements Claim {
   readonly hasTransaction: boolean;
   readonly headers = (): unknown => this.#groups.map(({ message }) => headerPairsOf(message));
   readonly callRecords: () => CallRecords | null;
   readonly #isBatch: boolean;
   readonly #settings: Settings;
-  /** Empty after the call, so that work which outlives it gets no key and retains no message. */
-  #groups: readonly KeyGroup<unknown>[];
+  readonly #groups: readonly KeyGroup<unknown>[];
   #byMessage: Map<ConsumedMessage | string, KeyGroup<unknown> | null> | undefined;
   #counts: Map<string, number> | undefined;
 
@@ -51,7 +50,6 @@ class HandlerCall {
 
   /** The key of the next record with this subject that results from `message`; `null` if the message is not known. */
   nextKey(message: ConsumedMessage | undefined, subject: string): string | null {
-    if (this.#groups.length === 0) return null;
     // Also a batch of one must name its message, or its keys would depend on how messages happen to be batched.
     const group = this.#isBatch || message !== undefined ? this.#find(message) : this.#groups[0]!;
     if (group === null) return this.#warnOfUnnamed();
@@ -65,12 +63,6 @@ class HandlerCall {
 
   callKey(name: string): string {
     return callKeyOf(this.#settings.namespace, this.#groups[0]!.key, name);
-  }
-
-  end(): void {
-    this.#groups = [];
-    this.#byMessage = undefined;
-    this.#counts = undefined;
   }
 
   /** A consumer gives its handler copies of the messages, which are recognised by their position. */

@@ -8,9 +8,9 @@ import type { BatchMarks, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, decodedCopyOf, deepCopyOf, shallowCopyOf } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { ResolvedOptions } from '../options.ts';
-import { CallHost, wantsCallHost } from './call-host.ts';
 import type { AttemptFailure, Delivery, Step } from './delivery.ts';
 import { withContext } from './delivery-context.ts';
+import { DeliveryHost } from './handler-host.ts';
 import type { HandlerTrace } from './handler-trace.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
 
@@ -28,14 +28,17 @@ export function callDirectly(options: ResolvedOptions): (message: ConsumerMessag
 
 /** The last step. */
 export function callHandler(options: ResolvedOptions, cluster: ClusterView): Step {
-  const { handle, handleBatch } = options;
+  const { handle, handleBatch, runHandler } = options;
   const copyOf = copierOf(options);
-  if (wantsCallHost(handle)) {
-    const withHost: (message: ConsumerMessage, context: MessageContext, host: CallHost) => unknown = handle!;
-    return (delivery) =>
-      withHost(copyOf(delivery.messages[0]!), delivery.context, new CallHost(delivery, options, cluster));
-  }
-  if (handle !== undefined) return ({ messages, context }) => handle(copyOf(messages[0]!), context);
+  const run = <Given>(
+    handler: (given: Given, context: MessageContext) => unknown,
+    given: Given,
+    delivery: Delivery,
+  ): unknown =>
+    runHandler === undefined
+      ? handler(given, delivery.context)
+      : runHandler(handler, given, delivery.context, new DeliveryHost(delivery, options, cluster));
+  if (handle !== undefined) return (delivery) => run(handle, copyOf(delivery.messages[0]!), delivery);
   return async (delivery) => {
     const { messages, context } = delivery;
     const copies = messages.map(copyOf);
@@ -47,7 +50,7 @@ export function callHandler(options: ResolvedOptions, cluster: ClusterView): Ste
       if (original !== undefined) return (context as MessageContext & BatchMarks).markDone(original);
       throw new ConfigError('markDone takes one of the message objects that the handler was given.', ['markDone']);
     };
-    const returned = await handleBatch!([...copies], withContext(delivery, { markDone }).context);
+    const returned = await run(handleBatch!, [...copies], withContext(delivery, { markDone }));
     // `messages.map(async …)` without `Promise.all` would otherwise be committed, or retried, while it runs.
     if (Array.isArray(returned)) await allEnded(returned);
   };

@@ -6,7 +6,6 @@ import type { Partition } from '../partition/partition.ts';
 import type { StoreWatch } from '../store/store-watch.ts';
 import { callDirectly, callHandler, callPolicy, type PolicyCall } from './application.ts';
 import { attemptHooks } from './attempt-hooks.ts';
-import { wantsCallHost } from './call-host.ts';
 import { decoding, renewedValues } from './decoding.ts';
 import { DedupCalls } from './dedup-calls.ts';
 import { deduplication } from './deduplication.ts';
@@ -69,7 +68,7 @@ export function createPipeline(deps: Dependencies): Pipeline {
   const last = callHandler(options, cluster);
   const run = middleware.reduceRight((next, wrap) => wrap(next), last);
   const runOne: Pipeline['runOne'] =
-    run === last && !wantsCallHost(options.handle)
+    run === last && options.runHandler === undefined
       ? callDirectly(options)
       : (message, template, following) => run({ ...template, messages: [message], following });
   const sharing =

@@ -1,12 +1,12 @@
 import { hash } from 'node:crypto';
 import { checkFields, fail } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
-import { type HandlerCall, handlerCalls } from '@sendonce/postgres';
+import { Attempt, type Claim } from '@sendonce/postgres';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
 import type { Due } from './delay.ts';
 
 // On import, since a handler may be the first to create an outbox.
-handlerCalls.areFollowed = true;
+Attempt.isAlwaysNeeded = true;
 
 export interface AddOptions {
   /**
@@ -25,26 +25,26 @@ export function deriveIdempotencyKey(
   record: ProducerRecord,
   options: { readonly message?: object | null | undefined } = {},
 ): string | null {
-  return derivedKey(record, options.message, undefined);
+  return derivedKey(record, options.message, null);
 }
 
-/** `owner` is the handler call whose transaction the record is written in, if any. */
+/** `owner` is the claim of the handler whose transaction the record is written in, if any. */
 export function derivedKey(
   record: ProducerRecord,
   message: object | null | undefined,
-  owner: HandlerCall | undefined,
+  owner: Claim | null,
   due: Due | null = null,
 ): string | null {
   if (message === null) return null;
   // That transaction commits all records of a message or none. So a repeat's nth record for a topic is the same event, even with a new
   // timestamp or generated ID in it.
-  if (owner !== undefined) return owner.nextKey(message, record.topic);
-  const call = handlerCalls.current();
+  if (owner !== null) return owner.nextKey(message, record.topic);
+  const claim = Attempt.currentClaim();
   // A handler that has a transaction and writes in another one wants that record whatever becomes of the message.
-  if (call === undefined || (call.hasTransaction && message === undefined)) return null;
+  if (claim === null || (claim.hasTransaction && message === undefined)) return null;
   // A repeat may skip what the first call committed, and the context may have leaked to other work. A key that two events share loses
   // one of them, so only equal records can share it.
-  return call.nextKey(message, `${record.topic} ${contentDigest(record)}${due === null ? '' : JSON.stringify(due)}`);
+  return claim.nextKey(message, `${record.topic} ${contentDigest(record)}${due === null ? '' : JSON.stringify(due)}`);
 }
 
 function contentDigest({ key = null, value, partition, headers }: ProducerRecord): string {

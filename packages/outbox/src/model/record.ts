@@ -7,7 +7,7 @@ import {
   type HeaderPairs,
   headerPairs,
 } from '@sendonce/kafka-protocol/record-batch';
-import { handlerCalls } from '@sendonce/postgres';
+import { Attempt } from '@sendonce/postgres';
 import {
   type IdempotencyKeyReader,
   type ProducerRecord,
@@ -77,7 +77,7 @@ export function newRow(
   if (partition !== undefined && partition > maxPartition) {
     throw new ConfigError(`The record's partition must be at most ${maxPartition}, not ${partition}.`, ['partition']);
   }
-  const { headers: own } = withoutCopiedHeaders(given, handlerCalls.current()?.headers as HandledHeaders | undefined);
+  const { headers: own } = withoutCopiedHeaders(given, Attempt.currentClaim()?.headers as HandledHeaders | undefined);
   const keyed = withUsableKey({ topic, key, value, partition, timestamp, headers: own }, idempotencyKey, defaultKey);
   const headers = guarded(() => hooks.onAdd?.(keyed)) ?? keyed.headers;
   const bytes = batchHeaderBytes + encodedRecordSize(key, value, headers);

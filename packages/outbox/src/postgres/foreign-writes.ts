@@ -1,9 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import {
+  Attempt,
+  type Claim,
   type ForeignQuery,
-  type HandlerCall,
-  handlerCalls,
   intercept,
   noTransactionError,
   type OutboxClient,
@@ -16,8 +16,8 @@ import type { TableNames } from './names.ts';
 import type { OwnWrites } from './own-writes.ts';
 import { cancelSql, insertSql, scheduleSql, untilSettled } from './write-statements.ts';
 
-/** `owner` is the handler call whose transaction the rows are written in, if any. */
-type RowsFor = (owner: HandlerCall | undefined) => readonly NewRow[];
+/** `owner` is the claim of the handler whose transaction the rows are written in, if any. */
+type RowsFor = (owner: Claim | null) => readonly NewRow[];
 
 /** The last unfinished insert of each client, which the next must not overtake. */
 const unfinished = new WeakMap<OutboxClient, Promise<unknown>>();
@@ -80,9 +80,9 @@ export class ForeignWrites {
     earlier: Promise<unknown> | undefined,
   ): Promise<void> {
     const query = explainedQueryOf(client);
-    const owner = handlerCalls.of(client);
+    const owner = Attempt.claimOf(client);
     // The keys depend on whether this is the handler's transaction.
-    const mustWait = owner === undefined && (handlerCalls.current()?.hasTransaction ?? namesMessage);
+    const mustWait = owner === null && (Attempt.currentClaim()?.hasTransaction ?? namesMessage);
     let rows = mustWait ? null : rowsFor(owner);
     if (rows?.length === 0) return;
     const mark = randomUUID();
@@ -102,7 +102,7 @@ export class ForeignWrites {
     };
     let deferred: Promise<void> | undefined;
     const addOwn = async (use: SessionUse): Promise<void> =>
-      this.#own.add(use, rows ?? rowsFor(handlerCalls.of(use.session)));
+      this.#own.add(use, rows ?? rowsFor(Attempt.claimOf(use.session)));
     // Hooks read the caller's async context while the rows are made.
     const defer = rows === null ? AsyncLocalStorage.bind(addOwn) : addOwn;
     let added = await intercept(
@@ -118,7 +118,7 @@ export class ForeignWrites {
       },
     );
     if (deferred !== undefined) return deferred;
-    rows ??= rowsFor(undefined);
+    rows ??= rowsFor(null);
     if (rows.length === 0) return;
     if (added === '0') {
       await earlier;

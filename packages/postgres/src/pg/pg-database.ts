@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { type Results, resultsOf } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
-import type { PoolSlot, SqlDatabase } from '../session/connection.ts';
+import type { SqlDatabase } from '../session/connection.ts';
 import { type Checkouts, PgConnection, type PostgresClient } from './pg-connection.ts';
 import { PoolLimiter } from './pool-limiter.ts';
 import { watchPool } from './pool-watch.ts';
@@ -58,10 +58,6 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
     this.#pool = pool;
     this.size = Number.isFinite(max) && max >= 1 ? max : null;
     ignoreErrorEvents(pool);
-  }
-
-  withPoolSlot<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T> {
-    return this.limiter.run(work);
   }
 
   watchPool<T>(onUse: () => Error | null, work: () => T): T {

@@ -1,9 +1,12 @@
 import { Pool } from 'pg';
 import { expect, it, onTestFinished, vi } from 'vitest';
+import { Attempt } from '../session/attempt.ts';
 import { PgDatabase } from './pg-database.ts';
 import { watchPool } from './pool-watch.ts';
 
 const refusal = new Error('refused');
+const watched = <T>(pool: object, onUse: () => Error, work: () => T) =>
+  new Attempt().run(() => watchPool(pool, onUse, work));
 
 /** Every call fails with its own error, and it connects to nothing. */
 async function endedPool(): Promise<Pool> {
@@ -16,7 +19,7 @@ it('a watched pool keeps its class, follows later patches of it, and may still k
   const pool = await endedPool();
   const keys = Object.keys(pool);
   await expect(
-    watchPool(
+    watched(
       pool,
       () => refusal,
       () => pool.connect(),
@@ -32,12 +35,12 @@ it('a watched pool keeps its class, follows later patches of it, and may still k
 it("an application's wrapper around a pool is watched too, apart from other pools", async () => {
   const [pool, other] = [await endedPool(), await endedPool()];
   const wrapper = { connect: () => pool.connect(), query: (sql: string) => pool.query(sql) };
-  watchPool(
+  await watched(
     other,
     () => refusal,
     () => {},
   );
   const calls = () => [wrapper.connect(), wrapper.query('SELECT 1'), other.connect()];
-  const results = await Promise.allSettled(watchPool(wrapper, () => refusal, calls));
+  const results = await Promise.allSettled(await watched(wrapper, () => refusal, calls));
   expect(results.map((result) => 'reason' in result && result.reason === refusal)).toEqual([true, true, false]);
 });

@@ -1,27 +1,25 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { Attempt } from '../session/attempt.ts';
 
 /** Returns the error with which the call fails instead of running, or `null`. */
 type OnUse = () => Error | null;
 type Methods = Readonly<Record<string, unknown>>;
 
-const watches = new WeakMap<object, AsyncLocalStorage<OnUse>>();
+const watched = new WeakSet<object>();
 
 /**
- * Runs `work`, and calls `onUse` before each `connect` or `query` that it makes on the pool, also through an ORM. Calls from other async
+ * Runs `work`, and calls `onUse` before each `connect` or `query` that its attempt makes on the pool, also through an ORM. Calls from other async
  * contexts are not affected. The pool's `acquire` event would not do: it fires in the context of whoever freed the connection.
  */
 export function watchPool<T>(pool: object, onUse: OnUse, work: () => T): T {
-  let watch = watches.get(pool);
-  if (watch === undefined) {
-    watch = new AsyncLocalStorage();
-    watches.set(pool, watch);
-    intercept(pool, watch);
-  }
-  return watch.run(onUse, work);
+  if (!watched.has(pool)) intercept(pool);
+  watched.add(pool);
+  const attempt = Attempt.current();
+  if (attempt !== null) attempt.onPoolUse = (used) => (used === pool ? onUse() : null);
+  return work();
 }
 
 /** Inherited methods are overridden in a prototype in between, since a `connect` of the pool's own marks an application that follows checkouts. */
-function intercept(pool: object, watch: AsyncLocalStorage<OnUse>): void {
+function intercept(pool: object): void {
   const inherited: Methods = Object.getPrototypeOf(pool) ?? {};
   const between: object = Object.create(inherited);
   for (const name of ['connect', 'query']) {
@@ -29,7 +27,7 @@ function intercept(pool: object, watch: AsyncLocalStorage<OnUse>): void {
     if (typeof found !== 'function') continue;
     const isOwn = Object.hasOwn(pool, name);
     function value(this: unknown, ...args: unknown[]): unknown {
-      const refusal = watch.getStore()?.() ?? null;
+      const refusal = Attempt.find(({ onPoolUse }) => onPoolUse)?.onPoolUse?.(pool) ?? null;
       if (refusal !== null) return refuse(refusal, args.at(-1));
       // Looked up for each call, since tracing libraries patch the class.
       return Reflect.apply(isOwn ? (found as () => unknown) : (inherited[name] as () => unknown), this, args);

@@ -15,16 +15,15 @@ export interface SqlDatabase<Client> {
    * connection, and again to the response. Rejects with the driver's error, or the one of `check`; either ends the connection.
    */
   script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
-  /** Runs `work`, which holds a connection while a handler runs, once it may take one. */
-  withPoolSlot?<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T>;
+  readonly limiter?: PoolSlots;
   /** Runs `work`, and calls `onUse` whenever it asks the pool for a connection. An error from `onUse` fails that request. */
   watchPool?<T>(onUse: () => Error | null, work: () => T): T;
 }
 
-/** The right to hold a connection while a handler runs. */
-export interface PoolSlot {
-  leave(): void;
-  retake(): Promise<void>;
+/** A slot is the right to hold a connection while a handler runs. */
+export interface PoolSlots {
+  take(): Promise<void> | undefined;
+  giveUp(): void;
 }
 
 /** One checkout, which ends with `release`. */

@@ -71,6 +71,7 @@ export interface SessionHost {
   /** The same for all transactions on one pool. */
   readonly database: object;
   readonly writes: PendingWrites;
+  readonly holdsPoolSlot: boolean;
   /** Why nothing more may be sent: the connection is dead, or the transaction is over. */
   readonly fault: DedupError | null;
   isolationLevel(): Promise<IsolationLevel>;
@@ -141,6 +142,10 @@ export class HandlerSession {
 
   get idleMs(): number {
     return this.busy ? 0 : performance.now() - this.#idleSinceMs;
+  }
+
+  holdsSlotOf(database: object): boolean {
+    return this.#host.database === database && this.#host.holdsPoolSlot;
   }
 
   get closed(): boolean {

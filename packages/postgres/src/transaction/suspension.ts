@@ -1,8 +1,10 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { DedupError, misuse } from '../model/errors.ts';
+import { Attempt } from '../session/attempt.ts';
+import type { HandlerSession } from '../session/handler-session.ts';
 
 /** What a suspension does to its transaction. */
 export interface Suspendable {
+  readonly session: HandlerSession;
   /** Rolls back, and gives up the connection and the pool slot. Never rejects. */
   leave(): Promise<void>;
   /** Begins again, as at first. */
@@ -10,8 +12,6 @@ export interface Suspendable {
   /** Makes the application's statements reject with `fault`. */
   fail(fault: DedupError): void;
 }
-
-const current = new AsyncLocalStorage<{ owner: Suspension | null }>();
 
 /** The time in which a handler works without its transaction: from its first external call to its first statement, or its end. */
 export class Suspension {
@@ -36,19 +36,15 @@ export class Suspension {
 
   /** Runs work during which no connection may be held. Statements that are sent meanwhile wait for it. */
   during<T>(work: () => Promise<T>): Promise<T> {
-    const inside: { owner: Suspension | null } = { owner: this };
-    const running = current.run(inside, work);
-    const end = (): void => {
-      inside.owner = null;
-    };
-    this.#running.push(running.then(end, end));
+    const running = work();
+    this.#running.push(running.catch(() => {}));
     return running;
   }
 
   /** Resolves when the transaction has begun again, or has a fault. Never rejects. */
   resume(): Promise<void> {
     // Each would wait for the other.
-    if (current.getStore()?.owner === this)
+    if (Attempt.isInCallOf(this.#transaction.session))
       this.#fail(
         misuse('the function of a call used the transaction', 'Return its result, and write it after the call'),
       );

@@ -3,7 +3,7 @@ import { DedupError, misuse, StoreUnavailableError, transactionEnded } from '../
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
 import { commit, memoized, onPrimary, type Results, type Row, resultsOf, type Statement } from '../model/statement.ts';
 import { closeGuard, declareGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
-import type { Connection, PoolSlot, SqlDatabase } from '../session/connection.ts';
+import type { Connection, PoolSlots, SqlDatabase } from '../session/connection.ts';
 import { HandlerSession, type SessionHost, type SettingChanges } from '../session/handler-session.ts';
 import { type Explained, PendingWrites } from '../session/pending-writes.ts';
 import { type IsolationLevel, isolationLevels, type SavepointAction } from '../session/transaction-control.ts';
@@ -21,7 +21,8 @@ export interface Timeouts {
 }
 
 /** One attempt at a transaction. */
-export interface Attempt<Client> {
+interface Plan<Client> {
+  readonly slots: PoolSlots | undefined;
   readonly database: SqlDatabase<Client>;
   readonly handovers: Handovers<Client>;
   readonly timeouts: Timeouts;
@@ -71,7 +72,8 @@ export class Transaction<Client> implements SessionHost {
   expiry: Promise<never> | null = null;
   /** Whether a call of the application's code that has ended may have changed the role or a setting. */
   changesSettings = false;
-  readonly #plan: Attempt<Client>;
+  holdsPoolSlot = false;
+  readonly #plan: Plan<Client>;
   #connection: Connection<Client> | null = null;
   #role = 'none';
   /** Of the call of the application's code that is running. */
@@ -84,17 +86,15 @@ export class Transaction<Client> implements SessionHost {
   #next: Opening | null = null;
   #limit: NodeJS.Timeout | undefined;
   #expire: ((error: unknown) => void) | undefined;
-  #slot: PoolSlot | undefined;
   #suspension: Suspension | null = null;
 
-  constructor(plan: Attempt<Client>) {
+  constructor(plan: Plan<Client>) {
     this.attempt = plan.attempt;
     this.#plan = plan;
   }
 
   /** Runs `work` and commits, or rolls back. */
-  async run<T>(work: (transaction: this) => Promise<T>, slot?: PoolSlot): Promise<T> {
-    this.#slot = slot;
+  async run<T>(work: (transaction: this) => Promise<T>): Promise<T> {
     try {
       const result = await work(this);
       if (this.#loan !== null) await this.endHandler();
@@ -107,12 +107,22 @@ export class Transaction<Client> implements SessionHost {
       await this.#endLoan();
       await this.#connection?.rollback();
       throw this.#rootCauseOf(error);
+    } finally {
+      this.#giveUpSlot();
     }
+  }
+
+  #giveUpSlot(): void {
+    if (this.holdsPoolSlot) this.#plan.slots!.giveUp();
+    this.holdsPoolSlot = false;
   }
 
   /** Resolves to the rows of the opening's statement. Rejects with the driver's error. */
   async begin(opening: Opening | null): Promise<readonly Row[]> {
-    const { database, handovers, timeouts, maxTransactionMs } = this.#plan;
+    const { database, slots, handovers, timeouts, maxTransactionMs } = this.#plan;
+    const turn = this.holdsPoolSlot ? undefined : slots?.take();
+    if (turn !== undefined) await turn;
+    this.holdsPoolSlot = slots !== undefined;
     const handed = opening?.id == null ? null : handovers.take(this.#idOf(opening));
     const connection = handed?.connection ?? (await database.connect(timeouts.timeoutMs, timeouts.waitMs));
     this.#connection = connection;
@@ -177,18 +187,19 @@ export class Transaction<Client> implements SessionHost {
    * `beginAgain` call `begin`. `maxTransactionMs` counts from then.
    */
   suspend(beginAgain: () => Promise<void>): Suspension {
-    const { link } = this.#loan!.session;
+    const { session } = this.#loan!;
+    const { link } = session;
     clearTimeout(this.#limit);
     this.#suspension = new Suspension({
+      session,
       leave: async () => {
         const connection = this.#opened();
         this.#connection = null;
         link.detach();
         await connection.rollback();
-        this.#slot?.leave();
+        this.#giveUpSlot();
       },
       enter: async () => {
-        await this.#slot?.retake();
         await beginAgain();
         if (this.#loan !== null) this.#opened().clientFor(this.#loan.session);
       },

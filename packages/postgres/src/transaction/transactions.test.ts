@@ -64,13 +64,13 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
     rollback: async () => void log.push('rollback'),
     release: (isBroken) => void log.push(isBroken ? 'destroy' : 'release'),
   } satisfies Connection<Client>;
-  const withPoolSlot = vi.fn((work) => work());
+  const takeSlot = vi.fn();
   const database = {
     name: 'test',
     isRemote: true,
     connect: async () => connection,
     script: async () => [],
-    withPoolSlot,
+    limiter: { take: takeSlot, giveUp() {} },
   };
   const transactions = new Transactions<Client>(database, {
     isolationLevel: null,
@@ -91,7 +91,7 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
       await work(transaction);
       return rows[0]!.sql;
     });
-  return { log, timeouts, retries, connection, withPoolSlot, transactions, run };
+  return { log, timeouts, retries, connection, takeSlot, transactions, run };
 }
 
 function addRow(client: Client, name: string): Promise<void> {
@@ -107,7 +107,7 @@ const withBoth = async (transaction: Transaction<Client>): Promise<void> => {
 };
 
 it('sends the opening with BEGIN, and its own writes after the deferred triggers, under its role', async () => {
-  const { log, run, timeouts, connection, withPoolSlot } = setUp();
+  const { log, run, timeouts, connection, takeSlot } = setUp();
   expect(await run(withBoth)).toBe('claim null');
   expect(log).toEqual([
     `${begin()}, claim null, DECLARE`,
@@ -115,7 +115,7 @@ it('sends the opening with BEGIN, and its own writes after the deferred triggers
     `${restore}, offset, insert a, ${end}`,
     'release',
   ]);
-  expect([timeouts, withPoolSlot.mock.calls.length]).toEqual([[120, 100], 1]);
+  expect([timeouts, takeSlot.mock.calls.length]).toEqual([[120, 100], 1]);
   expect([connection.keepAlive.mock.calls[0]![0], connection.sendWithNext.mock.calls]).toEqual([300, []]);
 });
 
@@ -273,7 +273,7 @@ it('nothing commits once the connection has left the transaction', async () => {
 
 it('maxTransactionMs ends a transaction whose function hangs, and shows how long it was idle', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
-  const { log, transactions, withPoolSlot } = setUp({ maxTransactionMs: 1_000 });
+  const { log, transactions, takeSlot } = setUp({ maxTransactionMs: 1_000 });
   expect(await transactions.withClient(() => 'quick')).toBe('quick');
   const failed = expect(transactions.withClient(() => new Promise(() => {}))).rejects.toMatchObject({
     code: 'TRANSACTION_TIMEOUT',
@@ -282,11 +282,7 @@ it('maxTransactionMs ends a transaction whose function hangs, and shows how long
   expect([transactions.idleTimesMs(), log.includes('destroy')]).toEqual([[999], false]);
   await vi.advanceTimersByTimeAsync(1);
   await failed;
-  expect([transactions.idleTimesMs(), log.slice(4), withPoolSlot.mock.calls]).toEqual([
-    [],
-    ['destroy', 'rollback'],
-    [],
-  ]);
+  expect([transactions.idleTimesMs(), log.slice(4), takeSlot.mock.calls]).toEqual([[], ['destroy', 'rollback'], []]);
 });
 
 it('a BEGIN that fails is an outage', async () => {

@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { explain } from '../model/classification.ts';
 import { wantsRetry } from '../model/sql-state.ts';
-import type { PoolSlot, SqlDatabase } from '../session/connection.ts';
+import { Attempt } from '../session/attempt.ts';
+import type { SqlDatabase } from '../session/connection.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
 import { type IsolationLevel, isStricter } from '../session/transaction-control.ts';
 import { Handovers } from './handovers.ts';
@@ -60,13 +61,15 @@ export class Transactions<Client> {
     const { database } = this;
     const { maxAttempts, maxTransactionMs } = this.#rules;
     let { isolationLevel } = this.#rules;
+    // A handler that starts another would wait for its own slot. That one uses a reserved connection, like the handler's other queries.
+    const takesSlot = timeouts.takesPoolSlot && !Attempt.find(({ session }) => session?.holdsSlotOf(database));
+    const slots = takesSlot ? database.limiter : undefined;
     for (let attempt = 1; ; attempt++) {
-      const plan = { database, handovers: this.#handovers, timeouts, attempt, isolationLevel, maxTransactionMs };
+      const plan = { database, slots, handovers: this.#handovers, timeouts, attempt, isolationLevel, maxTransactionMs };
       const transaction = new Transaction(plan);
-      const run = (slot?: PoolSlot): Promise<T> => transaction.run(work, slot);
       this.#open.add(transaction);
       try {
-        return await (timeouts.takesPoolSlot && database.withPoolSlot ? database.withPoolSlot(run) : run());
+        return await transaction.run(work);
       } catch (error) {
         const isRaised =
           error instanceof IsolationLevelRequired && isStricter(error.level, isolationLevel ?? 'read committed');

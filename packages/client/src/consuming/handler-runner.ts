@@ -1,15 +1,18 @@
 import { UnprocessableError } from '@sendonce/consumer';
+import type { HandlerHost, RunHandler } from '@sendonce/consumer/internal';
 import { callKeyReader } from '@sendonce/consumer-dedup/internal';
 import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
-import { type HandlerCall, handlerCalls } from '@sendonce/postgres';
+import { Attempt } from '@sendonce/postgres';
+import { AttemptCalls } from '../calls/attempt-calls.ts';
+import { misused } from '../calls/errors.ts';
 import type { TraceCall } from '../model/call.ts';
 import type { Log } from '../model/log.ts';
-import { AttemptCalls } from './attempt-calls.ts';
-import { misused } from './errors.ts';
-import type { CallHost } from './host.ts';
+import type { Publisher } from '../publishing/publisher.ts';
 
 interface Dependencies {
   readonly groupId: string;
+  readonly publisher: Publisher;
+  readonly isBatch: boolean;
   readonly isDeduplicated: boolean;
   readonly trace: TraceCall | undefined;
   readonly log: Log;
@@ -17,8 +20,8 @@ interface Dependencies {
   readonly runtime: Runtime;
 }
 
-/** Gives one consumer's handlers their `call`. */
-export class Caller {
+/** Runs one consumer's handlers, each in its attempt, with `publish`, `cancel` and `call`. */
+export class HandlerRunner {
   readonly #deps: Dependencies;
   #readKey: ReturnType<typeof callKeyReader> | undefined;
   #hasWarned = false;
@@ -27,16 +30,30 @@ export class Caller {
     this.#deps = deps;
   }
 
-  /** Runs a handler. `host` is `undefined` for a batch. */
-  async run<T>(host: CallHost | undefined, handler: (call: (...args: never[]) => Promise<unknown>) => T): Promise<T> {
-    if (host === undefined) return handler(refuseInBatch);
-    // Now, since `call` may be reached through a queue that runs it in another message's async context.
-    const claim = this.#deps.isDeduplicated ? handlerCalls.current() : undefined;
+  readonly run: RunHandler = (handler, given, context, host) => {
+    const { publisher, isDeduplicated } = this.#deps;
+    const claimed = isDeduplicated ? Attempt.current() : null;
+    const attempt = claimed ?? new Attempt();
+    const headers = host.messages.map((message) => message.headers.slice());
+    attempt.headers = () => headers;
+    const run = (): Promise<unknown> =>
+      publisher.scoped(attempt, context, (own) =>
+        this.#withCalls(attempt, host, (call) => handler(given, Object.assign(own, { call }))),
+      );
+    return claimed === null ? attempt.run(run) : run();
+  };
+
+  async #withCalls<T>(
+    attempt: Attempt,
+    host: HandlerHost,
+    handler: (call: (...args: never[]) => Promise<unknown>) => T,
+  ): Promise<T> {
+    if (this.#deps.isBatch) return handler(refuseInBatch);
     let calls: AttemptCalls | undefined;
     let hasEnded = false;
     const call = (name: unknown, work: unknown, options?: unknown): Promise<unknown> => {
       if (hasEnded) return Promise.reject(misused('The handler that was given this call has ended. Await every call.'));
-      calls ??= this.#callsOf(host, claim);
+      calls ??= this.#callsOf(attempt, host);
       return calls.call(name, work, options);
     };
     try {
@@ -54,18 +71,19 @@ export class Caller {
     }
   }
 
-  #callsOf(host: CallHost, claim: HandlerCall | undefined): AttemptCalls {
+  #callsOf(attempt: Attempt, host: HandlerHost): AttemptCalls {
+    const { claim } = attempt;
     const records = claim?.callRecords() ?? null;
     if (records === null) this.#warnOfNoRecords();
     const keyOf = (name: string): string => claim?.callKey(name) ?? this.#unclaimedKey(host, name);
     const { trace, runtime } = this.#deps;
-    return new AttemptCalls({ host, records, keyOf, trace, runtime });
+    return new AttemptCalls({ attempt, host, records, keyOf, trace, runtime });
   }
 
-  #unclaimedKey({ message, position }: CallHost, name: string): string {
+  #unclaimedKey({ messages, position }: HandlerHost, name: string): string {
     this.#readKey ??= callKeyReader(this.#deps.groupId);
     try {
-      return this.#readKey(message, position, name);
+      return this.#readKey(messages[0]!, position, name);
     } catch (cause) {
       throw new UnprocessableError(`The call "${name}" has no key: ${reasonOf(cause)}`, {
         code: 'UNUSABLE_KEY',

@@ -1,19 +1,12 @@
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { ReadPosition } from '../model/deduplicator.ts';
+import type { HandlerHost } from '../model/handler-host.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { withOrigin } from './dedup-calls.ts';
 import { type Delivery, markAsOutage } from './delivery.ts';
 
-/** A handler with this property gets a {@link CallHost} as its third argument. Only the client sets it: this is not public. */
-const takesCallHost = Symbol.for('@sendonce/consumer/takesCallHost');
-
-export function wantsCallHost(handle: object | undefined): boolean {
-  return handle !== undefined && takesCallHost in handle;
-}
-
-/** What the client's `call` needs of the consumer, for one attempt of one message. The client's `calls/host.ts` describes the members. */
-export class CallHost {
+export class DeliveryHost implements HandlerHost {
   readonly #delivery: Delivery;
   readonly #options: ResolvedOptions;
   readonly #cluster: ClusterView;
@@ -28,8 +21,8 @@ export class CallHost {
     return this.#delivery.partition.abandoned;
   }
 
-  get message(): ConsumerMessage {
-    return this.#delivery.messages[0]!;
+  get messages(): readonly ConsumerMessage[] {
+    return this.#delivery.messages;
   }
 
   get position(): ReadPosition {

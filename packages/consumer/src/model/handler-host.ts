@@ -1,0 +1,23 @@
+import type { ReadPosition } from './deduplicator.ts';
+import type { ConsumerMessage } from './message.ts';
+
+/** The consumer's side of one attempt, for the client. Not public. */
+export interface HandlerHost {
+  /** As they were fetched, whatever the handler does to its copies. */
+  readonly messages: readonly ConsumerMessage[];
+  readonly position: ReadPosition;
+  /** Aborted when the consumer has stopped waiting for the partition's handlers. */
+  readonly abandoned: AbortSignal;
+  /** For `health()`: the partition's external calls that have not ended. */
+  readonly running: Set<{ readonly description: string }>;
+  /** If the handler fails with this error, its message waits with back-off and uses no attempt. */
+  markAsOutage(error: object): void;
+}
+
+/** Runs the application's `handle` or `handleBatch` in the consumer's stead, and may extend its context. */
+export type RunHandler = <Given, Context extends object>(
+  handler: (given: Given, context: Context) => unknown,
+  given: Given,
+  context: Context,
+  host: HandlerHost,
+) => unknown;
