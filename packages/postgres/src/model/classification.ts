@@ -1,8 +1,8 @@
 /** What an error of one of our own statements means. */
 import {
-  DedupError,
   LeaseLostError,
   networkCode,
+  StoreError,
   StoreSetupError,
   StoreUnavailableError,
   transactionEnded,
@@ -11,7 +11,7 @@ import { insufficientPrivilege, isLeaseLost, sqlState, transactionAborted, wants
 
 /** Errors after which the transaction is retried pass unchanged. */
 export function explain(cause: unknown): unknown {
-  if (cause instanceof DedupError || wantsRetry(cause)) return cause;
+  if (cause instanceof StoreError || wantsRetry(cause)) return cause;
   if (isLeaseLost(cause)) return leaseLost(cause);
   const state = sqlState(cause);
   if (state === insufficientPrivilege) return new StoreSetupError(missingPrivilege(cause), { cause });

@@ -1,4 +1,4 @@
-/** The deduplicator exports these classes, and was the first to throw them: hence their names. */
+/** The names that start with `Dedup` are released, and stack traces show them. The rest of this layer uses the alias `StoreError`. */
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 
 export interface DedupErrorOptions extends ErrorOptions {
@@ -17,6 +17,8 @@ export interface DedupErrorOptions extends ErrorOptions {
 export class DedupError extends SendonceError {
   override readonly name: string = 'DedupError';
 }
+
+export { DedupError as StoreError };
 
 /**
  * An option, an argument or the store's setup is invalid. The message names it and says how to fix

@@ -8,7 +8,7 @@ export function noTransactionError(): SendonceError {
 }
 
 /**
- * An open transaction: a `pg` client after BEGIN, a PGlite transaction, a deduplication handler's `client`, or what Drizzle, Kysely,
+ * An open transaction: a `pg` client after BEGIN, a PGlite transaction, a handler's `client`, or what Drizzle, Kysely,
  * TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js passes to its transaction callback.
  */
 export type OutboxClient =

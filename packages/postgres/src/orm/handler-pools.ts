@@ -19,7 +19,7 @@ function connect(client: HandlerClient): PostgresClient {
   );
 }
 
-/** A pool whose connections are all in one deduplication transaction. It can also be queried, as `pg`'s pool can. */
+/** A pool whose connections are all in one handler's transaction. It can also be queried, as `pg`'s pool can. */
 export type TransactionPool<Client> = { connect(): Promise<Client>; end(): Promise<void>; options: object } & Client;
 
 /** Members that the type of `pg`'s pool requires, and that no ORM reads. */
@@ -69,7 +69,7 @@ export interface TypeormDataSource<Manager> {
 }
 
 /**
- * An `EntityManager` of the data source that works in the deduplication transaction. It needs no release.
+ * An `EntityManager` of the data source that works in the handler's transaction. It needs no release.
  *
  * ```ts
  * await typeormManager(dataSource, client).save(entry);
@@ -117,11 +117,11 @@ export interface PrismaTransactions<Transaction> {
   ): Promise<T>;
 }
 
-/** The longest delay that a timer can have: the deduplicator limits the transaction, and Prisma need not. */
+/** The longest delay that a timer can have: `maxTransactionMs` limits the transaction, and Prisma need not. */
 const noTimeouts = { maxWait: 2 ** 31 - 1, timeout: 2 ** 31 - 1 };
 
 /**
- * Runs `work` with a Prisma transaction client that works in the deduplication transaction. The adapter of `prisma` must have been
+ * Runs `work` with a Prisma transaction client that works in the handler's transaction. The adapter of `prisma` must have been
  * given a {@link prismaPool}. As in any Prisma transaction, queries on `prisma` itself are outside of it.
  *
  * ```ts

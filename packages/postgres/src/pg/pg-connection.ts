@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { type DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
+import { networkCode, type StoreError, StoreUnavailableError } from '../model/errors.ts';
 import { isLeaseLost, readOnlyTransaction, sqlState } from '../model/sql-state.ts';
 import {
   onPrimary,
@@ -55,7 +55,7 @@ const beginTimeoutMs = 30_000;
 const releasedAtMs = new WeakMap<object, number>();
 
 export class PgConnection<Client extends PostgresClient> implements Connection<Client> {
-  outage: DedupError | null = null;
+  outage: StoreError | null = null;
   isLeaseLost = false;
   readonly #client: Client;
   readonly #javaScript: JavaScriptClient | null;

@@ -1,4 +1,4 @@
-import { type DedupError, transactionEnded } from '../model/errors.ts';
+import { type StoreError, transactionEnded } from '../model/errors.ts';
 import { sqlState, transactionAborted } from '../model/sql-state.ts';
 import type { Statement } from '../model/statement.ts';
 
@@ -15,7 +15,7 @@ export const guardCursor = 'sendonce_commit_guard';
 
 /** Takes a snapshot, so it must follow the epoch's lock. */
 export const declareGuard: Statement = {
-  sql: `DECLARE ${guardCursor} NO SCROLL CURSOR WITH HOLD FOR SELECT pg_catalog.current_setting('sendonce: only the deduplicator may commit this transaction')`,
+  sql: `DECLARE ${guardCursor} NO SCROLL CURSOR WITH HOLD FOR SELECT pg_catalog.current_setting('sendonce: only sendonce may commit this transaction')`,
   isFrequent: true,
 };
 export const closeGuard: Statement = { sql: `CLOSE ${guardCursor}`, isFrequent: true };
@@ -32,7 +32,7 @@ export function isGuardRefusal(error: unknown): boolean {
   return isGuardGone(error) || sqlState(error) === transactionAborted;
 }
 
-export function endedByHandler(): DedupError {
+export function endedByHandler(): StoreError {
   return transactionEnded(
     'your code ended the transaction in a way that cannot become a savepoint; nothing was committed. Send BEGIN, COMMIT and ROLLBACK as SQL text through the client that it is given',
   );

@@ -1,4 +1,4 @@
-import type { DedupError } from '../model/errors.ts';
+import type { StoreError } from '../model/errors.ts';
 import type { Response, Results, Statement } from '../model/statement.ts';
 import type { HandlerSession } from './handler-session.ts';
 
@@ -29,7 +29,7 @@ export interface PoolSlots {
 /** One checkout, which ends with `release`. */
 export interface Connection<Client> {
   /** Set when the connection is known to be dead. */
-  readonly outage: DedupError | null;
+  readonly outage: StoreError | null;
   /** Whether the database is known to have aborted the transaction for inactivity. */
   readonly isLeaseLost: boolean;
   /** Whether the transaction that was begun on it is known to be over. */

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { DedupError, misuse } from '../model/errors.ts';
+import { misuse, StoreError } from '../model/errors.ts';
 import { wantsRetry } from '../model/sql-state.ts';
 import type { Statement as OwnStatement, Row } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
@@ -73,7 +73,7 @@ export interface SessionHost {
   readonly writes: PendingWrites;
   readonly holdsPoolSlot: boolean;
   /** Why nothing more may be sent: the connection is dead, or the transaction is over. */
-  readonly fault: DedupError | null;
+  readonly fault: StoreError | null;
   isolationLevel(): Promise<IsolationLevel>;
   /** What a statement must wait for if the transaction was suspended. Never rejects. */
   resume(): Promise<void> | undefined;
@@ -86,7 +86,7 @@ export interface SessionHost {
   /** Waits for everything that was sent, and brings {@link fault} up to date. Never rejects. */
   verify(): Promise<void>;
   /** Gives up a connection that is blocked by the handler. `cause` becomes the {@link fault}. */
-  abandon(cause: DedupError): void;
+  abandon(cause: StoreError): void;
 }
 
 const rollbackTo = /\brollback\b.*\bto\b/is;
@@ -280,7 +280,7 @@ export class HandlerSession {
       try {
         resolve(await task());
       } catch (error) {
-        if (!(error instanceof DedupError)) verify = true;
+        if (!(error instanceof StoreError)) verify = true;
         if (wantsRetry(error)) this.#conflict = error;
         reject(error);
       }
@@ -361,7 +361,7 @@ export class HandlerSession {
 
   #lateStatement(): unknown {
     return this.#fail(
-      new DedupError(
+      new StoreError(
         'the function that was given this client has ended: await every query and publish in it, and keep no client beyond it',
         { code: 'TRANSACTION_CLOSED' },
       ),

@@ -1,4 +1,4 @@
-import { DedupError, misuse, transactionEnded } from '../model/errors.ts';
+import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
 import type { Control, IsolationLevel, Modes } from './transaction-control.ts';
 
 /** Who sends a statement: the handler's client, or one connection of a `transactionPool`. */
@@ -13,11 +13,11 @@ export interface Translation {
   /** To be called once `sql` has succeeded. */
   readonly done?: () => void;
   /** Why the handler's work must not commit any more. The statement itself succeeds, so that it hides no error of the handler. */
-  readonly failure?: DedupError;
+  readonly failure?: StoreError;
 }
 
 /** A savepoint cannot raise the isolation level, so the whole transaction must start again at that level. */
-export class IsolationLevelRequired extends DedupError {
+export class IsolationLevelRequired extends StoreError {
   readonly level: IsolationLevel;
 
   constructor(level: IsolationLevel) {
@@ -49,7 +49,7 @@ export class InnerTransactions {
   #justEnded = false;
 
   /** Why the handler's work must not commit if the handler ends now. */
-  get unfinished(): DedupError | null {
+  get unfinished(): StoreError | null {
     if (this.#open.length === 0) return null;
     return misuse(
       'your code returned while a transaction that it started was open',
@@ -123,19 +123,19 @@ function joined(...statements: readonly (string | null)[]): string | null {
   return statements.filter((statement) => statement !== null).join('; ') || null;
 }
 
-function rolledBackAll(): DedupError {
+function rolledBackAll(): StoreError {
   return transactionEnded(
     'your code sent ROLLBACK without BEGIN, which undoes the whole transaction; nothing was committed. Throw an error instead, or send BEGIN first to undo only a part',
   );
 }
 
-function rolledBackShared(): DedupError {
+function rolledBackShared(): StoreError {
   return misuse(
     'your code rolled back a transaction that overlapped with other work on the same connection, which would be undone with it',
     'Run transactions one after the other, and nest them with SAVEPOINT or the ORM’s nested transactions',
   );
 }
 
-export function unsupported(what: string): DedupError {
+export function unsupported(what: string): StoreError {
   return misuse(`${what} cannot run inside this transaction`, 'Remove it');
 }

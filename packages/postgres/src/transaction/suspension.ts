@@ -1,4 +1,4 @@
-import { DedupError, misuse } from '../model/errors.ts';
+import { misuse, StoreError } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 
@@ -10,7 +10,7 @@ export interface Suspendable {
   /** Begins again, as at first. */
   enter(): Promise<void>;
   /** Makes the application's statements reject with `fault`. */
-  fail(fault: DedupError): void;
+  fail(fault: StoreError): void;
 }
 
 /** The time in which a handler works without its transaction: from its first external call to its first statement, or its end. */
@@ -70,12 +70,12 @@ export class Suspension {
   #fail(cause: unknown): void {
     this.failure ??= cause;
     this.#failed.resolve();
-    this.#transaction.fail(cause instanceof DedupError ? cause : notBegun({ cause }));
+    this.#transaction.fail(cause instanceof StoreError ? cause : notBegun({ cause }));
   }
 }
 
-function notBegun(options: ErrorOptions = {}): DedupError {
+function notBegun(options: ErrorOptions = {}): StoreError {
   const message =
     'the transaction did not begin after a call, and the message is processed again. Let this error propagate';
-  return new DedupError(message, { code: 'TRANSACTION_CLOSED', ...options });
+  return new StoreError(message, { code: 'TRANSACTION_CLOSED', ...options });
 }

@@ -1,5 +1,5 @@
 import { endedEarly, explain, leaseLost } from '../model/classification.ts';
-import { DedupError, misuse, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
+import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
 import { commit, memoized, onPrimary, type Results, type Row, resultsOf, type Statement } from '../model/statement.ts';
 import { closeGuard, declareGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
@@ -80,7 +80,7 @@ export class Transaction<Client> implements SessionHost {
   #loan: { readonly session: HandlerSession; readonly client: Client } | null = null;
   /** What the application's statements so far may have changed; `null` before its first. */
   #changes: SettingChanges | null = null;
-  #ended: DedupError | null = null;
+  #ended: StoreError | null = null;
   #retryCause: unknown = null;
   readonly #closings: Explained[] = [];
   #next: Opening | null = null;
@@ -163,7 +163,7 @@ export class Transaction<Client> implements SessionHost {
     this.expiry.catch(() => {});
     this.#limit = setTimeout(() => {
       const message = `the transaction took longer than maxTransactionMs (${maxTransactionMs}), and was rolled back. Give slow calls a timeout, or make them outside the transaction`;
-      this.abandon(new DedupError(message, { code: 'TRANSACTION_TIMEOUT' }));
+      this.abandon(new StoreError(message, { code: 'TRANSACTION_TIMEOUT' }));
       this.#expire!(this.#ended);
     }, maxTransactionMs);
   }
@@ -333,7 +333,7 @@ export class Transaction<Client> implements SessionHost {
 
   #opened(): Connection<Client> {
     if (this.#connection !== null) return this.#connection;
-    throw new DedupError('the transaction was used before it began', { code: 'INTERNAL' });
+    throw new StoreError('the transaction was used before it began', { code: 'INTERNAL' });
   }
 
   get maxTransactionMs(): number | null {
@@ -344,7 +344,7 @@ export class Transaction<Client> implements SessionHost {
     return this.#plan.database;
   }
 
-  get fault(): DedupError | null {
+  get fault(): StoreError | null {
     if (this.#connection?.isOutsideTransaction) this.#ended ??= endedByHandler();
     return this.#connection?.outage ?? this.#ended;
   }
@@ -371,7 +371,7 @@ export class Transaction<Client> implements SessionHost {
     if (this.fault === null) await this.#opened().verify();
   }
 
-  abandon(cause: DedupError): void {
+  abandon(cause: StoreError): void {
     this.#ended ??= cause;
     this.#connection?.release(true);
   }
