@@ -11,7 +11,7 @@ import { flags, gettingStarted, result, run } from './run-example.testkit.ts';
 
 const service = extractExamples('docs-started').find(({ markdown }) => markdown === gettingStarted);
 
-it('the first service invoices each order once on the broker and PGlite, although it is killed', async () => {
+it('the first service invoices each order once on the broker and PGlite, although it is killed or its database is replaced', async () => {
   const command = join(repositoryRoot, 'packages/cli/src/program/main.ts');
   const broker = spawn(process.execPath, [...flags, command, 'broker', '--port', '0']);
   const folder = mkdtempSync(join(tmpdir(), 'sendonce-started-'));
@@ -29,4 +29,8 @@ it('the first service invoices each order once on the broker and PGlite, althoug
   const { stdout } = await run(service!.file, env, folder);
   expect(stdout).toContain(result);
   expect(stdout.match(/invoicing/g)!.length).toBeLessThan(30);
-});
+
+  // The broker still has the events of the first database, and the service publishes them again.
+  rmSync(join(folder, 'data'), { recursive: true });
+  expect((await run(service!.file, env, folder)).stdout).toContain(result);
+}, 300_000);
