@@ -1,4 +1,4 @@
-/** A service that runs on this release and on an earlier one: orders become invoices, and those become entries of a ledger. */
+/** A service that runs on this release and on an earlier one: orders are charged and become invoices, and those become entries of a ledger. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { createClient } from '@sendonce/client';
@@ -11,8 +11,11 @@ export interface WorkerSettings {
   readonly prefix: string;
 }
 
-/** `settle` stops ordering, and `replay` reads every event again. Both are confirmed when all is handled. */
-export type WorkerCommand = 'settle' | 'replay' | 'close';
+/**
+ * `settle` stops ordering, and `replay` reads every event again. Both are confirmed when all is handled. `hold` is confirmed when a handler
+ * hangs between its recorded call and its invoice.
+ */
+export type WorkerCommand = 'hold' | 'settle' | 'replay' | 'close';
 
 const { release, url, brokers, prefix } = JSON.parse(process.argv[2]!) as WorkerSettings;
 const [orders, invoices] = [`${prefix}-orders`, `${prefix}-invoices`];
@@ -29,13 +32,25 @@ await sendonce.ensureTopics({
   [invoices]: { partitions: partitions.length },
 });
 
+// The provider logs every request, and responds differently to each.
+const provider = new pg.Pool({ connectionString: url });
+async function charge(id: string, idempotencyKey: string): Promise<{ receipt: string }> {
+  const receipt = randomUUID();
+  await provider.query('INSERT INTO charges VALUES ($1, $2, $3, $4)', [id, release, receipt, idempotencyKey]);
+  return { receipt };
+}
+
+let isHolding = false;
 const group = { groupProtocol: 'classic', sessionTimeoutMs: 6_000, heartbeatIntervalMs: 500 } as const;
 const billing = await sendonce.consume({
   ...group,
   groupId: `${prefix}-billing`,
   topics: [orders],
-  async handle({ key }, { client, publish }) {
-    await client.query('INSERT INTO invoices VALUES ($1, $2)', [String(key), release]);
+  async handle({ key }, { call, client, publish }) {
+    const id = String(key);
+    const { receipt } = await call('charge', ({ idempotencyKey }) => charge(id, idempotencyKey));
+    if (isHolding) await new Promise(() => process.send!({ done: 'hold', held: { id, receipt } }));
+    await client.query('INSERT INTO invoices VALUES ($1, $2, $3)', [id, release, receipt]);
     await publish({ topic: invoices, key, value: 'invoiced' });
   },
 });
@@ -61,6 +76,8 @@ const ordering = (async () => {
 })();
 
 process.on('message', async (command: WorkerCommand) => {
+  isHolding = command === 'hold';
+  if (isHolding) return;
   isOrdering = false;
   await ordering;
   if (command === 'close') return sendonce.close().then(() => process.exit());

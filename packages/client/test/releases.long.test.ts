@@ -6,10 +6,11 @@ import { join } from 'node:path';
 import { createOutbox } from '@sendonce/outbox';
 import { startKafka } from '@sendonce/test-services';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { useDatabases } from './databases.testkit.ts';
+import { createClient } from '../src/index.ts';
+import { newCluster, useDatabases } from './databases.testkit.ts';
 import type { WorkerCommand, WorkerSettings } from './release-worker.ts';
 
-const earlier = '6189278';
+const earlier = '47dc6800';
 const root = join(import.meta.dirname, '../../..');
 const ownWorker = join(import.meta.dirname, 'release-worker.ts');
 const newDatabase = useDatabases();
@@ -33,10 +34,11 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   const kafka = await startKafka();
   onTestFinished(() => kafka.stop());
   const { name: prefix, url, pool } = await newDatabase();
-  await pool.query(`ALTER TABLE invoices ADD release text;
-    CREATE TABLE orders (LIKE invoices); CREATE TABLE ledger (LIKE invoices)`);
+  await pool.query(`ALTER TABLE invoices ADD release text, ADD receipt text;
+    CREATE TABLE orders (LIKE invoices); CREATE TABLE ledger (LIKE invoices); CREATE TABLE charges (LIKE invoices, key text)`);
   const workers = { [earlier]: workerOf(earlier), current: ownWorker };
   const warnings = new Set<unknown>();
+  const held: unknown[] = [];
   const select = async (sql: string) => Object.values((await pool.query(sql)).rows[0])[0];
 
   function start(release: keyof typeof workers) {
@@ -45,7 +47,8 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
     onTestFinished(() => void child.kill('SIGKILL'));
     const exited = once(child, 'exit');
     let done: unknown = null;
-    child.on('message', (message: { warning?: string; done?: string }) => {
+    child.on('message', (message: { warning?: string; done?: string; held?: object }) => {
+      if ('held' in message) held.push(message.held);
       if ('done' in message) done = message.done;
       else warnings.add(`${release}: ${message.warning}`);
     });
@@ -64,32 +67,42 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
         if (command === 'close') expect(await exited).toEqual([0, null]);
         else await until(() => expect(done).toBe(command));
       },
+      /** Leaves a recorded call for the other release to find. */
       async crash() {
+        await this.run('hold');
         child.kill('SIGKILL');
         await exited;
       },
     };
   }
 
-  /** Each release must know the keys and offsets of the other. */
+  /** Each release must know the keys, offsets and recorded calls of the other. */
   async function expectEachOnce(service: ReturnType<typeof start>) {
     for (const command of ['settle', 'replay'] as const) {
       await service.run(command);
       const idsIn = (table: string) => select(`SELECT array_agg(id ORDER BY id) FROM ${table}`);
       const orders = await idsIn('orders');
       expect([await idsIn('invoices'), await idsIn('ledger')]).toEqual([orders, orders]);
+      const charges = await idsIn('(SELECT DISTINCT id, key FROM charges) keys');
+      expect(charges, 'one idempotency key for each order').toEqual(orders);
+      const { rows } = await pool.query('SELECT id, receipt FROM invoices');
+      expect(rows, 'a recorded call is not repeated').toEqual(expect.arrayContaining(held));
     }
   }
 
-  const outboxVersion = () => select('SELECT max(version) FROM sendonce.sendonce_outbox_versions');
+  const versionsIn = (schema: string) =>
+    Promise.all(
+      ['outbox', 'dedup'].map((part) => select(`SELECT max(version) FROM ${schema}.sendonce_${part}_versions`)),
+    );
   const first = start(earlier);
   await first.works();
-  expect(await outboxVersion(), 'the tables are those of the earlier release').toBe(2);
+  expect(await versionsIn('sendonce'), 'the tables are those of the earlier release').toEqual([4, 7]);
 
   const upgraded = start('current');
   await upgraded.works();
   await first.works();
-  expect(await outboxVersion()).toBeGreaterThan(2);
+  await (await createClient({ kafka: newCluster(), postgres: pool, schema: 'fresh' })).close();
+  expect(await versionsIn('sendonce'), 'the tables are upgraded').toEqual(await versionsIn('fresh'));
   const outbox = createOutbox({ pool, table: 'sendonce.sendonce_outbox' });
   const transaction = await pool.connect();
   await transaction.query('BEGIN');
