@@ -5,6 +5,16 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const conditions = ['@sendonce/source'];
 /** Slow tests that rarely break: run by `npm run test:long`, not by `npm test`. */
 const long = '{packages,apps,tests,scripts,bench}/**/*.long.test.ts';
+/** The long tests of the guarantee itself, which `.ci/run` runs too. Together they may take ten minutes on two cores. */
+const guarantee = [
+  'packages/consumer/test/crash-matrix.long.test.ts',
+  'packages/consumer-dedup/test/crash-matrix.long.test.ts',
+  'packages/outbox/test/crash-matrix.long.test.ts',
+  'packages/client/test/releases.long.test.ts',
+  'tests/simulation/src/consuming/pinned-seeds.long.test.ts',
+  'packages/transport-kafka/test/secured.long.test.ts',
+  'scripts/docs/getting-started.long.test.ts',
+];
 const docsWithServices = 'scripts/docs/services.test.ts';
 
 /** Brokers and databases are slow, especially to start. */
@@ -14,6 +24,12 @@ const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
  * retried: a retry would hide a bug that depends on the seed or on timing.
  */
 const serviceRetry = process.env.CI === undefined ? 0 : 1;
+const longSettings = {
+  ...serviceTimeouts,
+  maxWorkers: 3,
+  maxConcurrency: availableParallelism(),
+  sequence: { groupOrder: 1 },
+};
 
 /**
  * The order in which a project's files start, by parts of their paths; '' stands for all others. The slowest start first, and long tests that
@@ -88,17 +104,10 @@ export default defineConfig({
           retry: serviceRetry,
         },
       },
+      { extends: true, test: { name: 'guarantee', include: guarantee, ...longSettings } },
       {
         extends: true,
-        test: {
-          name: 'long',
-          include: [long],
-          exclude: ['**/node_modules/**'],
-          ...serviceTimeouts,
-          maxWorkers: 3,
-          maxConcurrency: availableParallelism(),
-          sequence: { groupOrder: 1 },
-        },
+        test: { name: 'long', include: [long], exclude: ['**/node_modules/**', ...guarantee], ...longSettings },
       },
     ],
   },

@@ -18,18 +18,18 @@ rmSync(countsFile, { force: true });
 process.env.NODE_COMPILE_CACHE = join(repositoryRoot, 'node_modules/.cache/compiled');
 
 const args = process.argv.slice(2);
-const project = /--project[= ](\S+)/.exec(args.join(' '))?.[1];
-const missing = project === 'unit' ? [] : setUpMachine(project === 'long');
+const projects: string[] = args.join(' ').match(/(?<=--project[= ])\S+/g) ?? [];
+const missing = projects.join() === 'unit' ? [] : setUpMachine(projects.includes('long'));
 const { status } = spawnSync(
   process.execPath,
   [
     join(repositoryRoot, 'node_modules/vitest/vitest.mjs'),
     'run',
     // Long tests report each file as it ends; the others only failures and progress.
-    project === 'long' ? '--reporter=default' : '--reporter=minimal',
+    projects.includes('long') || projects.includes('guarantee') ? '--reporter=default' : '--reporter=minimal',
     '--silent=passed-only',
     ...countInto(countsFile),
-    ...(project === undefined ? ['--project=!long'] : []),
+    ...(projects.length === 0 ? ['--project=unit', '--project=services'] : []),
     ...args,
   ],
   { cwd: repositoryRoot, stdio: 'inherit' },

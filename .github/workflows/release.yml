@@ -26,11 +26,12 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
+          fetch-depth: 0 # a test runs the last release beside this one
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version-file: .node-version
       - run: sudo env "PATH=$PATH" bash .ci/run
-      - run: sudo env "PATH=$PATH" npm run test:long
+      - run: sudo env "PATH=$PATH" npm test -- --project long
       - run: sudo chown -R "$USER" .
       - id: mode
         uses: changesets/action/select-mode@8488615a623b1b9c987934bb89eae8af6a946ac1 # v2.1.1

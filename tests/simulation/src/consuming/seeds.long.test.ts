@@ -1,6 +1,5 @@
 import { test } from 'vitest';
 import { freshFrom } from '../testkit/seeds.testkit.ts';
-import { pinnedSeeds } from './pinned-seeds.ts';
 import { expectNoFailure } from './seeds.testkit.ts';
 
 test.each([
@@ -18,7 +17,3 @@ test.each([
   },
   1_200_000,
 );
-
-test.each(pinnedSeeds)('$name', async ({ mode, seed }) => {
-  await expectNoFailure(mode, seed, 1);
-});

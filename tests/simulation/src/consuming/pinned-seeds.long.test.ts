@@ -1,0 +1,7 @@
+import { test } from 'vitest';
+import { pinnedSeeds } from './pinned-seeds.ts';
+import { expectNoFailure } from './seeds.testkit.ts';
+
+test.each(pinnedSeeds)('$name', async ({ mode, seed }) => {
+  await expectNoFailure(mode, seed, 1);
+});
