@@ -70,6 +70,11 @@ export function publishedWorkspaces(): Workspace[] {
   return listWorkspaces().filter(({ manifest }) => manifest.private !== true);
 }
 
+/** Those that the package `sendonce` contains. The kafkajs replacement works only under the name `kafkajs`. */
+export function sdkWorkspaces(): Workspace[] {
+  return publishedWorkspaces().filter(({ manifest }) => manifest.name !== '@sendonce/kafkajs');
+}
+
 /** Files below `folder` that match `pattern`, as paths from the repository's root; never those of node_modules or dist. */
 export function listFiles(folder: string, pattern: string): string[] {
   return globSync(pattern, {

@@ -45,13 +45,13 @@ function read(path: string): string {
   return readFileSync(join(repositoryRoot, path), 'utf8');
 }
 
-/** What the package `sendonce` contains. Its README and guide are read there too, where any other link is dead. */
+/** What the package `sendonce` contains. Its README, guide and reference are read there too, where any other link is dead. */
 const shipped = [...readManifest(repositoryRoot).files!, 'README.md', 'LICENSE'];
 const isShipped = (path: string): boolean => shipped.some((each) => `${path}/`.startsWith(`${each}/`));
 
 for (const markdown of markdownFiles()) {
   const page = read(markdown);
-  const isReadInPackage = markdown === 'README.md' || markdown.startsWith('docs/guide/');
+  const isReadInPackage = /^(README\.md|docs\/(guide|reference)\/)/.test(markdown);
   const beside = (target: string): string => join(dirname(markdown), target);
   for (const { target, heading } of localLinksOf(page)) {
     if (isReadInPackage && target !== '' && !isShipped(beside(target)))

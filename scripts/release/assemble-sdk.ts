@@ -1,56 +1,68 @@
-import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, posix } from 'node:path';
-import { entryPointsOf, publishedWorkspaces, readManifest, repositoryRoot, type Workspace } from '../workspaces.ts';
+import { commonjsDeclarations } from '../bundle-commonjs.ts';
+import { entryPointsOf, readManifest, repositoryRoot, sdkWorkspaces, type Workspace } from '../workspaces.ts';
+import { bundleSdk } from './bundle-sdk.ts';
 
-// The package `sendonce` is the repository's root, so that it also installs from git. This puts the built packages into its `dist`:
+// The package `sendonce` is the repository's root, so that it also installs from git. This makes its `dist` from the built packages:
 // `@sendonce/x` is imported as `sendonce/x`, and the client also as `sendonce`.
-const sdk = join(repositoryRoot, 'dist');
-const ownSpecifier = /(?<=\b(?:from |import\(|require\()['"])@sendonce\//g;
+const sdk = join(process.argv[2] ?? repositoryRoot, 'dist');
+const ownSpecifier = /(?<=\b(?:from |import |import\()['"])@sendonce\//g;
+const relativeSpecifier = /(?<=\b(?:from |import |import\()['"])\.[^'"]+/g;
 
 function write(file: string, text: string): void {
   mkdirSync(dirname(join(sdk, file)), { recursive: true });
   writeFileSync(join(sdk, file), text);
 }
 
-function copyFiles({ folder, manifest: { files = [] } }: Workspace): void {
-  const cwd = join(repositoryRoot, folder);
-  const exclude = files.filter((pattern) => pattern.startsWith('!')).map((pattern) => pattern.slice(1));
-  const patterns = files.filter((pattern) => !pattern.startsWith('!')).flatMap((each) => [each, `${each}/**`]);
-  for (const entry of globSync(patterns, { cwd, exclude, withFileTypes: true })) {
-    if (!entry.isFile()) continue;
-    const from = join(entry.parentPath, entry.name);
-    const to = join(sdk, folder, from.slice(cwd.length));
-    cpSync(from, to);
-    if (/\.c?[jt]s$/.test(to)) writeFileSync(to, readFileSync(to, 'utf8').replace(ownSpecifier, 'sendonce/'));
-  }
+/** SQL migrations, the dashboard, alert rules and changelogs. */
+function copyAssets({ folder, manifest: { files = [] } }: Workspace): void {
+  const patterns = files.filter((pattern) => !/^(!|dist$|src$)/.test(pattern));
+  for (const file of globSync(patterns, { cwd: join(repositoryRoot, folder) }))
+    cpSync(join(repositoryRoot, folder, file), join(sdk, folder, file), { recursive: true });
 }
 
-/** The files that the root's `exports` pattern leads to. */
-function writeEntryPoints({ folder, manifest }: Workspace, prefix: string): void {
-  for (const { subpath, esm, commonjs } of entryPointsOf(manifest)) {
-    const name = posix.join(prefix, subpath);
-    const path = (file: string): string => `./${posix.relative(posix.dirname(name), posix.join(folder, file))}`;
-    for (const extension of ['js', 'd.ts']) write(`${name}.${extension}`, `export * from '${path(esm)}';\n`);
-    write(`${name}.d.cts`, `export * from '${path(commonjs)}';\n`);
-    write(`${name}.cjs`, `module.exports = require('${path(commonjs)}');\n`);
-  }
+/** Those of a module and of all that they import. They stay separate files, so that a class is one type in every entry point. */
+function copyDeclarations(module: string): void {
+  const file = module.replace(/\.[jt]s$/, '.d.ts');
+  if (existsSync(join(sdk, file))) return;
+  const text = readFileSync(join(repositoryRoot, file), 'utf8');
+  write(file, text.replace(ownSpecifier, 'sendonce/').replace(/^\/\/# sourceMappingURL.*/m, ''));
+  const code = text.replace(/\/\*\*[\s\S]*?\*\//g, '');
+  for (const specifier of code.match(relativeSpecifier) ?? []) copyDeclarations(posix.join(file, '..', specifier));
 }
 
-const moved = (value: object | undefined, from: string, to: string): object =>
-  JSON.parse(JSON.stringify(value ?? {}).replaceAll(`:"${from}`, `:"${to}`)) as object;
+const workspaces = sdkWorkspaces();
+const entryPoints: Record<string, string> = {};
+/** The commands, and each platform's variant of a `#name`. */
+const esmOnly: Record<string, string> = {};
+const imports: Record<string, Record<string, string>> = {};
+for (const { folder, manifest } of workspaces) {
+  for (const { subpath, esm } of entryPointsOf(manifest)) {
+    for (const prefix of manifest.name === '@sendonce/client' ? ['client', 'index'] : [basename(folder)])
+      entryPoints[posix.join(prefix, subpath)] = posix.join(folder, esm);
+  }
+  for (const file of Object.values(manifest.bin ?? {}))
+    esmOnly[posix.join(folder, file.replace(/\.js$/, ''))] = `${folder}/dist/program/main.js`;
+  for (const [name, variants] of Object.entries(manifest.imports ?? {})) {
+    for (const [condition, target] of Object.entries(variants)) {
+      const file = posix.join(folder, target.default!);
+      imports[name] = { ...imports[name], [condition]: `./${file}` };
+      esmOnly[file.replace(/\.js$/, '')] = file;
+    }
+  }
+}
 
 rmSync(sdk, { recursive: true, force: true });
-// The kafkajs replacement works only under the name `kafkajs`.
-const workspaces = publishedWorkspaces().filter(({ manifest }) => manifest.name !== '@sendonce/kafkajs');
-for (const workspace of workspaces) {
-  copyFiles(workspace);
-  writeEntryPoints(workspace, basename(workspace.folder));
-  if (workspace.manifest.name === '@sendonce/client') writeEntryPoints(workspace, 'index');
+await bundleSdk(sdk, entryPoints, esmOnly);
+for (const workspace of workspaces) copyAssets(workspace);
+for (const module of Object.values({ ...entryPoints, ...esmOnly })) copyDeclarations(module);
+for (const [name, module] of Object.entries(entryPoints)) {
+  const path = `./${posix.relative(posix.dirname(name), module)}`;
+  write(`${name}.d.ts`, `export * from '${path}';\n`);
+  write(`${name}.d.cts`, commonjsDeclarations(path));
 }
-// The packages find each other by self-reference, whatever name the root was installed under.
-const exports = moved({ './*': readManifest(repositoryRoot).exports?.['./*'] }, './dist/', './');
-const imports = workspaces.map(({ folder, manifest }) => moved(manifest.imports, './', `./${folder}/`));
-write(
-  'package.json',
-  JSON.stringify({ name: 'sendonce', type: 'module', exports, imports: Object.assign({}, ...imports) }),
-);
+// Declarations find each other by self-reference, whatever name the root was installed under.
+const targets = JSON.stringify(readManifest(repositoryRoot).exports?.['./*']).replaceAll('./dist/', './');
+const exports = { './*': JSON.parse(targets) as object };
+write('package.json', JSON.stringify({ name: 'sendonce', type: 'module', exports, imports }));
