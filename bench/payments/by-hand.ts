@@ -42,7 +42,7 @@ export async function startByHand({ pool, brokers, topic, partitions, book }: Se
   };
 }
 
-async function inTransaction(pool: pg.Pool, work: (client: pg.PoolClient) => Promise<void>): Promise<void> {
+export async function inTransaction(pool: pg.Pool, work: (client: pg.PoolClient) => Promise<void>): Promise<void> {
   const client = await pool.connect();
   await client.query('BEGIN');
   await work(client);

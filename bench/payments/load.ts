@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type pg from 'pg';
-import { cpuSeconds } from '../kafka/broker-work.ts';
+import type { Meter } from './meter.ts';
+import type { Figures } from './report.ts';
 import type { Order, Service } from './service.ts';
 
 /** Without `perSecond`, callers order as fast as they can. */
@@ -10,13 +11,8 @@ export interface Turn {
   readonly perSecond?: number;
 }
 
-export interface TurnFigures {
-  readonly payments: number;
-  /** From the first order to the last invoice. */
-  readonly seconds: number;
-  readonly nodeCpuSeconds: number;
-  readonly postgresCpuSeconds: number;
-  readonly rssMiB: number;
+/** From the first order to the last invoice. */
+export interface TurnFigures extends Figures {
   /** From each order's commit to its invoice's commit, by Postgres's commit timestamps. */
   readonly latenciesMs: readonly number[];
 }
@@ -28,11 +24,13 @@ const drainMaxMs = 30_000;
 /** Orders from a service, and waits for the invoices. */
 export class Load {
   readonly #observer: pg.Client;
+  readonly #meter: Meter;
   #ordered = 0;
   #booked = 0;
 
-  constructor(observer: pg.Client) {
+  constructor(observer: pg.Client, meter: Meter) {
     this.#observer = observer;
+    this.#meter = meter;
   }
 
   readonly book = async (client: pg.ClientBase, { id, total }: Order): Promise<void> => {
@@ -44,32 +42,23 @@ export class Load {
   async measure(service: Service, { ms, perSecond }: Turn): Promise<TurnFigures> {
     await this.#observer.query('TRUNCATE orders, invoices');
     this.#ordered = this.#booked = 0;
-    const postgresBefore = await this.#postgresCpuSeconds();
-    const [nodeBefore, startMs] = [process.cpuUsage(), performance.now()];
-    await (perSecond === undefined
-      ? this.#saturate(service, startMs + ms)
-      : this.#pace(service, startMs + ms, perSecond));
-    // The counter costs Postgres nothing, but runs ahead of the last commits.
-    while (this.#booked < this.#ordered || (await this.#invoices()) < this.#ordered) {
-      if (performance.now() > startMs + ms + drainMaxMs) throw new Error('Some orders have no invoice.');
-      await sleep(2);
-    }
-    const seconds = (performance.now() - startMs) / 1_000;
-    const { user, system } = process.cpuUsage(nodeBefore);
-    const postgresCpuSeconds = (await this.#postgresCpuSeconds()) - postgresBefore;
+    const costs = await this.#meter.measure(async () => {
+      const startMs = performance.now();
+      await (perSecond === undefined
+        ? this.#saturate(service, startMs + ms)
+        : this.#pace(service, startMs + ms, perSecond));
+      // The counter costs Postgres nothing, but runs ahead of the last commits.
+      while (this.#booked < this.#ordered || (await this.#invoices()) < this.#ordered) {
+        if (performance.now() > startMs + ms + drainMaxMs) throw new Error('Some orders have no invoice.');
+        await sleep(2);
+      }
+    });
     const { rows } = await this.#observer.query<{ id: string; ms: number }>(`
       SELECT id, 1000 * extract(epoch FROM pg_xact_commit_timestamp(invoices.xmin) - pg_xact_commit_timestamp(orders.xmin))::float AS ms
       FROM orders JOIN invoices USING (id)`);
     if (rows.length !== this.#ordered || new Set(rows.map(({ id }) => id)).size !== rows.length)
       throw new Error(`${this.#ordered} orders have ${rows.length} invoices.`);
-    return {
-      payments: rows.length,
-      seconds,
-      nodeCpuSeconds: (user + system) / 1e6,
-      postgresCpuSeconds,
-      rssMiB: process.resourceUsage().maxRSS / 1024,
-      latenciesMs: perSecond === undefined ? [] : rows.map((row) => row.ms),
-    };
+    return { ...costs, events: rows.length, latenciesMs: perSecond === undefined ? [] : rows.map((row) => row.ms) };
   }
 
   #order(service: Service): Promise<void> {
@@ -94,13 +83,5 @@ export class Load {
 
   async #invoices(): Promise<number> {
     return Number((await this.#observer.query('SELECT count(*) FROM invoices')).rows[0].count);
-  }
-
-  /** Of the service's own connections, which its pool never closes. */
-  async #postgresCpuSeconds(): Promise<number> {
-    const { rows } = await this.#observer.query<{ pid: number }>(`
-      SELECT pid FROM pg_stat_activity
-      WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()`);
-    return cpuSeconds(rows.map(({ pid }) => pid));
   }
 }

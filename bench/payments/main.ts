@@ -1,35 +1,46 @@
 /**
- * The whole path, from an order to its invoice, through `createClient` and written by hand. Each service has its own process, database and
- * topic on one Postgres and one Kafka, and they take turns. A turn ends when every order has exactly one invoice.
+ * The built package against services that are written by hand, in two cases: the whole path from an order to its invoice, and charges at a
+ * provider. Each service has its own process and database on one Postgres and one Kafka. docs/internals/benchmarks.md has the method.
  */
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { startKafka } from '@sendonce/test-services';
 import { startPostgres } from '@sendonce/test-services/databases';
+import { Kafka, logLevel } from 'kafkajs';
 import pg from 'pg';
 import { argumentsOr } from '../../tests/arguments.ts';
 import { DelayingProxy } from '../kafka/delaying-proxy.ts';
 import { quantile } from '../kafka/load.ts';
-import { TurnTaker, tableHead, tableRow } from '../side-by-side/turns.ts';
+import { TurnTaker } from '../side-by-side/turns.ts';
 import type { TurnFigures } from './load.ts';
-import type { Request, Setup } from './run-subject.ts';
+import { printHead, printRow, whole } from './report.ts';
+import type { ChargeFigures } from './run-charges.ts';
+import type { Request } from './run-subject.ts';
+import type { Setup } from './setup.ts';
 import { subjects } from './subjects.ts';
 
-const usage =
-  'usage: npm run bench:payments -- [--partitions 6] [--keys 100000,1000000] [--turns 5] [--per-second 200] [--away-ms 0] [--only NAME;NAME]';
+const usage = `usage: npm run bench:payments -- [--case path|charges] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
+  path:    [--turns 5] [--warm-up 40] [--away-ms 0] [--keys 100000,…] [--per-second 200]
+  charges: [--turns 6] [--warm-up 12] [--away-ms 1] [--rounds 2] [--events 150000]`;
 const { values } = argumentsOr(usage, {
   options: {
+    case: { type: 'string' },
     partitions: { type: 'string', default: '6' },
-    keys: { type: 'string', default: '100000,1000000' },
-    turns: { type: 'string', default: '5' },
-    'per-second': { type: 'string', default: '200' },
-    'away-ms': { type: 'string', default: '0' },
     only: { type: 'string' },
+    package: { type: 'string', default: join(import.meta.dirname, '../..') },
+    turns: { type: 'string' },
+    'warm-up': { type: 'string' },
+    'away-ms': { type: 'string' },
+    keys: { type: 'string', default: '100000' },
+    'per-second': { type: 'string', default: '200' },
+    rounds: { type: 'string', default: '2' },
+    events: { type: 'string', default: '150000' },
   },
 });
-const [partitions, turns, perSecond] = [Number(values.partitions), Number(values.turns), Number(values['per-second'])];
-const names = values.only?.split(';') ?? Object.keys(subjects);
+if (![undefined, 'path', 'charges'].includes(values.case)) throw new Error(usage);
+const partitions = Number(values.partitions);
+const isWanted = (name: string): boolean => values.only?.split(';').includes(name) ?? true;
 const turnMs = 1_000;
-const warmUpTurns = 5;
 
 await using postgres = await startPostgres({
   settings: {
@@ -41,70 +52,110 @@ await using postgres = await startPostgres({
   },
 });
 await using kafka = await startKafka({ jvmArgs: ['-Xms1g', '-Xmx1g'] });
-using running = new DisposableStack();
-const serviceUrl = new URL(postgres.url);
-if (Number(values['away-ms']) > 0) {
-  const proxy = running.use(await DelayingProxy.start(1));
-  proxy.leadTo([Number(serviceUrl.port)]);
-  proxy.roundTripMs = Number(values['away-ms']);
-  serviceUrl.port = String(proxy.ports[0]);
-}
+using proxy = await DelayingProxy.start(1);
+proxy.leadTo([Number(new URL(postgres.url).port)]);
+let databases = 0;
 
-async function start(name: string, index: number): Promise<TurnTaker<TurnFigures, Request>> {
-  const topic = `orders${index}`;
+/** The command that runs a service on a new database. */
+async function commandFor(program: string, name: string, topic: string): Promise<string[]> {
+  const database = `service${databases++}`;
   const admin = new pg.Client(postgres.url);
   await admin.connect();
-  await admin.query(`CREATE DATABASE ${topic}`);
+  await admin.query(`CREATE DATABASE ${database}`);
   await admin.end();
-  await kafka.createTopic({ topic, partitions });
-  const setup: Setup = { url: new URL(topic, serviceUrl).href, brokers: kafka.bootstrap, topic, partitions };
-  const program = join(import.meta.dirname, 'run-subject.ts');
-  return running.use(
-    await TurnTaker.start([process.execPath, ...process.execArgv, program, name, JSON.stringify(setup)]),
+  const url = new URL(database, postgres.url);
+  if (proxy.roundTripMs > 0) url.port = String(proxy.ports[0]);
+  const setup: Setup = { name, url: url.href, brokers: kafka.bootstrap, topic, partitions, sdk: values.package };
+  return [process.execPath, ...process.execArgv, join(import.meta.dirname, program), JSON.stringify(setup)];
+}
+
+/** The services take turns. A turn ends when every order has exactly one invoice. */
+async function measurePath(): Promise<void> {
+  const [turns, warmUp] = [Number(values.turns ?? 5), Number(values['warm-up'] ?? 40)];
+  const perSecond = Number(values['per-second']);
+  proxy.roundTripMs = Number(values['away-ms'] ?? 0);
+  const names = Object.keys(subjects).filter(isWanted);
+  using running = new DisposableStack();
+  const services = await Promise.all(
+    names.map(async (name, index) => {
+      const topic = `orders${index}`;
+      await kafka.createTopic({ topic, partitions });
+      return running.use(await TurnTaker.start<TurnFigures, Request>(await commandFor('run-subject.ts', name, topic)));
+    }),
   );
-}
+  let turnsTaken = 0;
 
-const services = await Promise.all(names.map(start));
-
-/** By service, the figures of its turns. */
-async function takeTurns(count: number, request: Request): Promise<TurnFigures[][]> {
-  const figures = services.map((): TurnFigures[] => []);
-  for (let turn = 0; turn < count; turn++) {
-    for (const [index, service] of services.entries()) figures[index]!.push(await service.measure(request));
+  /** By service, the figures of its turns. */
+  async function takeTurns(count: number, request: Omit<Request, 'ms'> = {}): Promise<TurnFigures[][]> {
+    const figures = services.map((): TurnFigures[] => []);
+    for (let turn = 0; turn < count; turn++, turnsTaken++) {
+      for (const [index, service] of services.entries())
+        figures[index]!.push(await service.measure({ ms: turnMs, ...request }));
+    }
+    return figures;
   }
-  return figures;
-}
 
-const sum = (all: readonly TurnFigures[], field: Exclude<keyof TurnFigures, 'latenciesMs'>): number =>
-  all.reduce((total, figures) => total + figures[field], 0);
-const rateOf = (all: readonly TurnFigures[]): number => sum(all, 'payments') / sum(all, 'seconds');
-const whole = (figure: number): string => Math.round(figure).toLocaleString('en');
+  async function report(state: string): Promise<void> {
+    const saturated = await takeTurns(turns);
+    const paced = await takeTurns(turns, { perSecond });
+    for (const [index, name] of names.entries()) {
+      const latencies = paced[index]!.flatMap(({ latenciesMs }) => latenciesMs);
+      const quantiles = [0.5, 0.99].map((share) => whole(quantile(latencies, share)));
+      printRow(`${name}, ${state}`, saturated[index]!, saturated[0]!, quantiles);
+    }
+  }
 
-await takeTurns(warmUpTurns, { ms: turnMs });
-console.log(
-  `Node ${process.version}, ${partitions} partitions, ${turns} turns; latency at ${perSecond} orders a second\n`,
-);
-const heads = ['Stored keys', 'Payments/s', 'Ratio', 'p50 ms', 'p99 ms', 'Node µs', 'Postgres µs', 'MiB'];
-console.log(tableHead(['Service', ...heads]));
-let storedKeys = 0;
-for (const keys of values.keys.split(',').map(Number)) {
-  await takeTurns(1, { ms: turnMs, addKeys: keys - storedKeys });
-  storedKeys = keys;
-  const saturated = await takeTurns(turns, { ms: turnMs });
-  const paced = await takeTurns(turns, { ms: turnMs, perSecond });
-  for (const [index, all] of saturated.entries()) {
-    const latencies = paced[index]!.flatMap(({ latenciesMs }) => latenciesMs);
-    const cpu = (['nodeCpuSeconds', 'postgresCpuSeconds'] as const).map((field) => sum(all, field));
-    console.log(
-      tableRow([
-        names[index]!,
-        whole(keys),
-        whole(rateOf(all)),
-        (rateOf(all) / rateOf(saturated[0]!)).toFixed(2),
-        ...[0.5, 0.99].map((share) => whole(quantile(latencies, share))),
-        ...cpu.map((seconds) => whole((seconds * 1e6) / sum(all, 'payments'))),
-        whole(all.at(-1)!.rssMiB),
-      ]),
-    );
+  let storedKeys = 0;
+  for (const keys of values.keys.split(',').map(Number)) {
+    await takeTurns(1, { addKeys: keys - storedKeys });
+    storedKeys = keys;
+    const title = `The whole path: ${whole(keys)} stored keys, Postgres ${proxy.roundTripMs} ms away, latency at ${perSecond} orders a second`;
+    printHead(title, ['p50 ms', 'p99 ms']);
+    if (turnsTaken === 1) await report('cold');
+    await takeTurns(warmUp - turnsTaken);
+    await report('warm');
   }
 }
+
+async function createBacklog(topic: string, events: number): Promise<void> {
+  await kafka.createTopic({ topic, partitions });
+  const producer = new Kafka({ brokers: [...kafka.bootstrap], logLevel: logLevel.NOTHING }).producer();
+  await producer.connect();
+  for (let first = 0; first < events; first += 1_000) {
+    const messages = Array.from({ length: Math.min(1_000, events - first) }, (_, index) => ({
+      key: `account-${(first + index) % 10_000}`,
+      value: JSON.stringify({ id: `payment-${first + index}` }),
+      headers: { 'idempotency-key': randomUUID() },
+    }));
+    await producer.send({ topic, messages });
+  }
+  await producer.disconnect();
+}
+
+/** A consumer with a backlog never rests, so the services run one after the other, and each round starts them again. */
+async function measureCharges(): Promise<void> {
+  const [turns, warmUp] = [Number(values.turns ?? 6), Number(values['warm-up'] ?? 12)];
+  const events = Number(values.events);
+  proxy.roundTripMs = Number(values['away-ms'] ?? 1);
+  await createBacklog('charges', events);
+  const names = ['by hand', 'sendonce'].filter(isWanted);
+  const results = names.map((name) => ({ name, cold: [] as ChargeFigures[], warm: [] as ChargeFigures[] }));
+  for (let round = 0; round < Number(values.rounds); round++) {
+    for (const { name, cold, warm } of results) {
+      using service = await TurnTaker.start<ChargeFigures>(await commandFor('run-charges.ts', name, 'charges'));
+      cold.push(await service.measure(turns * turnMs));
+      if (warmUp > turns) await service.measure((warmUp - turns) * turnMs);
+      warm.push(await service.measure(turns * turnMs));
+      // Some partitions end before the others.
+      if (warm.at(-1)!.booked > 0.8 * events) throw new Error(`"${name}" ran short of events. Raise --events.`);
+    }
+  }
+  printHead(`Charges: Postgres ${proxy.roundTripMs} ms away`);
+  for (const state of ['cold', 'warm'] as const) {
+    for (const result of results) printRow(`${result.name}, ${state}`, result[state], results[0]![state]);
+  }
+}
+
+console.log(`Node ${process.version}, ${partitions} partitions`);
+if (values.case !== 'charges') await measurePath();
+if (values.case !== 'path') await measureCharges();

@@ -1,12 +1,12 @@
-import { createClient } from '@sendonce/client';
 import { insertOrder, type Order, type Service, type ServiceParts } from './service.ts';
+import { loadSdk } from './setup.ts';
 
 /** The service of the README. */
 export async function startSendonce(
-  { pool, brokers, topic, book }: ServiceParts,
+  { pool, brokers, topic, book, sdk }: ServiceParts,
   options: { readonly messagesPerTransaction?: number } = {},
 ): Promise<Service> {
-  const sendonce = await createClient({ postgres: pool, kafka: { brokers } });
+  const sendonce = await loadSdk(sdk).createClient({ postgres: pool, kafka: { brokers } });
   await sendonce.consume({
     ...options,
     groupId: topic,

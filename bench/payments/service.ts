@@ -1,4 +1,5 @@
 import type pg from 'pg';
+import type { Setup } from './setup.ts';
 
 export interface Order {
   readonly id: string;
@@ -6,12 +7,9 @@ export interface Order {
   readonly total: number;
 }
 
-export interface ServiceParts {
+/** The topic's name is also that of the consumer group. */
+export interface ServiceParts extends Omit<Setup, 'name'> {
   readonly pool: pg.Pool;
-  readonly brokers: readonly string[];
-  /** Also the name of the consumer group. */
-  readonly topic: string;
-  readonly partitions: number;
   /** The consumer's effect, to run once per order in the transaction that stores its key. */
   book(client: pg.ClientBase, order: Order): Promise<void>;
 }

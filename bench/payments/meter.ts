@@ -1,0 +1,76 @@
+import type { Socket } from 'node:net';
+import { GCProfiler, getHeapStatistics } from 'node:v8';
+import type pg from 'pg';
+import { cpuSeconds } from '../kafka/broker-work.ts';
+
+/** What a service has used in one turn, its background work included. */
+export interface Costs {
+  readonly seconds: number;
+  readonly roundTrips: number;
+  readonly statements: number;
+  /** On the JavaScript heap. */
+  readonly allocatedBytes: number;
+  readonly nodeCpuSeconds: number;
+  readonly postgresCpuSeconds: number;
+  /** The peak since the process started. */
+  readonly rssMiB: number;
+}
+
+/** Only listens to the pool's connections: a wrapped `query` would make sendonce take a slower route. */
+export class Meter {
+  readonly #observer: pg.Client;
+  #roundTrips = 0;
+  #statements = 0;
+
+  constructor(pool: pg.Pool, observer: pg.Client) {
+    this.#observer = observer;
+    pool.on('connect', ({ connection }) => {
+      const socket = connection.stream as Socket;
+      let written = socket.bytesWritten;
+      socket.prependListener('data', () => {
+        if (socket.bytesWritten > written) this.#roundTrips++;
+        written = socket.bytesWritten;
+      });
+      connection.on('commandComplete', () => this.#statements++);
+    });
+  }
+
+  async measure(turn: () => Promise<void>): Promise<Costs> {
+    const postgresBefore = await this.#postgresCpuSeconds();
+    this.#roundTrips = this.#statements = 0;
+    const allocatedBytes = countAllocations();
+    const [nodeBefore, startMs] = [process.cpuUsage(), performance.now()];
+    await turn();
+    const { user, system } = process.cpuUsage(nodeBefore);
+    return {
+      seconds: (performance.now() - startMs) / 1_000,
+      roundTrips: this.#roundTrips,
+      statements: this.#statements,
+      allocatedBytes: allocatedBytes(),
+      nodeCpuSeconds: (user + system) / 1e6,
+      postgresCpuSeconds: (await this.#postgresCpuSeconds()) - postgresBefore,
+      rssMiB: process.resourceUsage().maxRSS / 1024,
+    };
+  }
+
+  /** Of the service's own connections, which its pool never closes. */
+  async #postgresCpuSeconds(): Promise<number> {
+    const { rows } = await this.#observer.query<{ pid: number }>(`
+      SELECT pid FROM pg_stat_activity
+      WHERE datname = current_database() AND backend_type = 'client backend' AND pid <> pg_backend_pid()`);
+    return cpuSeconds(rows.map(({ pid }) => pid));
+  }
+}
+
+/** The heap's growth plus what each collection has freed, until the result is called. */
+function countAllocations(): () => number {
+  const profiler = new GCProfiler();
+  profiler.start();
+  const before = getHeapStatistics().used_heap_size;
+  return () => {
+    let bytes = getHeapStatistics().used_heap_size - before;
+    for (const { beforeGC, afterGC } of profiler.stop().statistics)
+      bytes += beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize;
+    return bytes;
+  };
+}

@@ -1,0 +1,82 @@
+/** One consumer in a process, which works off a backlog: each event waits for a provider, then books one row. */
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { KafkaMessage } from 'kafkajs';
+import type pg from 'pg';
+import { serveTurns } from '../side-by-side/turns.ts';
+import type { Figures } from './report.ts';
+import { loadSdk, setUp } from './setup.ts';
+
+export interface ChargeFigures extends Figures {
+  /** Since the process started. */
+  readonly booked: number;
+}
+
+const providerMs = 50;
+const concurrency = 32;
+
+const { name, sdk, brokers, topic, partitions, pool, observer, meter } = await setUp(
+  'CREATE TABLE payments (id text PRIMARY KEY, charge text)',
+);
+const groupId = `charges-${randomUUID()}`;
+const provider = (key: string): Promise<string> => sleep(providerMs, `charge-${key}`);
+const decode = (value: unknown): { id: string } => JSON.parse(String(value));
+const book = (client: pg.ClientBase, id: string, charge: string): Promise<unknown> =>
+  client.query('INSERT INTO payments VALUES ($1, $2)', [id, charge]);
+
+/** It skips a known duplicate, but records no result: after a failed booking it calls again. */
+async function startByHand(): Promise<void> {
+  const [{ Kafka, logLevel }, { inTransaction }] = await Promise.all([import('kafkajs'), import('./by-hand.ts')]);
+  await pool.query('CREATE TABLE seen (key text PRIMARY KEY, at timestamptz DEFAULT now())');
+  async function handle({ headers, value }: KafkaMessage): Promise<void> {
+    const key = String(headers?.['idempotency-key']);
+    if ((await pool.query('SELECT FROM seen WHERE key = $1', [key])).rowCount === 1) return;
+    const charge = await provider(key);
+    await inTransaction(pool, async (client) => {
+      const { rowCount } = await client.query('INSERT INTO seen VALUES ($1) ON CONFLICT DO NOTHING', [key]);
+      if (rowCount === 1) await book(client, decode(value).id, charge);
+    });
+  }
+  const kafka = new Kafka({ brokers: [...brokers], logLevel: logLevel.NOTHING });
+  const consumer = kafka.consumer({ groupId, sessionTimeout: 120_000 });
+  await consumer.subscribe({ topic, fromBeginning: true });
+  await consumer.run({
+    partitionsConsumedConcurrently: partitions,
+    async eachBatch({ batch }) {
+      const byKey = Map.groupBy(batch.messages, ({ key }) => String(key)).values();
+      async function work(): Promise<void> {
+        for (const messages of byKey) for (const message of messages) await handle(message);
+      }
+      await Promise.all(Array.from({ length: concurrency }, work));
+    },
+  });
+}
+
+async function startSendonce(): Promise<void> {
+  const sendonce = await loadSdk(sdk).createClient({ postgres: pool, kafka: { brokers } });
+  await sendonce.consume({
+    groupId,
+    topics: [topic],
+    decode,
+    concurrency,
+    handle: async ({ value }, { call, client }) =>
+      book(client, value.id, await call('charge', ({ idempotencyKey }) => provider(idempotencyKey))),
+  });
+}
+
+const countBooked = async (): Promise<number> =>
+  Number((await observer.query('SELECT count(*) FROM payments')).rows[0].count);
+
+await (name === 'by hand' ? startByHand() : startSendonce());
+while ((await countBooked()) === 0) {
+  if (process.uptime() > 120) throw new Error('No payment was booked.');
+  await sleep(20);
+}
+await serveTurns(async (ms: number): Promise<ChargeFigures> => {
+  let [before, booked] = [0, 0];
+  const costs = await meter.measure(async () => {
+    [before] = await Promise.all([countBooked(), sleep(ms)]);
+    booked = await countBooked();
+  });
+  return { ...costs, events: booked - before, booked };
+});

@@ -1,0 +1,29 @@
+import { createRequire } from 'node:module';
+import { resolve } from 'node:path';
+import type * as Sdk from '@sendonce/client';
+import pg from 'pg';
+import { Meter } from './meter.ts';
+
+/** What a service's process gets as its argument, in JSON. */
+export interface Setup {
+  readonly name: string;
+  /** Of an empty database. */
+  readonly url: string;
+  readonly brokers: readonly string[];
+  readonly topic: string;
+  readonly partitions: number;
+  /** The folder of the built package `sendonce`. */
+  readonly sdk: string;
+}
+
+export const loadSdk = (folder: string): typeof Sdk => createRequire(resolve(folder, 'package.json'))('sendonce');
+
+/** In a service's process: its setup, its metered pool, and a connection that is not counted. */
+export async function setUp(tables: string): Promise<Setup & { pool: pg.Pool; observer: pg.Client; meter: Meter }> {
+  const setup = JSON.parse(process.argv[2]!) as Setup;
+  const observer = new pg.Client(setup.url);
+  await observer.connect();
+  await observer.query(tables);
+  const pool = new pg.Pool({ connectionString: setup.url, max: 20, idleTimeoutMillis: 0 });
+  return { ...setup, pool, observer, meter: new Meter(pool, observer) };
+}
