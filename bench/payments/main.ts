@@ -66,7 +66,8 @@ async function commandFor(program: string, name: string, topic: string): Promise
   const url = new URL(database, postgres.url);
   if (proxy.roundTripMs > 0) url.port = String(proxy.ports[0]);
   const setup: Setup = { name, url: url.href, brokers: kafka.bootstrap, topic, partitions, sdk: values.package };
-  return [process.execPath, ...process.execArgv, join(import.meta.dirname, program), JSON.stringify(setup)];
+  const flags = process.execArgv.filter((flag) => !flag.startsWith('--conditions'));
+  return [process.execPath, ...flags, join(import.meta.dirname, program), JSON.stringify(setup)];
 }
 
 /** The services take turns. A turn ends when every order has exactly one invoice. */
