@@ -1,15 +1,33 @@
 import { execFileSync } from 'node:child_process';
-import { readManifest, repositoryRoot } from '../workspaces.ts';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { readChangesets } from '@changesets/read';
+import { markdownFiles } from '../docs/extracted.ts';
+import { publishedWorkspaces, readManifest, repositoryRoot } from '../workspaces.ts';
 import { versionFiles } from './version-files.ts';
+import { withRelease, withTarballOf } from './version-texts.ts';
 
 /**
  * `npm run version-packages`: turns the changesets into versions and changelogs, and brings what else holds a version in line: the sources that
- * contain it, and the lock file, which `npm ci` would refuse.
+ * contain it, the tarballs' names in the manual, and the lock file, which `npm ci` would refuse.
  */
 const run = (program: string, ...args: string[]) =>
   execFileSync(program, args, { cwd: repositoryRoot, stdio: 'inherit' });
+
+function edit(file: string, change: (text: string) => string): void {
+  const path = join(repositoryRoot, file);
+  writeFileSync(path, change(readFileSync(path, 'utf8')));
+}
+
+const changesets = await readChangesets(repositoryRoot);
 run('changeset', 'version');
 // The root is no workspace, so Changesets does not know it.
-run('npm', 'pkg', 'set', `version=${readManifest('packages/client').version}`);
+const { version } = readManifest('packages/client');
+if (version !== readManifest('.').version) {
+  run('npm', 'pkg', 'set', `version=${version}`);
+  edit('CHANGELOG.md', (text) => withRelease(text, version, changesets));
+}
 for (const { update } of versionFiles()) update();
+const manifests = [readManifest('.'), ...publishedWorkspaces().map(({ manifest }) => manifest)];
+for (const page of markdownFiles()) edit(page, (text) => manifests.reduce(withTarballOf, text));
 run('npm', 'install', '--package-lock-only', '--ignore-scripts');
