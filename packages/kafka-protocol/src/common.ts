@@ -11,6 +11,15 @@ export {
 } from './errors/errors.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { issuesText } from './formats/schema-issues.ts';
+export {
+  type FieldPath,
+  holderOf,
+  type ProbeResult,
+  type Probing,
+  pathId,
+  runProbes,
+  visitParts,
+} from './formats/schema-probes.ts';
 export { isTopicName } from './formats/topic-name.ts';
 export { guarded, runWrapped } from './hooks/guarded.ts';
 export { inOneLine } from './log/in-one-line.ts';

@@ -78,3 +78,33 @@ it.each([
   const { sendonce } = await start();
   await expect(sendonce.consume({ ...recording([]), ...options })).rejects.toThrow(message);
 });
+
+describe('a long number', () => {
+  const accounts = ['1800000000000000001', '1900000000000000001'];
+  async function handled(options) {
+    const { sendonce, logs } = await start();
+    const seen = [];
+    await sendonce.consume({ ...billing, ...options, topics: ['orders'], handle: ({ value }) => seen.push(value.id) });
+    await sendonce.publish(
+      accounts.map((id) => ({ topic: 'orders', key: 'a', value: `{"id":${id},"unread":2${id}}` })),
+    );
+    await sendonce.idle();
+    return { seen, warnings: logs.filter(({ level }) => level === 'warn').map(({ message }) => message) };
+  }
+
+  it('reaches the handler exactly, while a key function derives the key that earlier releases stored', async () => {
+    const keys = new Set();
+    const key = ({ decodedValue: { id } }) => keys.add(id) && id;
+    const options = { decode: z.object({ id: z.coerce.string() }), dedup: { store: memoryStore(), key } };
+    expect(await handled(options)).toEqual({ seen: accounts, warnings: [] });
+    expect([...keys]).toEqual(['1800000000000000000', '1900000000000000000']);
+  });
+
+  it.each([
+    z.object({ id: z.number() }),
+    z.object({ id: z.number().transform(BigInt) }),
+    (bytes) => ({ id: JSON.parse(bytes).id }),
+  ])('is reported once if the handler gets it rounded (%#)', async (decode) => {
+    expect((await handled({ decode })).warnings).toEqual([expect.stringContaining('The field "id" of topic "orders"')]);
+  });
+});

@@ -1,8 +1,10 @@
-import { issuesText } from '@sendonce/kafka-protocol/common';
+import { issuesText, type ProbeResult, runProbes } from '@sendonce/kafka-protocol/common';
 import { type FieldReader, fail } from '@sendonce/kafka-protocol/option-reader';
-import type { DecodeFunction, Decoder, SchemaResult, ValueSchema } from '../model/decoder.ts';
+import type { DecodeContext, DecodeFunction, Decoder, ValueSchema } from '../model/decoder.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
+import { longNumbersIn, withExactNumbers } from './long-numbers.ts';
+import { isOutage } from './outage.ts';
 
 /** A schema registry's JSON serializer writes a zero byte and a schema id of four bytes first. */
 const frameBytes = 5;
@@ -10,6 +12,12 @@ const frameBytes = 5;
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 const utf16le = new TextDecoder('utf-16le', { fatal: true });
 const utf16be = new TextDecoder('utf-16be', { fatal: true });
+
+/**
+ * By the context of a call, which reaches a schema through any function around it. A schema notes `exact` if the value has long numbers,
+ * and the caller can ask for them `rounded`.
+ */
+export const longNumberModes: WeakMap<DecodeContext, 'exact' | 'rounded'> = new WeakMap();
 
 /** Reads the `decode` option. Some libraries' schemas are functions too, so a schema is looked for first. */
 export const decodeFunction: FieldReader<DecodeFunction<unknown>> = (given, field) => {
@@ -36,25 +44,32 @@ export function invalidValueError(thrown: unknown): UnprocessableError {
 }
 
 function validating({ '~standard': schema }: ValueSchema<unknown>): DecodeFunction<unknown> {
-  return (bytes) => {
-    const outputOf = (result: SchemaResult<unknown>): unknown => {
+  return (bytes, context) => {
+    const outputOf = (result: ProbeResult): unknown => {
       if (result.issues === undefined) return result.value;
       const what = bytes === null ? 'is a tombstone (null), which the schema does not allow' : 'is invalid';
       throw invalid(`${what}: ${issuesText(result.issues)}`);
     };
-    const result = schema.validate(bytes === null ? null : parsedJson(bytes));
+    const { text, json } = bytes === null ? { text: '', json: null } : parsedJson(bytes);
+    const numbers = longNumberModes.get(context) === 'rounded' ? [] : longNumbersIn(text);
+    if (numbers.length > 0 && context) longNumberModes.set(context, 'exact');
+    const result =
+      numbers.length === 0
+        ? schema.validate(json)
+        : runProbes(withExactNumbers(text, numbers), (input) => schema.validate(input), isOutage);
     return 'then' in result ? result.then(outputOf) : outputOf(result);
   };
 }
 
-function parsedJson(value: Buffer): unknown {
+/** @throws {UnprocessableError} */
+export function parsedJson(value: Buffer): { readonly text: string; readonly json: unknown } {
   const bytes = value[0] === 0 ? value.subarray(frameBytes) : value;
   const mark = bytes.length < 2 ? 0 : bytes.readUInt16BE();
   const decoder = mark === 0xfffe ? utf16le : mark === 0xfeff ? utf16be : utf8;
   let text: string | undefined;
   try {
     text = decoder.decode(bytes);
-    return JSON.parse(text);
+    return { text, json: JSON.parse(text) };
   } catch (cause) {
     const format = text === undefined ? decoder.encoding.toUpperCase() : 'JSON';
     const hint =

@@ -1,5 +1,5 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { invalidValueError } from '../decode/decode-function.ts';
+import { invalidValueError, longNumberModes } from '../decode/decode-function.ts';
 import { isOutage } from '../decode/outage.ts';
 import { type DecodedMessage, deepCopyOf } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
@@ -63,7 +63,19 @@ export function renewedValues(next: Step, options: ResolvedOptions): Step {
 }
 
 /** The decoder gets a copy, so that a dead-letter record has the original bytes whatever it does. */
-export async function decodeValue(message: DecodedMessage, { decode }: ResolvedOptions): Promise<void> {
+export async function decodeValue(message: DecodedMessage, { decode, dedup }: ResolvedOptions): Promise<void> {
   const { key, value, headers } = deepCopyOf(message);
-  message.decodedValue = await decode!(value, { topic: message.sourceTopic ?? message.topic, key, headers });
+  const context = { topic: message.sourceTopic ?? message.topic, key, headers };
+  let decoded = await decode!(value, context);
+  if (dedup !== undefined && longNumberModes.has(context)) {
+    message.exactValue = decoded;
+    longNumberModes.set(context, 'rounded');
+    try {
+      decoded = await decode!(deepCopyOf(message).value, context);
+    } catch (error) {
+      // No key was ever stored for a value that is invalid when rounded.
+      if (isOutage(error)) throw error;
+    }
+  }
+  message.decodedValue = decoded;
 }

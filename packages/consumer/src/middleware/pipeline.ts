@@ -13,6 +13,7 @@ import type { Delivery, Step } from './delivery.ts';
 import { HandlerLimit, handlerLimit } from './handler-limit.ts';
 import { type HandlerTrace, handlerTrace } from './handler-trace.ts';
 import { marks } from './marks.ts';
+import { roundingCheck } from './rounding-check.ts';
 import { TransactionSharing } from './shared-transaction.ts';
 import { ownDeadLetterCheck, type PatternMatches, retryTopicCheck } from './topic-checks.ts';
 import { TransactionQueue } from './transaction-queue.ts';
@@ -64,6 +65,7 @@ export function createPipeline(deps: Dependencies): Pipeline {
     (next) => handlerTrace(next, options, trace),
     (next) => marks(next, options, observer),
     (next) => renewedValues(next, options),
+    (next) => roundingCheck(next, options, observer),
   ];
   const last = callHandler(options, cluster);
   const run = middleware.reduceRight((next, wrap) => wrap(next), last);

@@ -52,6 +52,12 @@ export interface ConsumerMessage<Value = Buffer | null> {
 /** With the `decode` option, the steps between the decoder and the handler see the value in both forms. */
 export interface DecodedMessage extends ConsumerMessage {
   decodedValue?: unknown;
+  /** What the handler gets if the value has long numbers. They are rounded in `decodedValue`, since stored keys and fingerprints derive from it. */
+  exactValue?: unknown;
+}
+
+export function handledValueOf(message: DecodedMessage): unknown {
+  return 'exactValue' in message ? message.exactValue : message.decodedValue;
 }
 
 /** A message as application code gets it. */
@@ -99,6 +105,7 @@ export function shallowCopyOf(message: ConsumerMessage): ConsumerMessage {
 export function copyWithDecodedValue(message: DecodedMessage): DecodedMessage {
   const copy: DecodedMessage = shallowCopyOf(message);
   if ('decodedValue' in message) copy.decodedValue = message.decodedValue;
+  if ('exactValue' in message) copy.exactValue = message.exactValue;
   return copy;
 }
 
@@ -109,7 +116,7 @@ export function deepCopyOf(message: ConsumerMessage): ConsumerMessage {
 
 /** As {@link deepCopyOf}, with the decoded value as its value. It is typed for bytes; `ConsumerOptions` pairs the handler with its decoder. */
 export function decodedCopyOf(message: DecodedMessage): ConsumerMessage {
-  return deepCopyWith(message, message.decodedValue) as ConsumerMessage;
+  return deepCopyWith(message, handledValueOf(message)) as ConsumerMessage;
 }
 
 function deepCopyWith<Value>(message: ConsumerMessage, value: Value): ConsumerMessage<Value> {
@@ -117,7 +124,8 @@ function deepCopyWith<Value>(message: ConsumerMessage, value: Value): ConsumerMe
   for (const [name, bytes] of message.headers) headers.push([name, copied(bytes)]);
   const copy = new Message(message, copied(message.key), value, headers);
   for (const name in message)
-    if (!Object.hasOwn(copy, name) && name !== 'decodedValue') Reflect.set(copy, name, Reflect.get(message, name));
+    if (!Object.hasOwn(copy, name) && name !== 'decodedValue' && name !== 'exactValue')
+      Reflect.set(copy, name, Reflect.get(message, name));
   return copy;
 }
 

@@ -1,0 +1,116 @@
+import {
+  type FieldPath,
+  holderOf,
+  type ProbeResult,
+  type Probing,
+  pathId,
+  visitParts,
+} from '@sendonce/kafka-protocol/common';
+
+/** A number in JSON that has more digits than a JavaScript number holds. */
+export interface LongNumber {
+  readonly path: FieldPath;
+  readonly digits: string;
+}
+
+/** How a schema is given a number. */
+type Form = (digits: string) => unknown;
+
+const asBigint: Form = (digits) => (isInteger(digits) ? BigInt(digits) : digits);
+const exactForms: readonly Form[] = [String, asBigint];
+const marker = Symbol('sendonce probe');
+/** Further fields are tried together, which bounds the validations of one message. */
+const fieldsMax = 32;
+
+/** @param text valid JSON */
+export function longNumbersIn(text: string): LongNumber[] {
+  if (!text.match(/(?<![\w".])\d[\d.]{15,}(e[+-]?\d+)?/gi)?.some(isLong)) return [];
+  const reviver = (_: string, value: unknown, context?: { readonly source: string }): unknown =>
+    typeof value === 'number' && context && isLong(context.source) ? Symbol(context.source) : value;
+  const found: LongNumber[] = [];
+  visitParts(JSON.parse(text, reviver), (part, path) => {
+    if (typeof part === 'symbol') found.push({ path, digits: part.description! });
+  });
+  return found;
+}
+
+function isInteger(digits: string): boolean {
+  return /^-?\d+$/.test(digits);
+}
+
+function isLong(digits: string): boolean {
+  const value = Number(digits);
+  if (isInteger(digits)) return !Number.isSafeInteger(value);
+  const significant = (text: string): string => /[1-9](\d*[1-9])?/.exec(text.replace(/e.*|\./gi, ''))?.[0] ?? '';
+  // Some languages write every double with 17 digits.
+  return ![String(value), value.toPrecision(17)].map(significant).includes(significant(digits));
+}
+
+/** The same for all items of a list. */
+export function fieldNameOf({ path }: LongNumber): string {
+  return path.map((name) => (typeof name === 'number' ? '*' : name)).join('.');
+}
+
+/** Validates JSON with each long number as text or a bigint if its field takes that, and otherwise rounded. */
+export function* withExactNumbers(text: string, numbers: readonly LongNumber[]): Probing<ProbeResult> {
+  const fields = [...Map.groupBy(numbers, fieldNameOf).values()];
+  if (fields.length > fieldsMax) fields.push(fields.splice(fieldsMax).flat());
+  const inputWith = (forms: readonly Form[]): unknown => {
+    const root = [JSON.parse(text)];
+    for (const [index, field] of fields.entries())
+      for (const { path, digits } of field) holderOf(root, [0, ...path])[path.at(-1) ?? 0] = forms[index]!(digits);
+    return root[0];
+  };
+  let forms = fields.map((): Form => Number);
+  const rounded = yield inputWith(forms);
+  let result = rounded;
+  // First the fields that reject a number.
+  while (result.issues !== undefined) {
+    const rejected = new Set(Array.from(result.issues, ({ path }) => pathId(path)));
+    const isRejected = ({ path }: LongNumber): boolean =>
+      rejected.has('') || path.some((_, index) => rejected.has(pathId(path.slice(0, index + 1))));
+    const next = forms.map((form, index) =>
+      fields[index]!.some(isRejected) ? (exactForms[exactForms.indexOf(form) + 1] ?? form) : form,
+    );
+    if (next.every((form, index) => form === forms[index])) return rounded;
+    forms = next;
+    result = yield inputWith(forms);
+  }
+  for (const [index, field] of fields.entries()) {
+    for (const form of forms[index] === Number ? exactForms : []) {
+      const exact = yield inputWith(forms.with(index, form));
+      if (exact.issues !== undefined) continue;
+      // A field that accepts anything may be untyped, where handlers expect a number, or may replace text with a fallback.
+      const control = yield inputWith(forms.with(index, () => marker));
+      const isTaken =
+        control.issues !== undefined ||
+        (!primitivesIn(control.value).includes(marker) && mentions(exact, field) > mentions(control, field));
+      if (!isTaken) continue;
+      [forms, result] = [forms.with(index, form), exact];
+      break;
+    }
+  }
+  return result;
+}
+
+function mentions({ value }: ProbeResult, [first]: readonly LongNumber[]): number {
+  return primitivesIn(value).filter((part) => String(part).includes(first!.digits)).length;
+}
+
+/** Those that a decoded value holds rounded, also if it has converted them afterwards. */
+export function roundedIn(decoded: unknown, numbers: readonly LongNumber[]): LongNumber[] {
+  const parts = new Set(primitivesIn(decoded));
+  const written = new Set(numbers.map(({ digits }) => digits));
+  return numbers.filter(({ digits }) => {
+    const value = Number(digits);
+    const converted = [String(value), ...(Number.isInteger(value) ? [BigInt(value)] : [])];
+    if (parts.has(value)) return converted.some((each) => String(each) !== digits);
+    return converted.some((each) => parts.has(each) && !written.has(String(each)));
+  });
+}
+
+function primitivesIn(value: unknown): unknown[] {
+  const found: unknown[] = [];
+  visitParts(value, (part) => Object(part) !== part && found.push(part));
+  return found;
+}
