@@ -6,7 +6,7 @@ import { ConfigError } from '@sendonce/kafka-protocol/common';
  */
 export function jsonOf(value: unknown): string | null {
   try {
-    return JSON.stringify(value, refuseLossy) ?? null;
+    return JSON.stringify(value, refuseInEvent) ?? null;
   } catch (cause) {
     const problem = cause instanceof Error ? cause.message.split('\n')[0] : 'toJSON threw';
     throw new ConfigError(
@@ -15,6 +15,13 @@ export function jsonOf(value: unknown): string | null {
       { cause },
     );
   }
+}
+
+/** The `toJSON` of an invalid date, also a date library's, has already turned it into `null`. */
+function refuseInEvent(this: Record<string, unknown>, name: string, value: unknown): unknown {
+  if (value === null && Number.isNaN(this[name]?.valueOf?.()))
+    throw new TypeError(`${name === '' ? 'it' : JSON.stringify(name)} is an invalid date`);
+  return refuseLossy(name, value);
 }
 
 /** JSON.stringify would silently write these as `{}` or `null`. */

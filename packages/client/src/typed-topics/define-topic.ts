@@ -1,17 +1,18 @@
 import type { SchemaResult } from '@sendonce/consumer';
-import { ConfigError, issuesText, isTopicName, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, isTopicName, log, runProbes, SendonceError } from '@sendonce/kafka-protocol/common';
 import { callback, checkFields, fail, isPlainObject, optional } from '@sendonce/kafka-protocol/option-reader';
 import type { OutgoingEvent } from '../model/event.ts';
 import { jsonOf } from '../model/json.ts';
 import { validating } from '../model/validating.ts';
 import { andThen, type Fields, isFields, validateFields, withType } from './event-fields.ts';
+import { sentFields } from './sent-fields.ts';
 import type { AnyTopicDefinition, DefineTopicOptions, EventSchema, EventSchemas, TopicDefinition } from './types.ts';
-import { withoutUndeclared } from './undeclared-fields.ts';
 
 interface Topic {
   readonly name: string;
   readonly schemas: ReadonlyMap<string, EventSchema>;
   readonly key: ((event: object) => unknown) | undefined;
+  readonly warnedTypes: Set<string>;
 }
 
 /** From the global registry, since the module that defines a topic may have its own copy of this package. */
@@ -29,7 +30,7 @@ export function defineTopic<const Name extends string, Events extends EventSchem
     fail('name', 'a topic name of at most 249 letters, digits, ".", "_" and "-"', name);
   checkFields('defineTopic', options, ['key', 'events']);
   const key = optional(callback<(event: object) => unknown>('(event) => event.id'))(options.key, 'key');
-  const topic: Topic = { name, schemas: readSchemas(options.events), key };
+  const topic: Topic = { name, schemas: readSchemas(options.events), key, warnedTypes: new Set() };
   const definition = {
     name,
     event: (type: string, value: unknown, given: unknown = {}) => newEvent(topic, type, value, given),
@@ -68,17 +69,26 @@ function newEvent(topic: Topic, type: string, value: unknown, options: unknown):
   if (!isFields(json)) throw invalid('its value must be an object');
   const { type: ownType = type, ...fields } = json;
   if (ownType !== type) throw invalid('the field "type" holds the event type, so rename yours');
-  const content = andThen(validateFields(schema, type, fields), (result) => {
-    if (result.issues !== undefined) throw invalid(issuesText(result.issues));
-    return andThen(withoutUndeclared(schema, type, fields, result.value), (declared) => ({
-      key: options.key === undefined ? keyOf(topic, withType(type, result.value)) : options.key,
-      value: { type, ...declared },
-    }));
+  const sending = runProbes(sentFields(fields, invalid), (input) => validateFields(schema, type, input as Fields));
+  const content = andThen(sending, (sent) => {
+    if (sent.varying !== null) warnOfVarying(topic, type, sent.varying);
+    return {
+      key: options.key === undefined ? keyOf(topic, withType(type, sent.output)) : options.key,
+      value: { type, ...sent.fields },
+    };
   });
   const event = { ...options, topic: topic.name };
   return (
     content instanceof Promise ? { ...event, value: validating(content) } : { ...event, ...content }
   ) as OutgoingEvent;
+}
+
+/** A definition belongs to no client, so this is a process warning. */
+function warnOfVarying({ name, warnedTypes }: Topic, type: string, field: string): void {
+  if (warnedTypes.has(type)) return;
+  warnedTypes.add(type);
+  const message = `Each reader of the event "${type}" of topic "${name}" will see another ${JSON.stringify(field)}: the schema computes it anew, and does not accept the result as its input. If it is a default, pass the field to event().`;
+  log(undefined, 'warn', message, { code: 'SENDONCE_VALUE_VARIES', topic: name });
 }
 
 function keyOf({ key: read }: Topic, event: object): string | Uint8Array | null {

@@ -1,4 +1,5 @@
 import type { SchemaIssue, SchemaResult } from '@sendonce/consumer';
+import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import type { EventSchema } from './types.ts';
 
 export type Fields = Readonly<Record<string, unknown>>;
@@ -24,12 +25,22 @@ export function validateFields(
   fields: Fields,
 ): SchemaResult<object> | Promise<SchemaResult<object>> {
   return andThen(schema.validate(copyOf(fields)), (result) =>
-    result.issues?.some(isAboutType) ? schema.validate({ type, ...copyOf(fields) }) : result,
+    result.issues?.some(isAboutType) ? schema.validate(Object.assign(copyOf(fields), { type })) : result,
   );
 }
 
-function copyOf(fields: Fields): Fields {
-  return JSON.parse(JSON.stringify(fields)) as Fields;
+/** A deep copy of parsed JSON, which keeps the bigints of long numbers, and the getters of a probe unread. */
+export function copyOf<Value>(value: Value): Value {
+  if (Array.isArray(value)) return value.map(copyOf) as Value;
+  if (!isPlainObject(value)) return value;
+  const copy: Record<string, unknown> = {};
+  for (const name of Object.keys(value)) {
+    const field = Object.getOwnPropertyDescriptor(value, name)!;
+    if (field.get === undefined) field.value = copyOf(field.value);
+    if (field.get === undefined && name !== '__proto__') copy[name] = field.value;
+    else Object.defineProperty(copy, name, field);
+  }
+  return copy as Value;
 }
 
 function isAboutType({ path: [first] = [] }: SchemaIssue): boolean {

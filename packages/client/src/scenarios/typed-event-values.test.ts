@@ -1,0 +1,208 @@
+import { randomUUID } from 'node:crypto';
+import { decodeFunctionOf } from '@sendonce/consumer';
+import { type } from 'arktype';
+import * as v from 'valibot';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
+import { defineTopic } from '../topic.ts';
+
+const topicOf = (one) => defineTopic('t', { key: ({ id }) => id ?? null, events: { one } });
+const sent = (schema, fields) => topicOf(schema).event('one', fields).value;
+const read = (schema, json) => decodeFunctionOf(topicOf(schema))(Buffer.from(json), {});
+const camelCase = (row) =>
+  Object.fromEntries(Object.entries(row).map(([name, value]) => [name.replace('_id', 'Id'), value]));
+
+class Private {
+  #fields;
+  constructor(fields) {
+    this.#fields = fields;
+  }
+  get fields() {
+    return this.#fields;
+  }
+}
+
+function processWarnings() {
+  const spy = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => spy.mockRestore());
+  return () => spy.mock.calls.map(([warning]) => String(warning));
+}
+
+describe('stripped fields', () => {
+  const declared = { user_id: 'u', note: 'n', items: [{ sku: 1 }] };
+  const row = { ...declared, items: [{ sku: 1, cost: 2 }], hash: 'x', session: { token: 'x' } };
+  const zod = z.object({
+    user_id: z.string(),
+    note: z.string().optional(),
+    items: z.array(z.object({ sku: z.number() })),
+  });
+  const valibot = v.object({
+    user_id: v.string(),
+    note: v.optional(v.string()),
+    items: v.array(v.object({ sku: v.number() })),
+  });
+  const ark = type({
+    '+': 'delete',
+    user_id: 'string',
+    'note?': 'string',
+    items: type({ '+': 'delete', sku: 'number' }).array(),
+  });
+
+  describe.each([
+    ['zod', (change) => zod.transform(change)],
+    ['valibot', (change) => v.pipe(valibot, v.transform(change))],
+    ['arktype', (change) => ark.pipe(change)],
+  ])('%s', (_, schemaWith) => {
+    it.each([
+      ['keeps', (fields) => fields],
+      ['renames', camelCase],
+      ['nests', (data) => ({ data })],
+      ['ignores declared fields', () => ({})],
+      ['reuses a stripped name', (fields) => ({ ...fields, hash: 'other' })],
+      ['returns an instance', (fields) => Object.assign(new (class {})(), fields)],
+      ['adds a random field', (fields) => ({ ...camelCase(fields), trace: randomUUID() })],
+    ])('are left out, and no others, if the schema %s', (_, change) => {
+      processWarnings();
+      expect(sent(schemaWith(change), row)).toEqual({ type: 'one', ...declared });
+    });
+  });
+
+  it.each([
+    ['private state', zod.transform((fields) => new Private(fields))],
+    ['a union', z.union([z.object({ hash: z.string(), admin: z.literal(true) }), zod])],
+    ['renaming first', z.preprocess(camelCase, zod.omit({ user_id: true }).extend({ userId: z.string() }))],
+    ['an untyped field', zod.extend({ user_id: z.any().transform((id) => id.trim()) }).transform(camelCase)],
+  ])('are found with %s', (_, schema) => {
+    expect(sent(schema, row)).toEqual({ type: 'one', ...declared });
+  });
+
+  it('are found by an asynchronous schema', async () => {
+    expect(
+      (
+        await sent(
+          zod.transform(async (each) => camelCase(each)),
+          row,
+        )
+      ).value,
+    ).toEqual({ type: 'one', ...declared });
+  });
+
+  it('take as many validations for a long list as for a short one', () => {
+    const validations = (length) => {
+      const count = vi.fn((each) => each);
+      const schema = z.preprocess(
+        count,
+        zod.transform((data) => ({ data })),
+      );
+      sent(schema, { ...row, items: Array(length).fill(row.items[0]) });
+      return count.mock.calls.length;
+    };
+    expect(validations(200)).toBe(validations(2));
+  });
+
+  it('are not guessed', () => {
+    const schema = z.object({ extra: z.unknown().optional() }).transform((fields) => new Private(fields));
+    expect(() => sent(schema, { extra: 1 })).toThrow('whether the field "extra" is stripped');
+  });
+});
+
+describe('defaults', () => {
+  const id = () => randomUUID();
+  it.each([
+    [
+      'zod',
+      z.object({
+        id: z.string().default(id),
+        at: z.coerce.date().default(() => new Date()),
+        items: z.array(z.object({ n: z.coerce.bigint().default(1n) })),
+      }),
+      expect.any(String),
+      '1',
+    ],
+    [
+      'valibot',
+      v.object({
+        id: v.optional(v.string(), id),
+        at: v.optional(v.number(), Date.now),
+        items: v.array(v.object({ n: v.optional(v.number(), 1) })),
+      }),
+      expect.any(Number),
+      1,
+    ],
+    [
+      'arktype',
+      type({
+        '+': 'delete',
+        id: ['string', '=', id],
+        at: ['number', '=', Date.now],
+        items: type({ n: 'number = 1' }).array(),
+      }),
+      expect.any(Number),
+      1,
+    ],
+  ])('are sent, and agree with the key (%s)', (_, schema, at, n) => {
+    const warnings = processWarnings();
+    const { key, value } = topicOf(schema).event('one', { items: [{}, { n: 2 }], hash: 'x' });
+    expect([value, warnings()]).toEqual([{ type: 'one', id: key, at, items: [{ n }, { n: 2 }] }, []]);
+  });
+
+  it('are not transformed twice', () => {
+    const schema = z.object({
+      price: z
+        .number()
+        .default(5)
+        .transform((euros) => euros * 100),
+    });
+    expect(read(schema, JSON.stringify(sent(schema, {}))).price).toBe(500);
+  });
+
+  it.each([
+    ['eventId', z.object({ event_id: z.string().default(id) }).transform(camelCase)],
+    ['at', z.object({ at: z.date().default(() => new Date()) })],
+  ])('are reported once if they vary and cannot be sent (%s)', (field, schema) => {
+    const [warnings, topic] = [processWarnings(), topicOf(schema)];
+    for (const _ of [1, 2]) expect(topic.event('one', {}).value).toEqual({ type: 'one' });
+    expect(warnings()).toEqual([expect.stringContaining(`another "${field}"`)]);
+  });
+});
+
+it('an invalid date is refused', () => {
+  expect(() => sent(z.object({ at: z.coerce.date().nullable() }), { at: new Date('') })).toThrow(
+    '"at" is an invalid date',
+  );
+});
+
+describe('a long number', () => {
+  const digits = '-1800000000000000001';
+  const [exact, rounded] = [BigInt(digits), Number(digits)];
+  const zod = (field) => z.object({ ids: z.array(field), other: z.number() });
+  const valibot = (field) => v.object({ ids: v.array(field), other: v.number() });
+  const ark = (field) => type({ ids: type(field).array(), other: 'number' });
+
+  it.each([
+    [zod(z.coerce.bigint()), exact],
+    [zod(z.bigint()), exact],
+    [zod(z.coerce.string()), digits],
+    [zod(z.union([z.number(), z.bigint()])), exact],
+    [zod(z.coerce.bigint().transform(async (id) => id.toString(16))), exact.toString(16)],
+    [zod(z.number().catch(0)), rounded],
+    [zod(z.unknown()), rounded],
+    [valibot(v.bigint()), exact],
+    [valibot(v.pipe(v.unknown(), v.transform(BigInt))), exact],
+    [valibot(v.pipe(v.unknown(), v.transform(String))), digits],
+    [ark('bigint'), exact],
+    [ark('string | number'), digits],
+  ])('is exact where the field takes a bigint or text (%#)', async (schema, expected) => {
+    const json = `{"type":"one","ids":[${digits}, ${digits}],"other":${digits}}`;
+    expect(await read(schema, json)).toEqual({ type: 'one', ids: [expected, expected], other: rounded });
+  });
+
+  it('may be a decimal, but no double', () => {
+    const json = '{"type":"one","ids":[1.000000000000000001,0.10000000000000001,1e21],"other":1}';
+    expect(read(zod(z.union([z.number(), z.string()])), json).ids).toEqual(['1.000000000000000001', 0.1, 1e21]);
+  });
+
+  it('is invalid if the field takes no form of it', () => {
+    expect(() => read(zod(z.int()), `{"type":"one","ids":[${digits}],"other":1}`)).toThrow('ids.0: Too small');
+  });
+});

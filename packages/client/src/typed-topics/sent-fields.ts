@@ -1,0 +1,120 @@
+import { isDeepStrictEqual } from 'node:util';
+import {
+  type FieldPath,
+  holderOf,
+  issuesText,
+  type Probing,
+  pathId,
+  visitParts,
+} from '@sendonce/kafka-protocol/common';
+import { copyOf, type Fields, isFields } from './event-fields.ts';
+import { byName, differences, FieldProbe, outputFor, type Parts, without } from './field-probe.ts';
+
+export interface SentFields {
+  readonly fields: Fields;
+  readonly output: object;
+  /** A field of the output that each reader will compute differently. */
+  readonly varying: string | null;
+}
+
+/** The schema's input as it is sent: without the fields that the schema strips, and with its defaults. */
+export function* sentFields(given: Fields, invalid: (problem: string) => Error): Probing<SentFields> {
+  const startMs = Date.now();
+  const result = yield given;
+  if (result.issues !== undefined) throw invalid(issuesText(result.issues));
+  const output = result.value as object;
+  if (isDeepStrictEqual(output, given)) return { fields: given, output, varying: null };
+  let declared = given;
+  const probe = new FieldProbe(given, output);
+  // From the outside in, since the fields of a stripped object need no probe.
+  for (let level = fieldsIn(given, []); level.length > 0; ) {
+    const doubtful = level.filter((path) => !isInOutput(valueAt(given, path), path, probe.output));
+    const { stripped, undecided } = yield* new FieldProbe(declared, output).usesOf(doubtful);
+    if (undecided.length > 0) {
+      throw invalid(
+        `its schema's output does not show whether the field "${undecided[0]!.join('.')}" is stripped. Leave the field out, or give it a type in the schema`,
+      );
+    }
+    declared = without(declared, stripped);
+    const gone = new Set(stripped);
+    level = level.filter((path) => !gone.has(path)).flatMap((path) => fieldsIn(valueAt(given, path), path));
+  }
+  const fields = yield* withDefaults(declared, output);
+  if (isDeepStrictEqual(output, fields)) return { fields, output, varying: null };
+  const received = yield* outputFor(fields);
+  if (received === null) throw invalid('its schema accepts it only at times, or only with fields that it strips');
+  const varying = differences(probe.output, received)[0] ?? clockReading(received, fields, startMs);
+  return { fields, output, varying: varying?.replaceAll('"', '').slice(0, -1) ?? null };
+}
+
+/** A default is a field that only the output has, that the schema declares, and that it reads back unchanged. */
+function* withDefaults(given: Fields, output: object): Probing<Fields> {
+  const added = addedFields(given, output, []);
+  if (added.length === 0) return given;
+  const probe = new FieldProbe(given, output);
+  let fields = given;
+  for (const paths of byName((yield* probe.usesOf(added)).declared)) {
+    const candidate = copyOf(fields);
+    const ids = new Set<string>();
+    for (const path of paths) {
+      holderOf(candidate, path)[path.at(-1)!] = asJson(valueAt(output, path));
+      visitParts(valueAt(output, path), (_, below) => ids.add(pathId([...path, ...below])));
+    }
+    const received = yield* outputFor(candidate);
+    if (received === null || differences(probe.output, received).some((id) => ids.has(id))) continue;
+    if (yield* probe.isUnchanged(received)) fields = candidate;
+  }
+  return fields;
+}
+
+function addedFields(input: unknown, output: unknown, path: FieldPath): FieldPath[] {
+  if (Array.isArray(input) && Array.isArray(output))
+    return input.flatMap((each, index) => addedFields(each, output[index], [...path, index]));
+  if (!isFields(input) || !isFields(output)) return [];
+  // A schema that turns user_id into userId may accept both.
+  const folded = (name: string): string => name.replace(/[_-]/g, '').toLowerCase();
+  const renamed = new Set(
+    Object.keys(input)
+      .filter((name) => !(name in output))
+      .map(folded),
+  );
+  return Object.entries(output).flatMap(([name, value]) => {
+    if (Object.hasOwn(input, name)) return addedFields(input[name], value, [...path, name]);
+    const isEventType = path.length === 0 && name === 'type';
+    return value === undefined || isEventType || renamed.has(folded(name)) ? [] : [[...path, name]];
+  });
+}
+
+function asJson(value: unknown): unknown {
+  try {
+    return JSON.parse(JSON.stringify(value, (_, each: unknown) => (typeof each === 'bigint' ? String(each) : each)));
+  } catch {
+    return undefined;
+  }
+}
+
+/** The current time is the same in two validations within a millisecond, but not for a reader. */
+function clockReading(output: Parts, fields: Fields, startMs: number): string | undefined {
+  const endMs = Date.now();
+  const isNow = (part: unknown): boolean => {
+    const time = typeof part === 'string' && part.endsWith('Z') ? Date.parse(part) : part;
+    return typeof time === 'number' && time >= startMs && time <= endMs;
+  };
+  let isSent = false;
+  visitParts(fields, (part) => (isSent ||= isNow(part)));
+  return isSent ? undefined : [...output].find(([, part]) => isNow(part))?.[0];
+}
+
+function fieldsIn(value: unknown, path: FieldPath): FieldPath[] {
+  if (Array.isArray(value)) return value.flatMap((each, index) => fieldsIn(each, [...path, index]));
+  return isFields(value) ? Object.keys(value).map((name) => [...path, name]) : [];
+}
+
+function isInOutput(value: unknown, path: FieldPath, output: Parts): boolean {
+  if (typeof value !== 'object' || value === null) return output.get(pathId(path)) === value;
+  return Object.entries(value).some(([name, each]) => isInOutput(each, [...path, name], output));
+}
+
+function valueAt(root: object, path: FieldPath): unknown {
+  return holderOf(root, path)[path.at(-1)!];
+}
