@@ -62,9 +62,9 @@ it.each(Object.keys(orms))('%s writes after a call, in the handler’s transacti
       await call('charge', work);
       await write(client, id, async (transaction) => {
         await publish(reminder(id), { transaction });
-        await call('late', work).catch(({ code }) => lateCalls.add(code));
+        // Caught, it still fails the attempt.
+        if (attempt === 1) await call('late', work).catch(({ code }) => lateCalls.add(code));
       });
-      if (attempt === 1) throw new Error('rolled back');
     },
   });
   await service.sendonce.publish([...'abcdefgh'].map((id) => order(id)));
@@ -89,15 +89,15 @@ describe.each([
     const service = await start({ postgres: await open() });
     const work = vi.fn();
     const seen = [];
+    let late = null;
     await service.sendonce.consume({
       ...billing,
       async handle({ value: { id } }, { call, cancel, publish, attempt }) {
         const first = () => (id.startsWith('-') ? cancel(`remind-${id.slice(1)}`) : publish(reminder(id)));
         // The statement waits for a call that is still running.
         const [, result] = await Promise.all([call('charge', work), first()]);
-        const late = await call('late', work).catch(({ code }) => code);
-        if (attempt === 1) throw new Error('rolled back');
-        seen.push([id, result, late]);
+        if (attempt === 1) late = await call('late', work).catch(({ code }) => code);
+        else seen.push([id, result, late]);
       },
     });
     await service.sendonce.publish(inOrder(['a', 'b', '-a', '-c']));

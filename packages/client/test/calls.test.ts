@@ -115,23 +115,30 @@ describe('call', () => {
     const slow = Promise.withResolvers<string>();
     const outcomes = [];
     const work = vi.fn().mockReturnValueOnce(slow.promise).mockReturnValue('quick');
-    await sendonce.consume({
+    const options = {
       ...billing,
-      dedup: { hooks: { onOutcome: ({ status }) => outcomes.push(status) } },
+      dedup: {
+        allowSharedNamespace: true,
+        commitOffsets: false,
+        hooks: { onOutcome: ({ status }) => outcomes.push(status) },
+      },
       async handle(_, { call, client }) {
         const id = await call('charge', work);
         if (writes) await invoice(client, id);
       },
-    });
-    const copy = (partition) => ({ ...order('a'), partition, headers: { 'idempotency-key': 'a' } });
-    await sendonce.publish(copy(0));
+    };
+    const other = await start({ postgres: admin, outbox: { table: 'sendonce.other_outbox' } });
+    await Promise.all([sendonce.consume(options), other.sendonce.consume(options)]);
+    const copy = { ...order('a'), headers: { 'idempotency-key': 'a' } };
+    await sendonce.publish({ ...copy, partition: 0 });
     await until(() => expect(work).toHaveBeenCalled());
-    await sendonce.publish(copy(1));
+    await other.sendonce.publish({ ...copy, partition: 1 });
     await until(() => expect(outcomes).toEqual(['processed']));
     slow.resolve('slow');
     await sendonce.idle();
     expect(outcomes).toEqual(['processed', 'duplicate']);
     expect(await idsIn(admin, 'invoices')).toEqual(writes ? ['quick'] : []);
+    expect((await admin.query(`TABLE ${calls}`)).rows, 'the late result is not left as unsettled').toEqual([]);
     expect(work.mock.calls[1][0].idempotencyKey).toBe(work.mock.calls[0][0].idempotencyKey);
   });
 
@@ -207,8 +214,112 @@ describe('call', () => {
     const store = postgresStore({ pool: admin, table: 'sendonce.sendonce_dedup' });
     await store.open(3_600_000);
     await admin.query(`UPDATE sendonce.sendonce_dedup_state SET spare_dirty = true;
-      INSERT INTO ${calls} VALUES ('billing', 'a', 'old', NULL, now() - interval '61 min'), ('billing', 'a', 'new', NULL, now() - interval '59 min')`);
+      INSERT INTO ${calls} VALUES ('billing', 'a', 'old', NULL, now() - interval '61 min'), ('billing', 'b', 'kept by the newer one', NULL, now() - interval '61 min'), ('billing', 'b', 'new', NULL, now() - interval '59 min')`);
     expect(await store.maintain()).toBe('cleared');
-    expect(await one(`SELECT array_agg(name) FROM ${calls}`)).toEqual(['new']);
+    expect(await one(`SELECT array_agg(name ORDER BY name) FROM ${calls}`)).toEqual(['kept by the newer one', 'new']);
+  });
+
+  it('shares one write among results that arrive together, and a refused one fails only its event', async () => {
+    const { sendonce, admin, kafka, one } = await setUp();
+    await admin.query(`ALTER TABLE ${calls} ADD CHECK (result <> '"o3"')`);
+    const gates = { first: Promise.withResolvers(), second: Promise.withResolvers() };
+    const work = vi.fn((name, result) => gates[name].promise.then(() => result));
+    await sendonce.consume({
+      ...billing,
+      concurrency: 20,
+      deadLetterTopic: 'billing.dlq',
+      async handle({ value: { id } }, { call, client }) {
+        await call('first', () => work('first', 1));
+        await invoice(client, await call('second', () => work('second', id)));
+      },
+    });
+    await sendonce.publish(orders(20));
+    await until(() => expect(work).toHaveBeenCalledTimes(20));
+    gates.first.resolve();
+    await until(() => expect(work).toHaveBeenCalledTimes(40));
+    expect(await one(`SELECT count(DISTINCT xmin::text)::int FROM ${calls} WHERE name = 'first'`)).toBe(1);
+    gates.second.resolve();
+    await sendonce.idle();
+    expect(await idsIn(admin, 'invoices')).toHaveLength(19);
+    expect(kafka.records('billing.dlq').map(({ key }) => String(key))).toEqual(['o3']);
+  });
+});
+
+describe('a read before a call', () => {
+  it('holds no connection during the call, and keeps the role, settings and inner transaction', async () => {
+    const { sendonce, admin, one } = await setUp();
+    await admin.query(`CREATE ROLE tenant; GRANT ALL ON orders, invoices TO tenant; INSERT INTO orders VALUES ('a', 7);
+      CREATE OR REPLACE FUNCTION enter(text) RETURNS text LANGUAGE sql AS $$ SELECT set_config('app.tenant', $1, true) $$`);
+    const locks = [];
+    const work = async () =>
+      locks.push(await one("SELECT count(*)::int FROM pg_locks WHERE relation = 'orders'::regclass"));
+    const handle = vi.fn(async ({ value }, { call, client }) => {
+      await client.query('SET LOCAL ROLE tenant; BEGIN');
+      await client.query('SELECT enter($1)', [value.total]);
+      const { rows } = await client.query('SELECT total FROM orders');
+      await call('charge', work);
+      await client.query('SELECT FROM orders');
+      await call('mail', work);
+      await client.query(
+        "INSERT INTO invoices VALUES (concat_ws(' ', current_user, current_setting('app.tenant'), $1::int))",
+        [rows[0].total],
+      );
+      await client.query('COMMIT');
+    });
+    await sendonce.consume({ ...billing, handle });
+    await sendonce.publish([order('a', 1), order('a', 2)]);
+    await sendonce.idle();
+    expect(await idsIn(admin, 'invoices')).toEqual(['tenant 1 7', 'tenant 2 7']);
+    expect([locks, handle.mock.calls.length]).toEqual([[0, 0, 0, 0], 2]);
+  });
+
+  it('is judged by Postgres', async () => {
+    const { sendonce, admin, kafka } = await setUp();
+    await admin.query(
+      "CREATE OR REPLACE FUNCTION book() RETURNS void LANGUAGE sql AS $$ INSERT INTO invoices VALUES ('x') $$; CREATE SEQUENCE numbers",
+    );
+    const statements = [
+      'SELECT book()',
+      "WITH added AS (INSERT INTO invoices VALUES ('x')) SELECT 1",
+      "/* tag */ INSERT INTO invoices VALUES ('x')",
+      'SELECT FROM orders FOR KEY SHARE',
+      'SELECT pg_advisory_xact_lock(1)',
+      "SELECT nextval('numbers')",
+      'LOCK orders IN SHARE MODE',
+      'CREATE TEMP TABLE scratch ()',
+    ];
+    const work = vi.fn();
+    await sendonce.consume({
+      ...billing,
+      deadLetterTopic: 'billing.dlq',
+      attempts: 1,
+      async handle({ value }, { call, client }) {
+        await client.query(statements[value.total]);
+        await call('charge', work).catch(() => invoice(client, 'declined'));
+      },
+    });
+    await sendonce.publish(statements.map((_, index) => order('a', index)));
+    await sendonce.idle();
+    expect(kafka.records('billing.dlq').map(({ headers }) => String(headers['parked-error']))).toEqual(
+      statements.map(() => expect.stringContaining('comes after a write or a lock')),
+    );
+    expect([work.mock.calls, await idsIn(admin, 'invoices')]).toEqual([[], []]);
+  });
+
+  it.each(['repeatable read', 'serializable'])('loses no update under %s', async (isolationLevel) => {
+    const { sendonce, admin, one } = await setUp({ store: { isolationLevel } });
+    await admin.query("INSERT INTO orders VALUES ('sum', 0)");
+    const work = vi.fn(async () => void (await admin.query('UPDATE orders SET total = total + 1')));
+    await sendonce.consume({
+      ...billing,
+      async handle(_, { call, client }) {
+        const [row] = (await client.query('SELECT total, clock_timestamp() FROM orders')).rows;
+        await call('charge', work);
+        await client.query('UPDATE orders SET total = $1', [row.total + 10]);
+      },
+    });
+    await sendonce.publish([order('a'), order('a')]);
+    await sendonce.idle();
+    expect([await one('SELECT total FROM orders'), work.mock.calls.length]).toEqual([22, 2]);
   });
 });

@@ -1,5 +1,6 @@
 /** For the command and the client. Internal: any release may change it. */
 
 export { storedKeysOf } from './key/stored-keys.ts';
+export { type CallSummary, callSummaries } from './model/call-rows.ts';
 export { keyTablesSetup } from './postgres/inspection.ts';
 export { callKeyReader } from './run/call-keys.ts';

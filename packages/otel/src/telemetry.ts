@@ -50,6 +50,8 @@ export interface Telemetry {
   readonly outboxHooks: OutboxTelemetry;
   /** Runs a handler's external call in a span. The client uses it. */
   readonly traceCall?: <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;
+  /** Counts a call whose handler has committed without its result. The client uses it. */
+  readonly countUnsettledCall?: (groupId: string) => void;
   /** Runs background work, such as a health probe, so that instrumentations start no trace for it. */
   readonly untraced?: <T>(work: () => T) => T;
   /** Spans that were started and not ended yet. */
@@ -157,6 +159,9 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
     outboxHooks: outboxes.hooks,
     traceCall: (name, work, wasRecorded) =>
       isEnabled ? traceCall({ providers, named, clock }, name, work, wasRecorded) : work(),
+    countUnsettledCall(groupId) {
+      if (isEnabled) metrics.count('unsettledCalls', 1, groupId);
+    },
     untraced: (work) => context.with(withoutTracing(ROOT_CONTEXT), work),
     get openSpans() {
       return producerSpans.open + transactions.open + processSpans.open;

@@ -4,7 +4,7 @@
  */
 
 export { ArrayParameter, columnsOf } from './model/array-parameter.ts';
-export type { CallRecords } from './model/call-records.ts';
+export type { CallRecord, CallRecords, CallState, FoundCalls } from './model/call-records.ts';
 export { explain, missingPrivilege } from './model/classification.ts';
 export {
   DedupConfigError,
@@ -18,6 +18,7 @@ export {
 } from './model/errors.ts';
 export { insufficientPrivilege, lockNotAvailable, sqlState } from './model/sql-state.ts';
 export type { Query, Results, Row, Statement, Value } from './model/statement.ts';
+export { onPrimary } from './model/statement.ts';
 export { setTimeoutAfterIo, withTimeout } from './model/timeout.ts';
 export { type ForeignQuery, noTransactionError, type OutboxClient, queryOf } from './orm/foreign-transactions.ts';
 export {
@@ -42,7 +43,6 @@ export type { SqlDatabase } from './session/connection.ts';
 export { intercept, type SessionHost, type SessionUse, sessionOf } from './session/handler-session.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';
 export { type IsolationLevel, isolationLevels } from './session/transaction-control.ts';
-export { ownTransaction } from './transaction/own-transaction.ts';
-export type { Suspension } from './transaction/suspension.ts';
+export { ownRequest, ownTransaction } from './transaction/own-transaction.ts';
 export type { Opening, Transaction } from './transaction/transaction.ts';
 export { type TransactionRules, Transactions, wantsRestart } from './transaction/transactions.ts';

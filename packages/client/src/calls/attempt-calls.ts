@@ -1,56 +1,70 @@
-import { setMaxListeners } from 'node:events';
 import { UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
-import { callback, duration, fail, readOptions } from '@sendonce/kafka-protocol/option-reader';
-import type { Attempt, CallRecords } from '@sendonce/postgres';
-import type { CallContext, TraceCall } from '../model/call.ts';
+import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka-protocol/option-reader';
+import { type Attempt, type CallRecords, type Claim, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
-import { isRetriable, misused, timedOut, waiting, withCauses } from './errors.ts';
+import { afterEnd, misused, unusableResult, waiting } from './errors.ts';
+import type { GroupCalls } from './group-calls.ts';
+import { CallHistory, type Outcome } from './history.ts';
+import { errorsIn, fieldOf, retriableIn, retryAfterMsOf } from './provider-errors.ts';
+import { ReplayOrder } from './replay-order.ts';
+import { after, type Request, send } from './request.ts';
 import { decodeResult, encodeResult } from './result.ts';
 
-interface Dependencies {
-  readonly attempt: Attempt;
-  readonly host: HandlerHost;
-  /** `null` without Postgres. */
-  readonly records: CallRecords | null;
-  readonly trace: TraceCall | undefined;
-  readonly runtime: Runtime;
-  keyOf(name: string): string;
-}
-
-interface OneCall {
-  readonly name: string;
-  readonly timeoutMs: number;
-  work(context: CallContext): unknown;
+interface OneCall extends Request {
+  readonly maxWaitMs: number | undefined;
   /** For `health()`. */
   description: string;
   wasRecorded: boolean;
+  hasFailed: boolean;
 }
 
+export type Thrown = { readonly error: unknown };
+
 const validName = /^[^\p{Cc}\p{Cs}]{1,128}$/u;
-const optionReaders = { timeoutMs: duration(30_000, { minMs: 1, maxMs: 2 ** 31 - 1 }) };
+const optionReaders = {
+  timeoutMs: duration(30_000, { minMs: 1, maxMs: 2 ** 31 - 1 }),
+  maxWaitMs: optional(duration(0, { maxMs: Number.POSITIVE_INFINITY })),
+};
 const firstRecordBackoffMs = 50;
 const longestRecordBackoffMs = 2_000;
+/** SQLSTATE classes for invalid data, a violated constraint and an exceeded limit. */
+const refusesValue = /^(22|23|54)/;
+const handlerFault = /^(CALL_MISUSED|CONFIG|TRANSACTION_)/;
 
 /** The calls of one run of a handler. */
 export class AttemptCalls {
-  readonly #deps: Dependencies;
-  /** Of the calls that are running or have succeeded. */
-  readonly #names = new Set<string>();
+  readonly #group: GroupCalls;
+  readonly #attempt: Attempt;
+  readonly #claim: Claim | null;
+  readonly #host: HandlerHost;
+  /** `null` without Postgres. */
+  readonly #records: CallRecords | null;
+  readonly #calls = new Map<string, OneCall>();
   readonly #checks: (() => Promise<unknown>)[] = [];
-  /** The names of the calls that have failed with these errors. */
-  readonly #retriable = new Map<unknown, string>();
-  /** Set when a call was held up on our side. A handler that catches that must not commit as if the provider had refused. */
-  #interruption: Error | null = null;
+  /** `null` until the records have been read. */
+  #history: CallHistory | null;
+  #order: ReplayOrder | undefined;
+  /** A failure on our side. A handler that catches it must neither commit nor fall back as if the provider had refused. */
+  #fault: Thrown | null = null;
+  #isClosed = false;
+  #retryAfterMs = 0;
 
-  constructor(deps: Dependencies) {
-    this.#deps = deps;
-    // Each of a partition's concurrent calls listens.
-    setMaxListeners(0, deps.host.abandoned);
+  constructor(group: GroupCalls, attempt: Attempt, host: HandlerHost) {
+    const records = attempt.claim?.callRecords ?? null;
+    const found = records === null ? new Map() : records.found;
+    this.#group = group;
+    this.#attempt = attempt;
+    this.#claim = attempt.claim;
+    this.#host = host;
+    this.#records = records;
+    this.#history = found && new CallHistory(found);
+    records?.onEnd(async (isCommitted) => (isCommitted ? this.#reportUnsettled() : this.#keep(records)));
   }
 
   call(name: unknown, work: unknown, options: unknown = {}): Promise<unknown> {
+    if (this.#isClosed) return Promise.reject(afterEnd());
     const { promise, check } = watched(this.#start(name, work, options));
     this.#checks.push(check);
     return promise;
@@ -60,130 +74,189 @@ export class AttemptCalls {
    * Called when the handler has ended, with its failure or `null`. Waits for its calls, so that another attempt does not overlap them, and
    * throws what the attempt fails with, if anything.
    */
-  async end(ofHandler: { readonly error: unknown } | null): Promise<void> {
+  async end(ofHandler: Thrown | null): Promise<void> {
     let failure = ofHandler;
+    // The other branches of a failed handler go on, and their next call would record its failure as caught.
+    this.#isClosed = failure !== null;
     for (const check of this.#checks) {
       await check().catch((error: unknown) => {
         failure ??= { error };
       });
     }
-    const outage = this.#interruption ?? (failure && this.#outageBehind(failure.error));
-    if (outage !== null) {
-      this.#deps.host.markAsOutage(outage);
-      throw outage;
-    }
-    if (failure !== null) throw failure.error;
+    this.#isClosed = true;
+    if (this.#fault !== null) throw this.#fault.error;
+    if (failure !== null) throw this.#outageBehind(failure.error) ?? failure.error;
+    if (this.#records === null) this.#reportUnsettled();
+    else this.#records.removeWithCommit(this.#history!.settled());
   }
 
-  #outageBehind(error: unknown): Error | null {
-    if (this.#retriable.size === 0 || error instanceof UnprocessableError) return null;
-    const cause = withCauses(error).find((each) => this.#retriable.has(each));
-    return cause === undefined ? null : waiting(this.#retriable.get(cause)!, error);
+  #outageBehind(thrown: unknown): Error | null {
+    const rethrown = this.#history!.rethrow(thrown);
+    if (thrown instanceof UnprocessableError) return null;
+    const retryAfterMs = retryAfterMsOf(thrown);
+    const nextTryMs = this.#group.settings.runtime.wallClockMs() + retryAfterMs;
+    const waits = rethrown.find(({ name, error, startedAtMs }) => {
+      const { maxWaitMs } = this.#calls.get(name)!;
+      if (retriableIn(error) === null) return false;
+      if (maxWaitMs === undefined) return true;
+      return (
+        nextTryMs < maxWaitMs + (this.#records ? startedAtMs : this.#group.firstTryMs(this.#keyOf(name), startedAtMs))
+      );
+    });
+    this.#retryAfterMs = retryAfterMs;
+    if (waits === undefined) return null;
+    // Reports follow causes, and an aggregate's own message names no provider.
+    const hasAggregate = errorsIn(thrown).some((each) => Array.isArray(fieldOf(each, 'errors')));
+    return this.#waiting(waits.name, hasAggregate ? retriableIn(waits.error) : thrown);
   }
 
   async #start(name: unknown, work: unknown, options: unknown): Promise<unknown> {
-    const { host, records, trace } = this.#deps;
+    if (this.#fault !== null) throw this.#fault.error;
+    let call: OneCall;
+    try {
+      call = this.#admit(name, work, options);
+    } catch (error) {
+      throw this.#noteFault(String(name), error);
+    }
+    const trace = this.#group.settings.telemetry?.traceCall;
+    const run = (): Promise<unknown> => this.#run(call);
+    return trace === undefined ? run() : trace(call.name, run, () => call.wasRecorded);
+  }
+
+  #admit(name: unknown, work: unknown, options: unknown): OneCall {
+    if (this.#group.settings.isBatch) {
+      throw misused(
+        'handleBatch cannot use call: a call belongs to one event, and a batch has other members each time. Use handle, with concurrency for parallel calls.',
+      );
+    }
     if (typeof name !== 'string' || !validName.test(name))
       return fail('name', 'the name of the call: 1 to 128 characters, without control characters', name);
     const call: OneCall = {
       name,
       work: callback<OneCall['work']>('({ idempotencyKey, signal }) => …')(work, 'work'),
-      ...readOptions<{ timeoutMs: number }>('call', options as object, optionReaders),
+      ...readOptions<Pick<OneCall, 'timeoutMs' | 'maxWaitMs'>>('call', options as object, optionReaders),
       description: `The call "${name}" has not returned`,
       wasRecorded: false,
+      hasFailed: false,
     };
-    if (records?.isTooLate) {
-      throw misused(
-        `The call "${name}" comes after the handler's first statement or publish, and would hold its transaction open. Make all calls first, and read what they need through the pool. Or publish an event whose handler makes this call.`,
-      );
-    }
-    if (this.#names.has(name)) {
+    if (this.#records === null) this.#group.warnOfNoRecords();
+    else this.#records.admit(name);
+    if (this.#calls.get(name)?.hasFailed === false) {
       throw misused(
         `The handler made two calls named "${name}", which would share one key and one result. Give each its own name, such as "${name} " + item.id.`,
       );
     }
-    this.#names.add(name);
-    host.running.add(call);
-    const run = (): Promise<string | null> => (records === null ? this.#invoke(call) : this.#invokeOnce(call, records));
+    this.#calls.set(name, call);
+    return call;
+  }
+
+  async #run(call: OneCall): Promise<unknown> {
+    let outcome: Outcome;
+    this.#host.running.add(call);
     try {
-      return decodeResult(await (trace === undefined ? run() : trace(name, run, () => call.wasRecorded)));
+      // A recorded outcome leaves the transaction open.
+      outcome = await (this.#replay(call) ??
+        this.#records?.during(call.name, (found) => {
+          this.#history ??= new CallHistory(found);
+          return this.#replay(call) ?? this.#make(call);
+        }) ??
+        this.#make(call));
     } catch (error) {
-      this.#names.delete(name);
-      throw error;
+      throw this.#noteFault(call.name, error);
     } finally {
-      host.running.delete(call);
+      this.#host.running.delete(call);
     }
+    if ('result' in outcome) return decodeResult(outcome.result);
+    call.hasFailed = true;
+    throw outcome.error;
   }
 
-  #invokeOnce(call: OneCall, records: CallRecords): Promise<string | null> {
-    return records.during(async (finding) => {
-      const found = await finding.catch((error: unknown) => this.#interrupt(call, error));
-      call.wasRecorded = found.has(call.name);
-      return call.wasRecorded ? (found.get(call.name) ?? null) : this.#record(call, await this.#invoke(call), records);
-    });
+  #replay(call: OneCall): Promise<Outcome> | null {
+    const outcome = this.#history?.replay(call.name);
+    if (!outcome) return null;
+    call.wasRecorded = true;
+    this.#order ??= new ReplayOrder(this.#group.settings.runtime);
+    return this.#order.turnOf(outcome.step).then(() => outcome);
   }
 
-  /** Waits for the function even after its signal has aborted: many SDKs take none, and a late result is still worth recording. */
-  async #invoke(call: OneCall): Promise<string | null> {
-    const { name, work, timeoutMs } = call;
-    const { host, runtime } = this.#deps;
-    const { abandoned } = host;
-    if (abandoned.aborted) this.#interrupt(call, abandoned.reason);
-    const idempotencyKey = this.#deps.keyOf(name);
-    const controller = new AbortController();
-    const { signal } = controller;
-    const abandon = (): void => controller.abort(abandoned.reason);
-    const timer = runtime.schedule(timeoutMs, () => controller.abort(timedOut(name, timeoutMs)));
-    abandoned.addEventListener('abort', abandon);
-    let result: unknown;
+  /** Rejects only for a failure on our side. */
+  async #make(call: OneCall): Promise<Outcome> {
+    const { name } = call;
+    const { abandoned, longestDelayMs } = this.#host;
+    const { runtime } = this.#group.settings;
+    const history = this.#history!;
+    const idempotencyKey = this.#keyOf(name);
+    abandoned.throwIfAborted();
     try {
-      result = await this.#deps.attempt.runCall(() => work({ idempotencyKey, signal }));
-    } catch (thrown) {
-      if (abandoned.aborted) this.#interrupt(call, thrown);
-      // Each library has its own error for an aborted request.
-      const error: unknown = signal.aborted && !(thrown instanceof UnprocessableError) ? signal.reason : thrown;
-      if (isRetriable(error)) this.#retriable.set(error, name);
+      const states = history.start(name, runtime.wallClockMs());
+      if (this.#records !== null) await this.#records.write(states, longestDelayMs);
+      // Also after every recorded outcome that the handler waits for.
+      if (this.#order !== undefined) await this.#order.turnOf(Number.MAX_SAFE_INTEGER);
+      abandoned.throwIfAborted();
+      if (this.#fault !== null) throw this.#fault.error;
+    } catch (error) {
+      history.withdraw(name);
       throw error;
-    } finally {
-      runtime.cancel(timer);
-      abandoned.removeEventListener('abort', abandon);
     }
-    return encodeResult(name, result);
+    let returned: unknown;
+    try {
+      returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, runtime));
+    } catch (error) {
+      if (abandoned.aborted) throw abandoned.reason;
+      history.fail(name, error);
+      return { error };
+    }
+    const json = encodeResult(name, returned);
+    const result = this.#records === null ? json : await this.#record(call, json, this.#records);
+    history.succeed(name, result);
+    return { result };
   }
 
   /** Only this process has the result, so it waits out an outage of the database for as long as it has the partition. */
   async #record(call: OneCall, json: string | null, records: CallRecords): Promise<string | null> {
-    const { abandoned } = this.#deps.host;
+    const { abandoned } = this.#host;
     const description = `The call "${call.name}" waits for Postgres to record its result`;
     call.description = description;
     for (let backoffMs = firstRecordBackoffMs; ; backoffMs = Math.min(2 * backoffMs, longestRecordBackoffMs)) {
       try {
         return await records.record(call.name, json);
       } catch (error) {
-        if (abandoned.aborted) this.#interrupt(call, error);
+        const state = sqlState(fieldOf(error, 'cause')) ?? '';
+        if (refusesValue.test(state)) throw unusableResult(call.name, `Postgres refuses it with SQLSTATE ${state}`);
+        if (abandoned.aborted) throw error;
         call.description = `${description} (${reasonOf(error)})`;
-        await this.#pause(backoffMs);
+        await new Promise<void>((resolve) => after(backoffMs, abandoned, this.#group.settings.runtime, resolve));
       }
     }
   }
 
-  /** Ends early when the partition is abandoned. */
-  #pause(delayMs: number): Promise<void> {
-    const { host, runtime } = this.#deps;
-    return new Promise((resolve) => {
-      const end = (): void => {
-        runtime.cancel(timer);
-        host.abandoned.removeEventListener('abort', end);
-        resolve();
-      };
-      const timer = runtime.schedule(delayMs, end);
-      host.abandoned.addEventListener('abort', end);
-    });
+  /** If this is left out, a failed call stays in doubt and a rethrown failure is replayed once more, which is safe. */
+  async #keep(records: CallRecords): Promise<void> {
+    const { abandoned, longestDelayMs } = this.#host;
+    const states = this.#history?.allStates();
+    // The partition's next owner may have written newer states.
+    if (states?.size && !abandoned.aborted)
+      await records.write(states, longestDelayMs + this.#retryAfterMs).catch(() => {});
   }
 
-  #interrupt({ name }: OneCall, cause: unknown): never {
+  #reportUnsettled(): void {
+    for (const call of this.#history!.unsettled())
+      this.#group.reportUnsettled(call, this.#keyOf(call.name), this.#claim?.eventKey, this.#host);
+  }
+
+  #keyOf(name: string): string {
+    return this.#claim?.callKey(name) ?? this.#group.unclaimedKey(this.#host, name);
+  }
+
+  #noteFault(name: string, error: unknown): unknown {
+    const isOfHandler = error instanceof UnprocessableError || handlerFault.test(String(fieldOf(error, 'code')));
+    this.#fault ??= { error: isOfHandler ? error : this.#waiting(name, error) };
+    return this.#fault.error;
+  }
+
+  #waiting(name: string, cause: unknown): Error {
     const error = waiting(name, cause);
-    this.#interruption ??= error;
-    throw error;
+    this.#host.markAsOutage(error, this.#retryAfterMs);
+    return error;
   }
 }

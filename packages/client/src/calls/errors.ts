@@ -1,15 +1,19 @@
+import { UnprocessableError } from '@sendonce/consumer';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 
-const maxCauses = 16;
-
-export function misused(message: string): SendonceError {
-  return new SendonceError(message, { code: 'CALL_MISUSED' });
+export function misused(message: string, options: ErrorOptions = {}): SendonceError {
+  return new SendonceError(message, { code: 'CALL_MISUSED', ...options });
 }
 
-export function timedOut(name: string, timeoutMs: number): SendonceError {
+export function afterEnd(): SendonceError {
+  return misused('The handler that was given this call has ended. Await every call.');
+}
+
+export function timedOut(name: string, timeoutMs: number, options: ErrorOptions = {}): SendonceError {
   return new SendonceError(`The call "${name}" took longer than its timeoutMs (${timeoutMs}).`, {
     code: 'CALL_TIMEOUT',
     retriable: true,
+    ...options,
   });
 }
 
@@ -22,13 +26,24 @@ export function waiting(name: string, cause: unknown): SendonceError {
   });
 }
 
-export function isRetriable(error: unknown): boolean {
-  return (error as { readonly retriable?: unknown } | null | undefined)?.retriable === true;
+/** Unprocessable, since another attempt would repeat the call and fail in the same way. */
+export function unusableResult(name: string, problem: string, options: ErrorOptions = {}): UnprocessableError {
+  return new UnprocessableError(
+    `The call "${name}" was made, but its result cannot be recorded: ${problem}. Return only the fields that the handler needs.`,
+    { code: 'CALL_RESULT', ...options },
+  );
 }
 
-/** The error, then its cause, and so on. */
-export function withCauses(error: unknown): unknown[] {
-  const chain = [];
-  for (let at = error; at && chain.length < maxCauses; at = (at as ErrorOptions).cause) chain.push(at);
-  return chain;
+export function otherPayload(name: string): UnprocessableError {
+  return new UnprocessableError(
+    `The call "${name}" was already made for an event with this key and a different payload. Check what the provider did for that event, and publish the correction with a key of its own.`,
+    { code: 'CONFLICT' },
+  );
+}
+
+export function otherBranch(name: string, later: string, cause: unknown): SendonceError {
+  return misused(
+    `An earlier run caught the failure of the call "${name}" and went on to "${later}", but this run rethrew it. A recorded error loses its class and nested objects in another process: branch on its name, code or status.`,
+    { cause },
+  );
 }

@@ -18,6 +18,7 @@ import {
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
+import { GroupCalls } from '../calls/group-calls.ts';
 import { ignoreOutageAtStart } from '../kafka/outage.ts';
 import type { TopicPlan } from '../kafka/topics.ts';
 import type { KeyStore } from '../model/context.ts';
@@ -25,7 +26,7 @@ import { mergedHooks } from '../model/hooks.ts';
 import type { Log } from '../model/log.ts';
 import type { Publisher } from '../publishing/publisher.ts';
 import type { Settings } from '../settings/options.ts';
-import { HandlerRunner } from './handler-runner.ts';
+import { handlerRunner } from './handler-runner.ts';
 import type { ConsumeOptions } from './options.ts';
 import { retryTopicsOf, topicsFor, warnOfUnreadRetryTopic } from './retry-topics.ts';
 
@@ -63,12 +64,10 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
       ? retryTopicsThenDeadLetter({ producer, topic, delays: retryTopics })
       : retryThenDeadLetter({ producer, topic, attempts });
   const onFailure = deadLetterTopic === undefined ? options.onFailure : policyFor(deadLetterTopic);
-  const runner = new HandlerRunner({
-    publisher,
+  const calls = new GroupCalls({
     isBatch: options.handle === undefined,
     groupId: options.groupId,
-    isDeduplicated: store !== null,
-    trace: telemetry?.traceCall,
+    telemetry,
     runtime: options.runtime ?? platformRuntime,
     log,
   });
@@ -92,7 +91,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
         dedup,
         onFailure,
       }),
-      runner.run,
+      handlerRunner(publisher, calls, store !== null),
     );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);

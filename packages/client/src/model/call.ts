@@ -12,6 +12,12 @@ export interface CallOptions {
    * @defaultValue `30_000`
    */
   readonly timeoutMs?: number | undefined;
+  /**
+   * How long after the call's first request its event may wait for the provider. After that, a retriable error or a timeout is an ordinary
+   * failure, which uses attempts and retry topics.
+   * @defaultValue no limit
+   */
+  readonly maxWaitMs?: number | undefined;
 }
 
 /** A value after it has been through JSON. */
@@ -28,7 +34,7 @@ export type Recorded<T> = unknown extends T
           : T;
 
 /**
- * Calls an external service, before the handler's first statement. With Postgres the result, JSON of at most 64 KiB, is recorded at once:
+ * Calls an external service, before the handler's first write. With Postgres the result, JSON of at most 64 KiB, is recorded at once:
  * when the handler runs again for the same event, it gets that result and `work` does not run.
  */
 export type Call = <T>(
@@ -36,6 +42,11 @@ export type Call = <T>(
   work: (context: CallContext) => T | PromiseLike<T>,
   options?: CallOptions,
 ) => Promise<Recorded<T>>;
+
+export interface CallTelemetry {
+  readonly traceCall?: TraceCall | undefined;
+  readonly countUnsettledCall?: ((groupId: string) => void) | undefined;
+}
 
 /** Runs a call in a span. `wasRecorded` says afterwards whether an earlier result was used. */
 export type TraceCall = <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;

@@ -8,7 +8,8 @@ import { billing, idsIn, order, start, usePGlite } from '../testkit/service.test
 const db = usePGlite();
 const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
 const keyed = (id: string) => ({ ...order(id), headers: { 'idempotency-key': `placed-${id}` } });
-const records = async () => (await db.query('SELECT name, result FROM sendonce.sendonce_dedup_v7_calls')).rows;
+const records = async () =>
+  (await db.query('SELECT name, result FROM sendonce.sendonce_dedup_v7_calls ORDER BY name')).rows;
 const invoice = (client, id) => client.query('INSERT INTO invoices VALUES ($1)', [id]);
 const deadLetters = (kafka) => kafka.records('billing.dlq').map(({ headers }) => String(headers['parked-error']));
 const withDeadLetters = { ...billing, deadLetterTopic: 'billing.dlq', attempts: 1 };
@@ -44,6 +45,8 @@ describe('call', () => {
     await sendonce.publish(keyed('a'));
     await until(() => expect(deadLetters(kafka)).toHaveLength(1));
     expect(await records()).toEqual([
+      { name: '\x1fcharge', result: expect.stringContaining('fingerprint') },
+      { name: '\x1fmail', result: expect.stringContaining('fingerprint') },
       { name: 'charge', result: '{"id":"ch_1","at":"1970-01-01T00:00:00.000Z"}' },
       { name: 'mail', result: null },
     ]);
@@ -182,13 +185,14 @@ describe('call', () => {
     expect(await idsIn(db, 'invoices')).toEqual([]);
   });
 
-  it('dead-letters misuse with advice', async () => {
+  it.each(['thrown', 'caught'])('dead-letters misuse with advice, %s', async (how) => {
     const work = vi.fn();
     const cases: [RegExp, (context: { call: Call; client; publish }) => unknown][] = [
-      [/after the handler's first statement/, ({ call, client }) => invoice(client, 'a').then(() => call('x', work))],
+      [/after a write/, ({ call, client }) => invoice(client, 'a').then(() => call('x', work))],
+      [/after a publish/, ({ call, publish }) => publish({ topic: 'invoices', value: 1 }).then(() => call('x', work))],
       [
-        /first statement or publish/,
-        ({ call, publish }) => publish({ topic: 'invoices', value: 1 }).then(() => call('x', work)),
+        /after a write or a lock/,
+        ({ call, client }) => client.query('SELECT FROM orders FOR UPDATE').then(() => call('x', work)),
       ],
       [/two calls named "x"/, ({ call }) => call('x', () => 1).then(() => call('x', work))],
       [/function of a call used the transaction/, ({ call, client }) => call('x', () => invoice(client, 'a'))],
@@ -207,7 +211,15 @@ describe('call', () => {
       ],
     ];
     const { sendonce, kafka } = await start({ postgres: db });
-    await sendonce.consume({ ...withDeadLetters, handle: ({ value }, context) => cases[value.total][1](context) });
+    await sendonce.consume({
+      ...withDeadLetters,
+      handle({ value }, context) {
+        const running = cases[value.total][1](context);
+        // The last two are the provider's errors, which a handler may catch.
+        const isCaught = how === 'caught' && value.total < cases.length - 2;
+        return isCaught ? running.catch(() => context.call('fallback', work)).catch(() => {}) : running;
+      },
+    });
     await sendonce.publish(cases.map((_, index) => order('a', index)));
     await sendonce.idle();
     expect(deadLetters(kafka)).toEqual(cases.map(([text]) => expect.stringMatching(text)));
@@ -268,7 +280,7 @@ describe('call', () => {
       handle: async (_, { call, client }) => invoice(client, await call('charge', work).catch(() => 'declined')),
     });
     await db.exec(
-      'DROP TABLE sendonce.sendonce_dedup_v7_calls; DELETE FROM sendonce.sendonce_dedup_versions WHERE version = 7',
+      'DROP TABLE sendonce.sendonce_dedup_v7_calls; DELETE FROM sendonce.sendonce_dedup_versions WHERE version >= 7',
     );
     await sendonce.publish(order('a'));
     await until(() => expect(JSON.stringify(consumer.health())).toMatch(/charge.*sendonce_dedup_v7_calls/));

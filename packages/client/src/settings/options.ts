@@ -22,7 +22,7 @@ import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/tran
 import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
 import { type Postgres, readPostgres } from '../database/postgres.ts';
 import { readSchema } from '../database/tables.ts';
-import type { TraceCall } from '../model/call.ts';
+import type { CallTelemetry } from '../model/call.ts';
 
 /** Opens a connection for each part. The in-memory cluster is one. */
 export interface TransportSource {
@@ -30,12 +30,11 @@ export interface TransportSource {
 }
 
 /** The part of `createTelemetry()`'s result that is used. */
-export interface ClientTelemetry {
+export interface ClientTelemetry extends CallTelemetry {
   readonly producerHooks: ProducerHooks;
   readonly consumerHooks: ConsumerHooks;
   readonly dedupHooks: DedupHooks;
   readonly outboxHooks: OutboxHooks;
-  readonly traceCall?: TraceCall | undefined;
   readonly untraced?: (<T>(work: () => T) => T) | undefined;
 }
 

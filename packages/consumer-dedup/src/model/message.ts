@@ -87,6 +87,8 @@ export interface TopicPartition {
   readonly next?: ConsumedMessage | undefined;
   /** True if the handler changes no message that it is given, so that none needs restoring before it runs again. */
   readonly isCopied?: boolean | undefined;
+  /** Set by the client for a handler that can make external calls: an object that changes with each assignment of the partition. */
+  readonly assignment?: object | undefined;
   /** From `createCheckpoint`: the transaction may leave its offset to this. Needs `reader` and `expectedOffset`. */
   readonly checkpoint?: OffsetCheckpoint | undefined;
 }

@@ -29,7 +29,7 @@ export interface TableNames {
   readonly surveys: string;
   /** What consumer groups have announced lately. */
   readonly groups: string;
-  /** The results of external calls whose handlers have not committed. */
+  /** External calls whose handlers have not committed, or have committed without their results. */
   readonly calls: string;
   readonly schema: string;
   /** `state` as a search_path would find it; `null` where the caller named the schema. */

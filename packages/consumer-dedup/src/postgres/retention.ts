@@ -24,8 +24,12 @@ export interface Clocks {
   readonly later: string;
 }
 
+export function ownClockSeconds(): string {
+  return ((performance.timeOrigin + performance.now()) / 1000).toFixed(3);
+}
+
 export function readClocks(): Clocks {
-  const own = `to_timestamp(${((performance.timeOrigin + performance.now()) / 1000).toFixed(3)})`;
+  const own = `to_timestamp(${ownClockSeconds()})`;
   return { earlier: `least(clock_timestamp(), ${own})`, later: `greatest(clock_timestamp(), ${own})` };
 }
 

@@ -29,6 +29,8 @@ interface ClaimForms {
 /** The statements of one epoch. */
 export interface Statements {
   readonly epoch: number;
+  /** The key tables that a claim writes. */
+  readonly written: readonly string[];
   /**
    * Comes first, and takes no snapshot: what is read after it is true for as long as the lock is held, at every isolation level. The claim
    * reads the epoch under it, and does nothing when it is not the one the lock is for.
@@ -68,6 +70,7 @@ export function statementsFor(names: TableNames, epoch: number): Statements {
   });
   return {
     epoch,
+    written,
     lock: { sql: lock },
     claim: forms(`SELECT ${claims[phaseOf(epoch)]}(${typed(claimTypes)}) AS claim`),
     claimOne: forms(`SELECT ${names.claimOne}(${typed(claimOneTypes)}) AS claim`),

@@ -26,7 +26,7 @@ import type {
   TransactionStore,
 } from '../model/store.ts';
 import { announce } from './announcements.ts';
-import { type CallTable, expireCallRecords } from './call-records.ts';
+import { CallTable } from './call-table.ts';
 import { explain, rethrowExplained } from './errors.ts';
 import { type Inspection, inspect, installSql, refuseLosses, trustSql } from './inspection.ts';
 import { maintain } from './maintenance.ts';
@@ -133,12 +133,12 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     const { isolationLevel, maxAttempts, maxTransactionMs } = options;
     this.#database = database;
     this.#names = tableNames((given(options.table) ?? options.table) as string | undefined);
-    this.#calls = {
+    this.#calls = new CallTable({
       database,
       names: this.#names,
       knownVersion: () => this.#found?.version ?? 0,
       inspectVersion: async () => (await this.#inspect()).version,
-    };
+    });
     this.#warnings = warnings;
     this.#isolationLevel =
       (given(isolationLevel) ?? null) === null ? null : choice('isolationLevel', isolationLevel, isolationLevels);
@@ -332,7 +332,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
 
   async maintain(): Promise<MaintenanceStep> {
     const step = await maintain(this.#database, this.#names, this.#retentionMs);
-    if (step === 'cleared') await expireCallRecords(this.#calls);
+    if (step === 'cleared') await this.#calls.expire();
     return step;
   }
 

@@ -1,6 +1,5 @@
 import {
   ArrayParameter,
-  type CallRecords,
   columnsOf,
   type IsolationLevel,
   type Opening,
@@ -10,6 +9,7 @@ import {
   type Value,
   wantsRestart,
 } from '@sendonce/postgres';
+import type { CallStore } from '../model/calls.ts';
 import { DedupError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type {
@@ -20,7 +20,6 @@ import type {
   StoredRecord,
   TransactionSettings,
 } from '../model/store.ts';
-import { type CallTable, PostgresCallRecords } from './call-records.ts';
 import type { ClaimResult, StoredKey } from './claim-function.ts';
 import { explain, rethrowExplained } from './errors.ts';
 import type { Inspection } from './inspection.ts';
@@ -43,12 +42,13 @@ const advanceWaitMs = 50;
 
 /** The deduplicator's part in a transaction: the claim with its BEGIN, in the tables of one epoch, and the offset with its COMMIT. */
 export class PostgresTransaction<Client> implements DedupTransaction<Client> {
+  readonly calls: CallStore;
   readonly findsKeys: boolean;
   startedAtMs = Number.NaN;
   hasExpectedKey = false;
   readonly #transaction: Transaction<Client>;
   readonly #settings: TransactionSettings;
-  readonly #calls: CallTable;
+  readonly #isolationLevel: IsolationLevel | null;
   readonly #statements: Statements;
   /** Whether the functions of migration 5 can be called. */
   readonly #hasScalarFunctions: boolean;
@@ -58,14 +58,15 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   constructor(
     transaction: Transaction<Client>,
     settings: TransactionSettings,
-    calls: CallTable,
+    calls: CallStore,
     statements: Statements,
     found: Inspection | null,
     isolationLevel: IsolationLevel | null,
   ) {
     this.#transaction = transaction;
     this.#settings = settings;
-    this.#calls = calls;
+    this.calls = calls;
+    this.#isolationLevel = isolationLevel;
     this.#statements = statements;
     this.#hasScalarFunctions = found?.hasScalarFunctions === true;
     this.#hasKeyFunction = found?.findsKeys === true;
@@ -159,8 +160,9 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     return { lock, statement: { sql: (only === null ? claim : claimOne)[form], values, isFrequent: true }, id };
   }
 
-  callRecords(key: Buffer, claimAgain: () => Promise<void>): CallRecords {
-    return new PostgresCallRecords(this.#calls, this.#transaction, this.#settings.namespace, key, claimAgain);
+  allowCalls(begin: () => Promise<void>): Transaction<Client> {
+    this.#transaction.reopening = { begin, tables: this.#statements.written, defaultLevel: this.#isolationLevel };
+    return this.#transaction;
   }
 
   async forget(keys: readonly Buffer[]): Promise<void> {

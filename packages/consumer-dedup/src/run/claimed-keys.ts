@@ -2,7 +2,6 @@ import type { CallRecords } from '@sendonce/postgres';
 import type { AliasesOf } from '../legacy/alias.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
 import { AliasedClaims } from '../legacy/aliased-transaction.ts';
-import { KeyTaken, type SuspendableTransaction } from '../model/calls.ts';
 import { StoreUnavailableError } from '../model/errors.ts';
 import type { TransactionContext } from '../model/handler.ts';
 import type { CommittedKey, DedupTransaction, NextOffset } from '../model/store.ts';
@@ -60,21 +59,12 @@ export class ClaimedKeys<M, R, Client> {
     return { key, processedAtMs: this.transaction.startedAtMs };
   }
 
-  #callRecords(group: KeyGroup<M>): CallRecords | null {
-    const claimAgain = async (): Promise<void> => {
-      const [response] = await this.#claims.claim([group]);
-      if (response !== 'fresh') throw new KeyTaken();
-    };
-    return (this.transaction as SuspendableTransaction).callRecords?.(group.key, claimAgain) ?? null;
-  }
-
   /** Runs the handler. Returns what it threw, unless the database asks for a fresh transaction. */
   async invoke(
-    job: Pick<Job<M, R, TransactionContext<Client>>, 'invoke' | 'isBatch'> & {
-      readonly callRecords?: () => CallRecords;
-    },
+    job: Pick<Job<M, R, TransactionContext<Client>>, 'invoke' | 'isBatch'>,
     groups: readonly KeyGroup<M>[],
     mode: 'alone' | 'savepoint' | 'shared',
+    callRecords: CallRecords | null = null,
   ): Promise<{ cause: unknown } | null> {
     const { transaction } = this;
     const { attempt } = transaction;
@@ -82,7 +72,6 @@ export class ClaimedKeys<M, R, Client> {
     let kept: readonly (string | null)[] = [];
     const handle = async (): Promise<void> => {
       const { client } = transaction;
-      const callRecords = job.callRecords ?? (() => this.#callRecords(groups[0]!));
       const handling = callHandler(job, groups, { client, attempt }, client, this.#settings, callRecords);
       results = await (transaction.expiry ? Promise.race([handling, transaction.expiry]) : handling);
       await transaction.endHandler?.(mode === 'shared');

@@ -13,21 +13,20 @@ export function callHandler<M, R, Context>(
   context: Context,
   client: unknown,
   settings: Settings,
-  callRecords: () => CallRecords | null = noRecords,
+  callRecords: CallRecords | null = null,
 ): Promise<readonly R[]> {
   if (client === null && !Attempt.isAlwaysNeeded) return job.invoke(groups, context);
   const claim = new HandlerClaim(groups, job.isBatch, client !== null, settings, callRecords);
   return new Attempt(client, claim).run(() => job.invoke(groups, context));
 }
 
-const noRecords = (): null => null;
 const warned = new WeakSet<Settings>();
 
 /** One call of a handler, as the source of idempotency keys. A repeated call gives the same keys in the same order. */
 class HandlerClaim implements Claim {
   readonly hasTransaction: boolean;
   readonly headers = (): unknown => this.#groups.map(({ message }) => headerPairsOf(message));
-  readonly callRecords: () => CallRecords | null;
+  readonly callRecords: CallRecords | null;
   readonly #isBatch: boolean;
   readonly #settings: Settings;
   readonly #groups: readonly KeyGroup<unknown>[];
@@ -39,7 +38,7 @@ class HandlerClaim implements Claim {
     isBatch: boolean,
     hasTransaction: boolean,
     settings: Settings,
-    callRecords: () => CallRecords | null,
+    callRecords: CallRecords | null,
   ) {
     this.callRecords = callRecords;
     this.#groups = groups;
@@ -59,6 +58,10 @@ class HandlerClaim implements Claim {
     const count = this.#counts.get(series) ?? 0;
     this.#counts.set(series, count + 1);
     return uuidOf(series + count);
+  }
+
+  get eventKey(): string {
+    return String(this.#groups[0]!.businessKey);
   }
 
   callKey(name: string): string {

@@ -58,10 +58,19 @@ export class HazardWatch {
   }
 
   /** For a handler that is about to make an external call. The transaction holds other messages' keys, so even the first is interrupted. */
-  readonly callRecords = (): CallRecords => {
+  readonly #refuseCall = (): never => {
     this.hazard ??= 'call';
-    const refuse = (): Promise<never> => Promise.reject(interrupted('made a call'));
-    return { isTooLate: false, during: (work) => work(refuse()), record: refuse };
+    throw interrupted('made a call');
+  };
+
+  readonly callRecords: CallRecords = {
+    found: null,
+    admit: this.#refuseCall,
+    during: this.#refuseCall,
+    write: this.#refuseCall,
+    record: this.#refuseCall,
+    removeWithCommit() {},
+    onEnd() {},
   };
 
   noteError(error: unknown): void {

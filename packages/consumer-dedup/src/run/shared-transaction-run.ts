@@ -56,7 +56,12 @@ export class SharedTransactionRun<M extends ConsumedMessage> {
       await runner.transaction<M, unknown>(
         groups.length,
         this.#at,
-        (keys) => this.#share(keys, groups, work),
+        async (keys) => {
+          // Only a message that runs alone has its call records looked up.
+          if (this.#state === 'claiming' && (await runner.expectsCalls(keys.transaction, this.#at)))
+            throw new RollBack();
+          await this.#share(keys, groups, work);
+        },
         onRetried,
       );
       lifecycle.afterClaim(this.#started);
@@ -145,8 +150,8 @@ export class SharedTransactionRun<M extends ConsumedMessage> {
     try {
       if (this.#failure === null && !keys.found.has(group)) {
         if (own !== null) this.#noted.push(Object.assign(group, { note: note! }));
-        const job = { invoke: watched, isBatch: false, callRecords: hazards.callRecords };
-        const failure = await runWatched(watch, () => keys.invoke(job, [group], 'shared'));
+        const job = { invoke: watched, isBatch: false };
+        const failure = await runWatched(watch, () => keys.invoke(job, [group], 'shared', hazards.callRecords));
         const unsafe = hazards.afterCall(keys.transaction);
         if (failure !== null || unsafe !== null)
           this.#failure = { reason: 'handler', error: failure ? failure.cause : unsafe };

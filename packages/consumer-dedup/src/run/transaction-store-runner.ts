@@ -1,16 +1,20 @@
 import type { AliasesOf } from '../legacy/alias.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
+import { recordsCalls } from '../model/calls.ts';
 import { DedupError, InProgressError, LeaseLostError } from '../model/errors.ts';
 import type { TransactionContext } from '../model/handler.ts';
 import { callHook, observed } from '../model/hooks.ts';
 import type { TopicPartition } from '../model/message.ts';
 import { type FailureReason, inProgress } from '../model/outcome.ts';
-import type { TransactionStore } from '../model/store.ts';
+import type { DedupTransaction, TransactionStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { type Found, failed, inMessageOrder } from './batch-plan.ts';
+import { CallForecast } from './call-forecast.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { ClaimedKeys } from './claimed-keys.ts';
+import { EventCalls } from './event-calls.ts';
 import type { Job, Runner } from './runner.ts';
+import { RunningKeys } from './running-keys.ts';
 
 /** Thrown to roll a transaction back although the store has not failed. */
 export class RollBack extends Error {}
@@ -21,6 +25,8 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
   readonly #store: TransactionStore<Client>;
   readonly #settings: Settings;
   readonly #aliasesOf: AliasesOf<Keyed>;
+  readonly #forecast: CallForecast;
+  readonly #running = new RunningKeys();
 
   constructor(
     store: TransactionStore<Client>,
@@ -32,13 +38,16 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
       ? new Checkpoints(store, settings.namespace, track)
       : null;
     this.#aliasesOf = aliasesOf;
+    this.#forecast = new CallForecast(settings.namespace);
     this.#store = store;
     this.#settings = settings;
   }
 
   async run<M, R>(job: Job<M, R, TransactionContext<Client>>): Promise<Found<M, R>> {
+    const { groups, at } = job;
+    const run = () => this.transaction<M, R>(groups.length, at, (keys) => this.#process(job, keys));
     try {
-      return await this.transaction<M, R>(job.groups.length, job.at, (keys) => this.#process(job, keys));
+      return await (at?.assignment ? this.#running.run(groups[0]!.key, this.#settings.waitMs, run) : run());
     } catch (error) {
       return this.#notCommitted(job, error);
     }
@@ -77,12 +86,28 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
     });
   }
 
+  expectsCalls(transaction: DedupTransaction<Client>, at: TopicPartition | undefined): boolean | Promise<boolean> {
+    return (
+      at?.assignment !== undefined && recordsCalls(transaction) && this.#forecast.expectsCalls(transaction.calls, at)
+    );
+  }
+
   async #process<M, R>(job: Job<M, R, TransactionContext<Client>>, keys: ClaimedKeys<M, R, Client>): Promise<void> {
-    const fresh = inMessageOrder(await keys.claim(job.groups));
+    const { groups, at } = job;
+    const { transaction } = keys;
+    const calls =
+      at?.assignment && recordsCalls(transaction)
+        ? new EventCalls(transaction, groups[0]!, this.#forecast, async () => (await keys.claim(groups)).length > 0)
+        : null;
+    const expectsCalls = this.expectsCalls(transaction, at);
+    // Only a claim finds a key of an earlier format.
+    const claimsLater =
+      expectsCalls && (await expectsCalls) && (await calls!.lookAhead()) && this.#aliasesOf(groups[0]!).length === 0;
+    const fresh = claimsLater ? groups : inMessageOrder(await keys.claim(groups));
     const handling =
-      fresh.length === 0 ? null : keys.invoke(job, fresh, job.isolate === 'message' ? 'savepoint' : 'alone');
+      fresh.length === 0 ? null : keys.invoke(job, fresh, job.isolate === 'message' ? 'savepoint' : 'alone', calls);
     // While the handler waits for its first statement.
-    const next = keys.transaction.expectNext && job.readNext?.();
+    const next = expectsCalls !== true && !claimsLater && transaction.expectNext && job.readNext?.();
     if (next && this.#aliasesOf(next).length === 0) {
       const isLinked = keys.link !== null && fresh.length > 0 && keys.transaction.findsKeys === true;
       keys.transaction.expectNext?.(next, isLinked ? keys.committedKey(fresh[0]!) : undefined);

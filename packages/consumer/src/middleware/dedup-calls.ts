@@ -54,6 +54,7 @@ export class DedupCalls {
     const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);
     const at: Mutable<ReadPosition> = { topic, partition, topicId, originalTopic: undefined, reader, expectedOffset };
     if (checkpoint !== null) at.checkpoint = checkpoint;
+    if (options.runHandler !== undefined && options.handle !== undefined) at.assignment = assigned;
     if (this.#takesHints) {
       at.isCopied = true;
       // The original gets its decoded value later, and a deduplicator must not think that it has read that.

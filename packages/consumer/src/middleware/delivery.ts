@@ -23,11 +23,11 @@ export interface Delivery {
 /** Returns, or resolves, once the messages are handled. */
 export type Step = (delivery: Delivery) => unknown;
 
-const outages = new WeakSet<object>();
+const outages = new WeakMap<object, number>();
 
 /** A handler that fails with this error has met an outage. */
-export function markAsOutage(error: object): void {
-  outages.add(error);
+export function markAsOutage(error: object, leastWaitMs: number): void {
+  outages.set(error, leastWaitMs);
 }
 
 /** Thrown by a step that knows more about a failure than its error. It never reaches application code. */
@@ -53,6 +53,11 @@ export class AttemptFailure {
   /** For whatever a step has thrown. `instanceof` would itself throw for some proxies. */
   static of(thrown: unknown): AttemptFailure {
     return typeof thrown === 'object' && thrown !== null && #error in thrown ? thrown : new AttemptFailure(thrown);
+  }
+
+  /** What the unavailable service has asked for. */
+  get leastWaitMs(): number {
+    return outages.get(this.#error as object) ?? 0;
   }
 
   get error(): unknown {

@@ -38,7 +38,11 @@ export class DeliveryHost implements HandlerHost {
     return this.#delivery.partition.handling.externalCalls;
   }
 
-  markAsOutage(error: object): void {
-    markAsOutage(error);
+  get longestDelayMs(): number {
+    return Math.max(0, ...this.#options.delays.map(({ afterMs }) => afterMs));
+  }
+
+  markAsOutage(error: object, leastWaitMs: number): void {
+    markAsOutage(error, leastWaitMs);
   }
 }

@@ -55,6 +55,8 @@ export interface ReadPosition extends TopicPartition {
   readonly next?: ConsumerMessage | undefined;
   /** For the same: each handler call gets its own copy of the message. */
   readonly isCopied?: true | undefined;
+  /** Set by the client for a handler that can make external calls: an object that changes with each assignment of the partition. */
+  readonly assignment?: object | undefined;
   /** For a deduplicator that declares `createCheckpoint`: the partition's. */
   readonly checkpoint?: DedupCheckpoint | undefined;
 }

@@ -8,10 +8,12 @@ export interface HandlerHost {
   readonly position: ReadPosition;
   /** Aborted when the consumer has stopped waiting for the partition's handlers. */
   readonly abandoned: AbortSignal;
+  /** Of the retry topics; 0 without any. */
+  readonly longestDelayMs: number;
   /** For `health()`: the partition's external calls that have not ended. */
   readonly running: Set<{ readonly description: string }>;
-  /** If the handler fails with this error, its message waits with back-off and uses no attempt. */
-  markAsOutage(error: object): void;
+  /** If the handler fails with this error, its message waits with back-off, for at least `leastWaitMs`, and uses no attempt. */
+  markAsOutage(error: object, leastWaitMs: number): void;
 }
 
 /** Runs the application's `handle` or `handleBatch` in the consumer's stead, and may extend its context. */

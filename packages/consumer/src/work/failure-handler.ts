@@ -109,7 +109,12 @@ export class FailureHandler {
       const reason = await loggedReasonOf(error, options.onFailure.redact);
       if (pass.isCancelled) return false;
       const result = isOutage
-        ? { returned: { outcome: 'retry', afterMs: backoffMs(++waits, longestWaitMs, options.runtime) } }
+        ? {
+            returned: {
+              outcome: 'retry',
+              afterMs: failure.leastWaitMs + backoffMs(++waits, longestWaitMs, options.runtime),
+            },
+          }
         : await this.#runPolicy(deliveryAt(attempt - waits), failure, reason, pass);
       if (result === null) return false;
       const valid = readAction(result.returned);

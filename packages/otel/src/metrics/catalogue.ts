@@ -268,6 +268,12 @@ export const counters = {
     'Database transactions retried after a retriable database error.',
     own.dedupNamespace,
   ),
+  unsettledCalls: counter(
+    'sendonce.calls.unsettled',
+    'call',
+    'Calls that may have had an effect, and whose handler committed without their result.',
+    group,
+  ),
   propagationConflicts: counter(
     'sendonce.propagation.conflicts',
     'message',

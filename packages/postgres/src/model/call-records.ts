@@ -1,9 +1,40 @@
-/** The results of one event's external calls, as JSON or `null`. They are removed when its handler commits. */
+/** What is stored of an external call besides its result. Steps number the starts and ends of an event's calls. */
+export interface CallState {
+  readonly startedAtMs: number;
+  readonly startStep: number;
+  /** When the handler got the result, if it has made another call since. */
+  readonly endStep?: number | undefined;
+  /** Whether a request may have had an effect that no result shows: it is running, or its response was lost. */
+  readonly isInDoubt: boolean;
+  /** Those that the handler caught before it made another call. */
+  readonly failures: readonly { readonly step: number; readonly error: unknown }[];
+}
+
+export interface CallRecord {
+  /** JSON, or `null` for a function that returned nothing. Absent until the call has succeeded. */
+  readonly result?: string | null;
+  /** Absent in format 1. */
+  readonly state?: CallState;
+  /** Whether it was made for an event with the same key and another value. */
+  readonly isOfOtherPayload?: boolean;
+}
+
+/** By name. */
+export type FoundCalls = ReadonlyMap<string, CallRecord>;
+
+/** The records of one event's external calls, in one run of its handler. */
 export interface CallRecords {
-  /** Whether the handler has used its transaction, which then cannot be given up. */
-  readonly isTooLate: boolean;
-  /** Runs `work` while the handler's statements wait. `found` resolves to the earlier results, by name, once no connection is held. */
-  during<T>(work: (found: Promise<ReadonlyMap<string, string | null>>) => Promise<T>): Promise<T>;
+  /** `null` unless they were looked up before the handler. */
+  readonly found: FoundCalls | null;
+  /** Throws `CALL_MISUSED` if the handler is known to have done what its transaction cannot give up. */
+  admit(name: string): void;
+  /** Runs `work` once no connection is held. The handler's statements wait for it. */
+  during<T>(name: string, work: (found: FoundCalls) => Promise<T>): Promise<T>;
+  /** Commits states. The retention of the event's records begins after `keepMs`. */
+  write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void>;
   /** Commits a result. Resolves to the first that was recorded, which may be another consumer's. */
   record(name: string, result: string | null): Promise<string | null>;
+  removeWithCommit(names: readonly string[]): void;
+  /** `listener` is awaited when the transaction is over and its connection is free. */
+  onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
 }

@@ -44,6 +44,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   readonly size: number | null;
   readonly limiter: PoolLimiter = new PoolLimiter();
   hasChangingSessions = false;
+  lastConnection: PgConnection<Client> | undefined;
   readonly #pool: PostgresPool<Client> & PoolDetails;
   /** Attempts to connect that have timed out, but not ended. */
   readonly #lateConnects = new Set<Promise<unknown>>();
@@ -67,7 +68,11 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   async connect(timeoutMs: number): Promise<PgConnection<Client>> {
     const connecting = this.#pool.connect();
     try {
-      return new PgConnection(await withTimeout(connecting, timeoutMs, 'a connection from the pool'), this);
+      this.lastConnection = new PgConnection(
+        await withTimeout(connecting, timeoutMs, 'a connection from the pool'),
+        this,
+      );
+      return this.lastConnection;
     } catch (error) {
       // Release a connection that arrives late, or it would leak.
       this.#countUntilEnded(connecting.then((client) => client.release()));

@@ -33,6 +33,7 @@ export interface PGliteDatabaseLike<Transaction extends PGliteTransaction> {
 export class PGliteDatabase<Transaction extends PGliteTransaction> implements SqlDatabase<Transaction> {
   readonly name = 'pglite';
   readonly isRemote = false;
+  lastConnection: Connection<Transaction> | undefined;
   readonly #db: PGliteDatabaseLike<Transaction> & WithOptions;
 
   /** `connect` needs its `transaction`, and `script` its `exec`. */
@@ -51,6 +52,7 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Sq
         clearTimeout(timer);
         if (!waiting) return;
         const connection = new PGliteConnection(transaction, () => ended);
+        this.lastConnection = connection;
         resolve(connection);
         await connection.end.promise;
       });

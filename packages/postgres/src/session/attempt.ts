@@ -10,10 +10,12 @@ export interface Claim {
   readonly headers: () => unknown;
   /** The key of the next record with this subject that results from `message`; `null` if the message is not known. */
   nextKey(message: object | undefined, subject: string): string | null;
+  /** For a single message: its business key. */
+  readonly eventKey: string;
   /** For a single message: the idempotency key of its external call of this name. */
   callKey(name: string): string;
-  /** For a single message: where its external calls are recorded; `null` if the store keeps none. Call it once. */
-  callRecords(): CallRecords | null;
+  /** For a single message: where its external calls are recorded; `null` if the store keeps none. */
+  readonly callRecords: CallRecords | null;
 }
 
 /** The part of an attempt that is the function of an external call. */

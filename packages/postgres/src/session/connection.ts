@@ -15,6 +15,8 @@ export interface SqlDatabase<Client> {
    * connection, and again to the response. Rejects with the driver's error, or the one of `check`; either ends the connection.
    */
   script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
+  /** It has ended or is somebody else's, and only shows what the driver's client looks like. */
+  readonly lastConnection?: Connection<Client> | undefined;
   readonly limiter?: PoolSlots;
   /** Runs `work`, and calls `onUse` whenever it asks the pool for a connection. An error from `onUse` fails that request. */
   watchPool?<T>(onUse: () => Error | null, work: () => T): T;

@@ -13,6 +13,7 @@ import {
   unsupported,
 } from './inner-transactions.ts';
 import { namesWatchedTable, type PendingWrites, type Writer } from './pending-writes.ts';
+import type { ReadLog } from './read-log.ts';
 import {
   type Control,
   type IsolationLevel,
@@ -76,7 +77,9 @@ export interface SessionHost {
   readonly fault: StoreError | null;
   isolationLevel(): Promise<IsolationLevel>;
   /** What a statement must wait for if the transaction was suspended. Never rejects. */
-  resume(): Promise<void> | undefined;
+  resume(): Promise<unknown> | undefined;
+  /** Whether the caller is the function of an external call, which this transaction's statements wait for. */
+  readonly isCallerInCall: boolean;
   /** Called before each statement of the handler. */
   noteStatement(changes: SettingChanges): void;
   /** Runs statements on the handler's behalf, so without a timeout. Resolves to the rows of the last one. */
@@ -122,8 +125,8 @@ export class HandlerSession {
   rollbacks = 0;
   /** Whether the transaction has stopped waiting for the handler's statements. */
   isOver = false;
-  /** Whether the handler has sent a statement or an event. */
-  isUsed = false;
+  /** `null` unless the handler can make external calls. */
+  readonly reads: ReadLog | null;
   readonly link: ClientLink = new ClientLink();
   readonly #host: SessionHost;
   readonly #inner = new InnerTransactions();
@@ -136,7 +139,8 @@ export class HandlerSession {
   /** A serialization failure or a deadlock. */
   #conflict: unknown = null;
 
-  constructor(host: SessionHost) {
+  constructor(host: SessionHost, reads: ReadLog | null = null) {
+    this.reads = reads;
     this.#host = host;
   }
 
@@ -181,15 +185,18 @@ export class HandlerSession {
       this.rollbacks++;
     const begins = statements.some(({ control }) => control?.kind === 'begin') ? 1 : 0;
     this.#queuedBegins += begins;
+    const log = this.reads?.admit(request.sql) ? this.reads : null;
+    const send = (sql?: string): Promise<Result> =>
+      log === null ? request.send(sql) : log.run(() => request.send(sql));
     return this.#enqueue(false, async () => {
       try {
         const parts = dependsOnEscapes(request.sql) ? await this.#splitAsServer(request.sql) : statements;
         const isWhole = !hasControl(parts) && (parts.length === 1 || parts.every(({ savepoint }) => !savepoint));
-        if (isWhole) return await this.#send(attributed, parts, () => request.send());
+        if (isWhole) return await this.#send(attributed, parts, send);
         const results: Result[] = [];
         for (const part of parts) {
-          if (part.control === null) results.push(await this.#send(attributed, [part], () => request.send(part.sql)));
-          else results.push(request.emulate(await this.#control(sender, part.control)));
+          if (part.control === null) results.push(await this.#send(attributed, [part], () => send(part.sql)));
+          else results.push(request.emulate(await this.#control(sender, part.control, log)));
         }
         return request.combine(results);
       } finally {
@@ -208,6 +215,7 @@ export class HandlerSession {
     if (hasControl(statements)) throw this.#fail(unsupported('transaction control in a cursor or a query object'));
     const attributed = this.#attribute(sender);
     this.hasRolledBackToSavepoint ||= rollbackTo.test(sql);
+    this.reads?.end('a cursor or a query object');
     return this.#enqueue(true, () => this.#send(attributed, statements, send));
   }
 
@@ -231,11 +239,21 @@ export class HandlerSession {
   runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result> {
     if (this.#closed) return Promise.reject(this.#lateStatement());
     const attributed = this.#attribute(sender);
+    this.reads?.end('a publish or cancel');
     return this.#enqueue(false, async () => {
-      this.#throwIfFailed();
+      this.throwIfFailed();
       this.#inner.noteStatement(attributed);
       return work(this.#host);
     });
+  }
+
+  /** Resolves when the earlier statements have ended, or rejects if the work cannot commit. Later ones wait for `until`. */
+  pause(until: Promise<void>): Promise<void> {
+    if (this.#closed) return Promise.reject(this.#lateStatement());
+    const earlier = this.#queue;
+    this.#queued++;
+    this.#queue = earlier.then(() => until).then(() => void this.#queued--);
+    return earlier.then(() => this.throwIfFailed());
   }
 
   async #writePending(): Promise<void> {
@@ -271,10 +289,14 @@ export class HandlerSession {
   }
 
   #enqueue<Result>(alwaysVerify: boolean, task: () => Promise<Result>): Promise<Result> {
+    // Each would wait for the other.
+    if (this.#host.isCallerInCall) {
+      const error = misuse('the function of a call used the transaction', 'Read before the call, and write after it');
+      return Promise.reject(this.#fail(error));
+    }
     const { promise, resolve, reject } = Promise.withResolvers<Result>();
-    const resuming = this.#host.resume();
-    this.isUsed = true;
     const turn = async (): Promise<void> => {
+      const resuming = this.#host.resume();
       if (resuming !== undefined) await resuming;
       let verify = alwaysVerify;
       try {
@@ -299,7 +321,7 @@ export class HandlerSession {
     statements: readonly Statement[],
     send: () => Promise<Result>,
   ): Promise<Result> {
-    this.#throwIfFailed();
+    this.throwIfFailed();
     this.#inner.noteStatement(sender);
     if (statements.some(({ sql }) => namesWatchedTable(sql))) await this.#writePending();
     for (const { sql } of statements) this.#host.noteStatement(this.#changesOf(sql));
@@ -329,10 +351,10 @@ export class HandlerSession {
   }
 
   /** Resolves to the command tag. */
-  async #control(sender: Sender, control: Control): Promise<string> {
+  async #control(sender: Sender, control: Control, log: ReadLog | null): Promise<string> {
     // Everything will be rolled back. An error here would replace the one that the handler is about to throw.
     if (control.kind === 'rollback' && (this.#host.fault ?? this.#failure) !== null) return 'ROLLBACK';
-    this.#throwIfFailed();
+    this.throwIfFailed();
     const wanted = 'modes' in control ? control.modes.isolationLevel : null;
     if (wanted !== null && wanted !== 'read committed' && isStricter(wanted, await this.#host.isolationLevel()))
       throw this.#fail(new IsolationLevelRequired(wanted));
@@ -344,7 +366,10 @@ export class HandlerSession {
     }
     const { command, sql, done, failure } = translation;
     if (failure !== undefined) this.#fail(failure);
-    if (sql !== null) await this.#host.exec(sql).then(() => this.#followSavepoints(statementsOf(sql)));
+    if (sql !== null) {
+      await (log === null ? this.#host.exec(sql) : log.run(() => this.#host.exec(sql)));
+      this.#followSavepoints(statementsOf(sql));
+    }
     done?.();
     return command;
   }
@@ -354,7 +379,7 @@ export class HandlerSession {
     return statementsOf(sql, row?.standard_conforming_strings === 'off');
   }
 
-  #throwIfFailed(): void {
+  throwIfFailed(): void {
     const failure = this.#host.fault ?? this.#failure;
     if (failure !== null) throw failure;
   }

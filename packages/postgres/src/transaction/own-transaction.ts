@@ -1,4 +1,4 @@
-import { commit, onPrimary, type Query, type Row, resultsOf } from '../model/statement.ts';
+import { commit, onPrimary, type Query, type Row, resultsOf, type Statement } from '../model/statement.ts';
 import type { SqlDatabase } from '../session/connection.ts';
 
 const ownTimeoutMs = 30_000;
@@ -30,4 +30,22 @@ export async function ownTransaction<T>(
     await connection.rollback();
     throw error;
   }
+}
+
+const beginOwn: Statement = { sql: 'BEGIN ISOLATION LEVEL READ COMMITTED', isFrequent: true };
+
+/** As {@link ownTransaction}, in one request where the driver allows. Resolves to the rows of the last statement. */
+export async function ownRequest(
+  database: SqlDatabase<unknown>,
+  statements: readonly Statement[],
+): Promise<readonly Row[]> {
+  const connection = await database.connect(ownTimeoutMs, ownTimeoutMs);
+  const lease = `SET LOCAL idle_in_transaction_session_timeout = ${database.isRemote ? ownLeaseMs : 0}`;
+  const response = await connection.send(
+    [beginOwn, { sql: lease, isFrequent: true }, ...statements, commit],
+    ownTimeoutMs,
+  );
+  if (response.error === null) connection.release(false);
+  else await connection.rollback();
+  return resultsOf(response).at(-2)!;
 }

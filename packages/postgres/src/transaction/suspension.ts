@@ -1,81 +1,153 @@
-import { misuse, StoreError } from '../model/errors.ts';
-import { Attempt } from '../session/attempt.ts';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { StoreError } from '../model/errors.ts';
+import { onPrimary, type Row, type Statement } from '../model/statement.ts';
+import { safeSearchPath } from '../schema/names.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
+import type { IsolationLevel } from '../session/transaction-control.ts';
+
+/** How a transaction whose handler may make external calls begins again after them. */
+export interface Reopening {
+  /** Calls the transaction's `begin`, and rejects if it must not go on. */
+  begin(): Promise<void>;
+  /** Those that `begin` writes. */
+  readonly tables: readonly string[];
+  /** The database's. */
+  readonly defaultLevel: IsolationLevel | null;
+}
 
 /** What a suspension does to its transaction. */
 export interface Suspendable {
   readonly session: HandlerSession;
-  /** Rolls back, and gives up the connection and the pool slot. Never rejects. */
-  leave(): Promise<void>;
-  /** Begins again, as at first. */
+  readonly tables: readonly string[];
+  /** Runs our last statements, rolls back, and gives up the connection and the pool slot. Resolves to the rows of the last one. */
+  leave(last: readonly Statement[]): Promise<readonly Row[]>;
   enter(): Promise<void>;
   /** Makes the application's statements reject with `fault`. */
   fail(fault: StoreError): void;
 }
 
-/** The time in which a handler works without its transaction: from its first external call to its first statement, or its end. */
+/** A time in which calls overlap. */
+interface Gap {
+  running: number;
+  /** Resolves to whether the handler had only read. */
+  readonly left: Promise<boolean>;
+  end(): void;
+}
+
+/** Lets a handler that has only read do without its transaction, from an external call to its next statement or its end. */
 export class Suspension {
   /** Why the transaction has not begun again; `null` if nothing has failed. */
   failure: unknown = null;
   readonly #transaction: Suspendable;
-  readonly #running: Promise<unknown>[] = [];
-  readonly #failed = Promise.withResolvers<void>();
-  #left: Promise<unknown> | undefined;
-  #resuming: Promise<void> | null = null;
+  #isOpen: boolean;
+  #isOver = false;
+  #gap: Gap | null = null;
+  /** The last change of the connection. Never rejects. */
+  #change: Promise<unknown> | undefined;
 
-  constructor(transaction: Suspendable) {
+  constructor(transaction: Suspendable, isOpen: boolean) {
     this.#transaction = transaction;
+    this.#isOpen = isOpen;
   }
 
-  /** Runs our last statements in the transaction, and leaves it even if they fail. */
-  leaveAfter<T>(last: () => Promise<T>): Promise<T> {
-    const leaving = last().finally(() => this.#transaction.leave());
-    this.#left = leaving.catch(() => {});
-    return leaving;
+  admit(name: string): void {
+    const { session } = this.#transaction;
+    session.throwIfFailed();
+    if (session.reads!.obstacle !== null) throw tooLate(name, session.reads!.obstacle);
   }
 
-  /** Runs work during which no connection may be held. Statements that are sent meanwhile wait for it. */
-  during<T>(work: () => Promise<T>): Promise<T> {
-    const running = work();
-    this.#running.push(running.catch(() => {}));
-    return running;
+  /** Runs a call after the statements that were sent before it, and before later ones. */
+  async during<T>(name: string, work: () => Promise<T>): Promise<T> {
+    this.#gap ??= this.#openGap();
+    const gap = this.#gap;
+    gap.running++;
+    try {
+      if (await gap.left) return await work();
+      const error = tooLate(name, 'a write or a lock');
+      this.#stop(error);
+      throw error;
+    } finally {
+      if (--gap.running === 0) {
+        this.#gap = null;
+        gap.end();
+      }
+    }
   }
 
-  /** Resolves when the transaction has begun again, or has a fault. Never rejects. */
-  resume(): Promise<void> {
-    // Each would wait for the other.
-    if (Attempt.isInCallOf(this.#transaction.session))
-      this.#fail(
-        misuse('the function of a call used the transaction', 'Return its result, and write it after the call'),
-      );
-    this.#resuming ??= this.#enter();
-    return this.#resuming;
+  /** Resolves when the transaction is open, or has a fault. Never rejects. */
+  resume(): Promise<unknown> | undefined {
+    if (!this.#isOpen && !this.#isOver) {
+      this.#isOpen = true;
+      this.#change = this.#enter().catch((error: unknown) => this.fail(error));
+    }
+    return this.#change;
   }
 
   /** Resolves once the connection, if there is one, no longer changes. Never rejects. */
-  async end(): Promise<void> {
+  end(): Promise<unknown> | undefined {
     // A statement that comes now would be sent on a connection that is back in the pool.
-    if (this.#resuming === null) this.#transaction.fail(notBegun());
-    this.#resuming ??= Promise.resolve();
-    await this.#left;
-    await this.#resuming;
+    if (!this.#isOpen) this.#stop();
+    this.#isOver = true;
+    return this.#change;
+  }
+
+  /** The transaction rejects with `cause`, whatever the handler makes of it. */
+  fail(cause: unknown): void {
+    this.failure ??= cause;
+    this.#stop(cause);
+  }
+
+  #stop(cause?: unknown): void {
+    const message = 'the transaction could not begin, so nothing is committed. Let this error propagate';
+    this.#isOver = true;
+    this.#transaction.fail(
+      cause instanceof StoreError ? cause : new StoreError(message, { code: 'TRANSACTION_CLOSED', cause }),
+    );
+  }
+
+  #openGap(): Gap {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const left = this.#transaction.session.pause(promise).then(() => {
+      if (!this.#isOpen || this.#isOver) return true;
+      const leaving = this.#leave();
+      this.#change = leaving.catch((error: unknown) => this.fail(error));
+      return leaving;
+    });
+    return { running: 0, left, end: resolve };
+  }
+
+  async #leave(): Promise<boolean> {
+    const { session, tables, leave } = this.#transaction;
+    this.#isOpen = false;
+    return (await leave(session.reads!.isEmpty ? [] : selectLocks(tables))).length === 0;
   }
 
   async #enter(): Promise<void> {
-    await this.#left;
-    await Promise.race([Promise.all(this.#running), this.#failed.promise]);
-    if (this.failure === null) await this.#transaction.enter().catch((error: unknown) => this.#fail(error));
-  }
-
-  #fail(cause: unknown): void {
-    this.failure ??= cause;
-    this.#failed.resolve();
-    this.#transaction.fail(cause instanceof StoreError ? cause : notBegun({ cause }));
+    const { session, enter } = this.#transaction;
+    await enter();
+    const reads = session.reads!;
+    // In a new run the calls are recorded, and leave the transaction whole. A failed statement also fails there, for the handler to see.
+    if (!reads.isEmpty && !(await reads.repeat().catch(() => false))) throw readsChanged();
   }
 }
 
-function notBegun(options: ErrorOptions = {}): StoreError {
-  const message =
-    'the transaction did not begin after a call, and the message is processed again. Let this error propagate';
-  return new StoreError(message, { code: 'TRANSACTION_CLOSED', ...options });
+/** Postgres judges what was only a read: a write or a row lock, also in a function, has taken a stronger lock on its table. */
+function selectLocks(ownTables: readonly string[]): Statement[] {
+  const sql = `${onPrimary} SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND mode NOT IN ('AccessShareLock', 'SIReadLock')
+AND (locktype = 'advisory' OR relation <> ALL ('{${ownTables.map((name) => JSON.stringify(name))}}'::regclass[])
+  AND (SELECT relkind FROM pg_class WHERE oid = relation) NOT IN ('i', 't')) LIMIT 1`;
+  return [{ sql: `SET LOCAL search_path = ${safeSearchPath}` }, { sql }];
+}
+
+function tooLate(name: string, obstacle: string): SendonceError {
+  return new SendonceError(
+    `The call "${name}" comes after ${obstacle}, and would hold the handler's transaction open. Make calls before that, or publish an event whose handler makes this call.`,
+    { code: 'CALL_MISUSED' },
+  );
+}
+
+/** In the form of Postgres's serialization failure, after which the handler runs again. */
+function readsChanged(): Error {
+  const error = new Error('rows that the handler read before a call have changed');
+  return Object.assign(error, { code: '40001', severity: 'ERROR' });
 }

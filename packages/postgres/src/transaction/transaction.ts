@@ -2,14 +2,16 @@ import { endedEarly, explain, leaseLost } from '../model/classification.ts';
 import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
 import { commit, memoized, onPrimary, type Results, type Row, resultsOf, type Statement } from '../model/statement.ts';
+import { Attempt } from '../session/attempt.ts';
 import { closeGuard, declareGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, PoolSlots, SqlDatabase } from '../session/connection.ts';
 import { HandlerSession, type SessionHost, type SettingChanges } from '../session/handler-session.ts';
 import { type Explained, PendingWrites } from '../session/pending-writes.ts';
+import { ReadLog } from '../session/read-log.ts';
 import { type IsolationLevel, isolationLevels, type SavepointAction } from '../session/transaction-control.ts';
 import type { Handovers } from './handovers.ts';
 import { aroundOwn, restoreRole } from './roles.ts';
-import { Suspension } from './suspension.ts';
+import { type Reopening, Suspension } from './suspension.ts';
 
 export interface Timeouts {
   /** For getting a connection, and for each response to a statement of ours. */
@@ -73,6 +75,8 @@ export class Transaction<Client> implements SessionHost {
   /** Whether a call of the application's code that has ended may have changed the role or a setting. */
   changesSettings = false;
   holdsPoolSlot = false;
+  /** Set before a handler that can make external calls, which may then start before the transaction has begun. */
+  reopening: Reopening | null = null;
   readonly #plan: Plan<Client>;
   #connection: Connection<Client> | null = null;
   #role = 'none';
@@ -87,19 +91,27 @@ export class Transaction<Client> implements SessionHost {
   #limit: NodeJS.Timeout | undefined;
   #expire: ((error: unknown) => void) | undefined;
   #suspension: Suspension | null = null;
+  #onEnd: ((isCommitted: boolean) => Promise<void>) | undefined;
 
   constructor(plan: Plan<Client>) {
     this.attempt = plan.attempt;
     this.#plan = plan;
+    if (plan.maxTransactionMs === null) return;
+    this.expiry = new Promise((_, reject) => {
+      this.#expire = reject;
+    });
+    this.expiry.catch(() => {});
   }
 
   /** Runs `work` and commits, or rolls back. */
   async run<T>(work: (transaction: this) => Promise<T>): Promise<T> {
+    let isCommitted = false;
     try {
       const result = await work(this);
       if (this.#loan !== null) await this.endHandler();
       clearTimeout(this.#limit);
       if (this.#connection !== null) await this.#commit(this.#connection);
+      isCommitted = true;
       return result;
     } catch (error) {
       if (this.#suspension !== null) await this.#suspension.end();
@@ -109,7 +121,13 @@ export class Transaction<Client> implements SessionHost {
       throw this.#rootCauseOf(error);
     } finally {
       this.#giveUpSlot();
+      if (this.#onEnd !== undefined) await this.#onEnd(isCommitted).catch(() => {});
     }
+  }
+
+  /** `listener` is awaited when the transaction is over and its connection is free. */
+  onEnd(listener: (isCommitted: boolean) => Promise<void>): void {
+    this.#onEnd = listener;
   }
 
   #giveUpSlot(): void {
@@ -157,10 +175,6 @@ export class Transaction<Client> implements SessionHost {
   }
 
   #startLimit(maxTransactionMs: number): void {
-    this.expiry ??= new Promise((_, reject) => {
-      this.#expire = reject;
-    });
-    this.expiry.catch(() => {});
     this.#limit = setTimeout(() => {
       const message = `the transaction took longer than maxTransactionMs (${maxTransactionMs}), and was rolled back. Give slow calls a timeout, or make them outside the transaction`;
       this.abandon(new StoreError(message, { code: 'TRANSACTION_TIMEOUT' }));
@@ -170,48 +184,58 @@ export class Transaction<Client> implements SessionHost {
 
   /** What the application's code uses, until `endHandler`. */
   get client(): Client {
-    if (this.#loan === null) {
-      const session = new HandlerSession(this);
-      this.#loan = { session, client: this.#opened().clientFor(session) };
+    if (this.#loan !== null) return this.#loan.client;
+    const { reopening } = this;
+    const level = this.#plan.isolationLevel ?? reopening?.defaultLevel;
+    const session = new HandlerSession(this, reopening && new ReadLog(level !== 'read committed'));
+    const isEarly = reopening !== null && this.#connection === null;
+    this.#loan = { session, client: (isEarly ? this.database.lastConnection! : this.#opened()).clientFor(session) };
+    if (isEarly) {
+      session.link.detach();
+      this.#suspension = this.#suspend();
     }
     return this.#loan.client;
   }
 
-  /** Whether the application has sent a statement or an event, or its client has ended. */
-  get isUsed(): boolean {
-    return this.#loan?.session.isUsed !== false;
-  }
-
-  /**
-   * Lets a transaction that is not {@link isUsed} do without its connection. The application's first statement, or `endHandler`, has
-   * `beginAgain` call `begin`. `maxTransactionMs` counts from then.
-   */
-  suspend(beginAgain: () => Promise<void>): Suspension {
-    const { session } = this.#loan!;
-    const { link } = session;
-    clearTimeout(this.#limit);
-    this.#suspension = new Suspension({
-      session,
-      leave: async () => {
-        const connection = this.#opened();
-        this.#connection = null;
-        link.detach();
-        await connection.rollback();
-        this.#giveUpSlot();
-      },
-      enter: async () => {
-        await beginAgain();
-        if (this.#loan !== null) this.#opened().clientFor(this.#loan.session);
-      },
-      fail: (fault) => {
-        this.#ended ??= fault;
-      },
-    });
+  /** For the external calls of the running handler. `maxTransactionMs` counts from its next statement. */
+  get suspension(): Suspension {
+    this.#suspension ??= this.#suspend();
     return this.#suspension;
   }
 
-  resume(): Promise<void> | undefined {
+  #suspend(): Suspension {
+    if (this.#loan === null) throw this.fault ?? transactionEnded(endedEarly);
+    const { session } = this.#loan;
+    const { begin, tables } = this.reopening!;
+    const leave = async (last: readonly Statement[]): Promise<readonly Row[]> => {
+      const connection = this.#opened();
+      clearTimeout(this.#limit);
+      this.#connection = null;
+      session.link.detach();
+      const role = this.#changes === null ? [] : restoreRole(this.#role, { ...this.#changes, mayOutlast: false });
+      const { results = [], error = null } =
+        last.length === 0 ? {} : await connection.send([...role, ...last], this.#plan.timeouts.timeoutMs);
+      await connection.rollback();
+      this.#giveUpSlot();
+      if (error !== null) throw explain(error);
+      return results.at(-1) ?? [];
+    };
+    const enter = async (): Promise<void> => {
+      await begin();
+      this.#opened().clientFor(session);
+    };
+    const fail = (fault: StoreError): void => {
+      this.#ended ??= fault;
+    };
+    return new Suspension({ session, tables, leave, enter, fail }, this.#connection !== null);
+  }
+
+  resume(): Promise<unknown> | undefined {
     return this.#suspension?.resume();
+  }
+
+  get isCallerInCall(): boolean {
+    return this.#suspension !== null && this.#loan !== null && Attempt.isInCallOf(this.#loan.session);
   }
 
   /** How long the application has left the transaction idle. */

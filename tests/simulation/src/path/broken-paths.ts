@@ -79,12 +79,12 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'a call gets a random key',
     finding: /^repeated charge/,
-    patches: [{ file: attemptCalls, find: 'this.#deps.keyOf(name)', replace: 'crypto.randomUUID()' }],
+    patches: [{ file: attemptCalls, find: '= this.#keyOf(name)', replace: '= crypto.randomUUID()' }],
   },
   {
     name: 'a call ignores its recorded result',
     finding: /^repeated call/,
-    patches: [{ file: attemptCalls, find: 'found.has(call.name)', replace: 'false' }],
+    patches: [{ file: attemptCalls, find: 'this.#history?.replay(call.name)', replace: 'null' }],
   },
   {
     name: 'a delay loses its whole seconds',

@@ -1,0 +1,70 @@
+import { randomUUID } from 'node:crypto';
+import { UnprocessableError } from '@sendonce/consumer';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf } from './provider-errors.ts';
+
+/** Other nested objects are left out: they hold requests, with their credentials. */
+interface RecordedError {
+  readonly class: string;
+  readonly fields: Readonly<Record<string, unknown>>;
+  readonly cause?: unknown;
+  readonly errors?: readonly unknown[] | undefined;
+}
+
+const maxDepth = 3;
+const maxMembers = 4;
+const maxFields = 32;
+const maxTextLength = 1_000;
+/** Also where they are inherited or not enumerable. */
+const usualFields = ['name', 'message', 'code', 'status', 'statusCode', 'retriable', 'retryAfterMs'];
+
+/** Other classes get an ID that only this process knows, since two libraries may use the same name. */
+const everywhere = Object.entries({ Error, TypeError, AggregateError, SendonceError, UnprocessableError });
+const classIds = new WeakMap<object, string>(everywhere.map(([id, { prototype }]) => [prototype, id]));
+const classes = new Map<string, WeakRef<object>>(everywhere.map(([id, { prototype }]) => [id, new WeakRef(prototype)]));
+
+/** A failure in a form that JSON can hold. */
+export function encodeError(error: unknown, depth = 0): unknown {
+  if (typeof error !== 'object' || error === null) return scalarOf(error);
+  const names = [...usualFields, ...Object.keys(error)].slice(0, maxFields);
+  const fields = Object.fromEntries(names.map((name) => [name, scalarOf(fieldOf(error, name))]));
+  const response = fieldOf(error, 'response');
+  if (response)
+    fields.response ??= {
+      status: scalarOf(fieldOf(response, 'status')),
+      statusCode: scalarOf(fieldOf(response, 'statusCode')),
+    };
+  const own: RecordedError = { class: classIdOf(Object.getPrototypeOf(error) ?? Error.prototype), fields };
+  if (depth === maxDepth) return own;
+  const inner = (each: unknown): unknown => encodeError(each, depth + 1);
+  const members = fieldOf(error, 'errors');
+  return {
+    ...own,
+    cause: inner(fieldOf(error, 'cause')),
+    errors: Array.isArray(members) ? members.slice(0, maxMembers).map(inner) : undefined,
+  };
+}
+
+export function decodeError(recorded: unknown): unknown {
+  if (typeof recorded !== 'object' || recorded === null) return recorded;
+  const { class: id, fields, cause, errors } = recorded as RecordedError;
+  const error = new Error(String(fields.message ?? ''), cause === undefined ? {} : { cause: decodeError(cause) });
+  // Defined, since the class may have getters of these names.
+  Object.defineProperties(
+    error,
+    Object.getOwnPropertyDescriptors({ ...fields, ...(errors && { errors: errors.map(decodeError) }) }),
+  );
+  return Object.setPrototypeOf(error, classes.get(id)?.deref() ?? Error.prototype);
+}
+
+function classIdOf(prototype: object): string {
+  const id = classIds.get(prototype) ?? randomUUID();
+  classIds.set(prototype, id);
+  classes.set(id, new WeakRef(prototype));
+  return id;
+}
+
+function scalarOf(value: unknown): unknown {
+  if (typeof value === 'string') return value.slice(0, maxTextLength);
+  return value === null || typeof value === 'boolean' || Number.isFinite(value) ? value : undefined;
+}

@@ -1,0 +1,28 @@
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+
+/** Releases recorded outcomes in the order in which they first arrived, so that a race between calls has the same winner in every run. */
+export class ReplayOrder {
+  readonly #waiting: { readonly step: number; resolve(): void }[] = [];
+  readonly #runtime: Runtime;
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+  }
+
+  turnOf(step: number): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#waiting.push({ step, resolve }) === 1) void this.#release();
+    });
+  }
+
+  async #release(): Promise<void> {
+    while (this.#waiting.length > 0) {
+      // The handler reacts to each outcome before the next is chosen.
+      await new Promise<void>((resolve) => this.#runtime.endOfTurn(resolve));
+      this.#waiting
+        .sort((a, b) => a.step - b.step)
+        .shift()!
+        .resolve();
+    }
+  }
+}

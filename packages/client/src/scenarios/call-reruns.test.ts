@@ -1,0 +1,220 @@
+/** What a handler that catches and branches gets when it runs again, and what is reported. */
+import { callSummaries } from '@sendonce/consumer-dedup/internal';
+import { describe, expect, it, vi } from 'vitest';
+import { UnprocessableError } from '../index.ts';
+import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
+
+const db = usePGlite();
+const table = 'sendonce.sendonce_dedup_v7_calls';
+const until = (check) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
+const keyed = (total = 20) => ({ ...order('a', total), idempotencyKey: 'placed-a' });
+const invoice = (client, id) => client.query('INSERT INTO invoices VALUES ($1)', [id]);
+const records = async () =>
+  callSummaries((await db.query(`TABLE ${table}`)).rows).map(({ name, outcome }) => `${name} ${outcome}`);
+const fail = (error) => () => Promise.reject(error);
+
+class Unavailable extends Error {
+  retriable = true;
+  status = 503;
+  request = { authorization: 'secret' };
+}
+
+async function serve(handle, options = {}, clientOptions = { postgres: db }) {
+  const service = await start(clientOptions);
+  const { sendonce, kafka, logs } = service;
+  const failures = [];
+  const hooks = { onEvent: (event) => event.type === 'message-failed' && failures.push(event) };
+  const limit = options.retryDelaysMs ? {} : { attempts: 2 };
+  await sendonce.consume({ ...billing, deadLetterTopic: 'billing.dlq', ...limit, hooks, handle, ...options });
+  return {
+    ...service,
+    failures,
+    deliver: (events = keyed()) => sendonce.publish(events).then(() => sendonce.idle()),
+    deadLetters: () => kafka.records('billing.dlq').map(({ headers }) => String(headers['parked-error'])),
+    reports: () => logs.filter(({ code }) => code === 'SENDONCE_CALL_UNSETTLED').map(({ message }) => message),
+  };
+}
+
+describe('a caught failure', () => {
+  const withFallback =
+    (first, isBroken) =>
+    async (_, { call, client }) => {
+      const provider = await call('first', first).catch((error) => {
+        if (!(error instanceof Unavailable && error.status === 503)) throw error;
+        return call('second', () => 'second');
+      });
+      if (isBroken()) throw new UnprocessableError('a bug');
+      await invoice(client, provider);
+    };
+
+  it('is replayed, with its class and without nested objects', async () => {
+    const first = vi.fn(() => 'first').mockRejectedValueOnce(new Unavailable());
+    const { deliver, reports } = await serve(withFallback(first, vi.fn().mockReturnValueOnce(true)));
+    await deliver();
+    expect(JSON.stringify((await db.query(`TABLE ${table}`)).rows)).not.toContain('secret');
+    await deliver();
+    expect([await idsIn(db, 'invoices'), first.mock.calls.length, await records(), reports()]).toEqual([
+      ['second'],
+      1,
+      [],
+      [],
+    ]);
+  });
+
+  it('is not tried again if another process fails to recognise it', async () => {
+    const first = vi.fn(() => 'first').mockRejectedValueOnce(new Unavailable());
+    const { deliver, deadLetters } = await serve(withFallback(first, vi.fn().mockReturnValueOnce(true)));
+    await deliver();
+    await db.query(`UPDATE ${table} SET result = replace(result, '"class":"', '"class":"other-')`);
+    await deliver();
+    expect(deadLetters()[1]).toContain('branch on its name, code or status');
+    expect(first).toHaveBeenCalledOnce();
+  });
+
+  it('is tried again once rethrown, and a compensation that is then skipped is reported', async () => {
+    const ship = vi.fn().mockRejectedValueOnce(new Unavailable());
+    const { deliver, reports } = await serve((_, { call }) =>
+      call('ship', ship).catch((cause) => call('refund', () => 1).then(fail(new Error('not shipped', { cause })))),
+    );
+    await deliver();
+    expect([ship.mock.calls.length, await records()]).toEqual([2, ['refund succeeded']]);
+    expect(reports()).toEqual([expect.stringMatching(/"placed-a".*without reaching the call "refund"/)]);
+  });
+
+  it('stays although rethrown while the fallback may have acted', async () => {
+    const first = vi.fn().mockRejectedValueOnce(new Unavailable());
+    const second = vi.fn().mockRejectedValueOnce(Object.assign(new Unavailable(), { code: 'ECONNRESET' }));
+    const { deliver, reports } = await serve((_, { call }) =>
+      call('first', first).catch((one) =>
+        call('second', second).catch((two) => Promise.reject(new AggregateError([one, two]))),
+      ),
+    );
+    await deliver();
+    expect([first.mock.calls.length, second.mock.calls.length, reports()]).toEqual([1, 2, []]);
+  });
+
+  it('is reported if it was a timeout', async () => {
+    const slow = ({ signal }) =>
+      new Promise((_, reject) => signal.addEventListener('abort', () => reject(new Error('no'))));
+    const countUnsettledCall = vi.fn();
+    const telemetry = { producerHooks: {}, consumerHooks: {}, dedupHooks: {}, outboxHooks: {}, countUnsettledCall };
+    const handle = (_, { call }) => call('charge', slow, { timeoutMs: 1 }).catch(() => {});
+    const { deliver, reports } = await serve(handle, {}, { postgres: db, telemetry });
+    await deliver();
+    expect([await records(), countUnsettledCall.mock.calls]).toEqual([['charge unknown'], [['billing']]]);
+    expect(reports()).toEqual([
+      expect.stringMatching(/"placed-a".*"charge" is unknown.*0f3dec2a-b703-86ec-8a06-a774fbf21b6c/),
+    ]);
+  });
+});
+
+describe('a record', () => {
+  const chargeAndFail = (_, { call }) => call('charge', () => 1).then(fail(new UnprocessableError('a bug')));
+
+  it.each([1, 10])(
+    'is reported by a new deployment that makes no call, with messagesPerTransaction %i',
+    async (messagesPerTransaction) => {
+      const old = await serve(chargeAndFail);
+      await old.deliver();
+      await old.sendonce.close();
+      const { deliver, reports } = await serve(
+        () => {},
+        { messagesPerTransaction },
+        { postgres: db, kafka: old.kafka },
+      );
+      await deliver([order('a'), keyed(), order('a')]);
+      expect([await records(), reports().length]).toEqual([['charge succeeded'], 1]);
+    },
+  );
+
+  it('of format 1 is used and removed', async () => {
+    const work = vi.fn();
+    const { deliver } = await serve(async (_, { call, client }) => invoice(client, await call('charge', work)));
+    await db.query(`INSERT INTO ${table} VALUES ('billing', 'orders//placed-a', 'charge', '"ch_1"', now())`);
+    await deliver();
+    expect([await idsIn(db, 'invoices'), work.mock.calls, await records()]).toEqual([['ch_1'], [], []]);
+  });
+
+  it('is not used for another payload, but for the same JSON in another order', async () => {
+    const { deliver, deadLetters } = await serve(chargeAndFail);
+    await deliver([keyed(2_000), keyed(20), { ...keyed(), value: { total: 2_000, id: 'a' } }]);
+    expect(deadLetters()).toEqual([/a bug/, /different payload/, /a bug/].map((text) => expect.stringMatching(text)));
+  });
+
+  it('of a refusal lets the corrected event through', async () => {
+    const charge = ({ total }) => (total > 0 ? total : Promise.reject(new UnprocessableError('invalid amount')));
+    const { deliver } = await serve(async ({ value }, { call, client }) =>
+      invoice(client, await call('charge', () => charge(value))),
+    );
+    await deliver([keyed(-20), keyed(20)]);
+    expect([await idsIn(db, 'invoices'), await records()]).toEqual([['20'], []]);
+  });
+
+  it('is kept for the delay of a retry topic as well', async () => {
+    const handle = (_, { call }) => call('charge', () => 1).then(fail(new Error('out of stock')));
+    const { sendonce, failures } = await serve(handle, { retryDelaysMs: [3 * 86_400_000] });
+    await sendonce.publish(keyed());
+    await until(() => expect(failures).toHaveLength(1));
+    expect((await db.query(`SELECT FROM ${table} WHERE recorded_at > now() + interval '71 hours'`)).rows).toHaveLength(
+      1,
+    );
+  });
+
+  it('has the getters and errors of its result', async () => {
+    class Payment {
+      get isApproved() {
+        return true;
+      }
+    }
+    const hidden = Object.defineProperties({}, { id: { value: 'req_1' }, raw: { value: { key: 'secret' } } });
+    const given = [new Payment(), new TypeError('Declined.'), { response: new Response('{}') }, hidden];
+    const seen = [];
+    const { deliver } = await serve(async (_, { call }) => seen.push(...(await call('charge', () => given))));
+    await deliver();
+    expect(seen).toEqual([
+      { isApproved: true },
+      { name: 'TypeError', message: 'Declined.' },
+      { response: expect.objectContaining({ ok: true, status: 200 }) },
+      { id: 'req_1' },
+    ]);
+  });
+});
+
+it('one consumer runs one of the copies that arrive together', async () => {
+  const handle = vi.fn((_, { call }) => call('mail', () => 1));
+  const { deliver } = await serve(handle, { concurrency: 4 });
+  await deliver(
+    Array.from({ length: 12 }, (_, index) => ({ topic: 'orders', value: 1, idempotencyKey: `mail-${index >> 2}` })),
+  );
+  expect(handle).toHaveBeenCalledTimes(3);
+});
+
+describe('waiting', () => {
+  it('finds retriable and retryAfterMs in causes and aggregates, and reports that error', async () => {
+    const limited = Object.assign(new Unavailable('429'), { retryAfterMs: 60_000 });
+    const error = new Error('failed', { cause: new AggregateError([new Error('other'), limited]) });
+    const { sendonce, failures } = await serve((_, { call }) => Promise.any([call('charge', fail(error))]));
+    await sendonce.publish(keyed());
+    await until(() => expect(failures).toHaveLength(1));
+    expect(failures[0].error).toMatchObject({ code: 'CALL_WAITING', cause: limited });
+    expect(failures[0].retryInMs).toBeGreaterThanOrEqual(60_000);
+  });
+
+  it.each([
+    ['Postgres', { postgres: db }],
+    ['no database', {}],
+  ])('ends after maxWaitMs, with %s', async (_, clientOptions) => {
+    const handle = (_, { call }) => call('charge', fail(new Unavailable('down')), { maxWaitMs: 200 });
+    const { deliver, deadLetters } = await serve(handle, {}, clientOptions);
+    await deliver();
+    expect(deadLetters()).toEqual([expect.stringContaining('down')]);
+  });
+
+  it('does not hide a permanent error that comes after the timeout', async () => {
+    const closed = Object.assign(new Error('The account is closed.'), { retriable: false });
+    const late = ({ signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(closed)));
+    const { deliver, deadLetters } = await serve((_, { call }) => call('payout', late, { timeoutMs: 1 }));
+    await deliver();
+    expect(deadLetters()).toEqual([expect.stringContaining(closed.message)]);
+  });
+});

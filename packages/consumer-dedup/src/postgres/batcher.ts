@@ -1,0 +1,52 @@
+import { afterMicrotasks, outsideCallers } from '@sendonce/kafka-protocol/common';
+
+const maxItems = 128;
+
+interface Waiting<Item, Result> {
+  readonly item: Item;
+  resolve(result: Result): void;
+  reject(error: unknown): void;
+}
+
+/** Sends one request at a time, for all items that have arrived since the last. A lone item waits for no other. */
+export class Batcher<Item, Result> {
+  readonly #send: (items: readonly Item[]) => Promise<readonly Result[]>;
+  readonly #mayBeOfOneItem: (error: unknown) => boolean;
+  readonly #waiting: Waiting<Item, Result>[] = [];
+  #isSending = false;
+
+  /** After an error that `mayBeOfOneItem`, each item is sent alone. */
+  constructor(
+    send: (items: readonly Item[]) => Promise<readonly Result[]>,
+    mayBeOfOneItem: (error: unknown) => boolean,
+  ) {
+    this.#send = send;
+    this.#mayBeOfOneItem = mayBeOfOneItem;
+  }
+
+  add(item: Item): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.#waiting.push({ item, resolve, reject });
+      if (!this.#isSending) void outsideCallers(() => this.#drain());
+    });
+  }
+
+  async #drain(): Promise<void> {
+    this.#isSending = true;
+    while (this.#waiting.length > 0) {
+      await new Promise<void>(afterMicrotasks);
+      await this.#settle(this.#waiting.splice(0, maxItems));
+    }
+    this.#isSending = false;
+  }
+
+  async #settle(batch: readonly Waiting<Item, Result>[]): Promise<void> {
+    try {
+      const results = await this.#send(batch.map(({ item }) => item));
+      for (const [index, { resolve }] of batch.entries()) resolve(results[index]!);
+    } catch (error) {
+      if (batch.length > 1 && this.#mayBeOfOneItem(error)) for (const each of batch) await this.#settle([each]);
+      else for (const { reject } of batch) reject(error);
+    }
+  }
+}

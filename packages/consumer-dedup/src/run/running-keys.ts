@@ -1,0 +1,23 @@
+import { withTimeout } from '@sendonce/postgres';
+import { InProgressError } from '../model/errors.ts';
+
+/** Keeps a consumer from running two copies of an event at once. The database cannot, since no key is claimed during a call. */
+export class RunningKeys {
+  readonly #running = new Map<string, Promise<unknown>>();
+
+  async run<T>(key: Buffer, waitMs: number, work: () => Promise<T>): Promise<T> {
+    const name = key.toString('latin1');
+    while (this.#running.has(name)) {
+      await withTimeout(Promise.allSettled([this.#running.get(name)]), waitMs, 'another copy').catch(() => {
+        throw new InProgressError('another copy of the event is being processed');
+      });
+    }
+    const running = work();
+    this.#running.set(name, running);
+    try {
+      return await running;
+    } finally {
+      this.#running.delete(name);
+    }
+  }
+}
