@@ -14,7 +14,10 @@ import type { Position } from './leader-epochs.ts';
 // partitions' commits alone do not show that a partition was added later.
 
 /** A group's committed offset for a partition. */
-export interface GroupOffset extends TopicPartition, Position, CommitMetadata {}
+export interface GroupOffset extends TopicPartition, Position, CommitMetadata {
+  /** Undecoded. */
+  readonly metadata?: string | null;
+}
 
 const requestTimeoutMs = 30_000;
 
@@ -72,6 +75,7 @@ export async function committedOffsets(
         ...partition,
         offset: Number(committedOffset),
         leaderEpoch: committedLeaderEpoch,
+        metadata,
         ...decodeMetadata(metadata),
       });
     }

@@ -1,0 +1,110 @@
+import { Coordinator } from '../../group/coordinator.ts';
+import type { GroupMetadata } from '../../model/handler.ts';
+import type { MovedRecord } from '../../model/moved-record.ts';
+import { causesOf, fieldOf, messageOf } from '../../model/thrown.ts';
+import { encodeMetadata } from '../../partition/commit-metadata.ts';
+import { committedOffsets } from '../../partition/start-offsets.ts';
+import { Condition } from '../../time/condition.ts';
+import { notRead } from '../fetch-page.ts';
+import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
+import { Resolutions, resolutionsTopicOf } from './resolutions.ts';
+
+/** Ends the metadata of an offset before which dead letters may be open. */
+export const recordedMark = '; sendonce resolutions';
+const longestPauseMs = 512;
+
+export const isForbidden = (thrown: unknown): boolean =>
+  [thrown, ...causesOf(thrown)].some((error) => messageOf(error).includes('TOPIC_AUTHORIZATION_FAILED'));
+
+/** Reads a dead-letter topic, its resolutions topic, and the offsets of its replay group. */
+export class DeadLetterTopic {
+  readonly letters: TopicReader;
+  readonly log: TopicReader;
+  readonly #access: KafkaAccess;
+  readonly #groupId: string;
+  readonly #coordinator: Coordinator;
+  #resolutions: Resolutions | undefined;
+  #logReadTo = 0;
+  #hasLog = false;
+  #isMarked = false;
+
+  constructor(access: KafkaAccess, topic: string, groupId = `${topic}.return`) {
+    this.letters = new TopicReader(access, topic);
+    this.log = new TopicReader(access, resolutionsTopicOf(topic));
+    this.#access = access;
+    this.#groupId = groupId;
+    this.#coordinator = new Coordinator(access.transport, groupId, access.runtime);
+  }
+
+  /** Whether the resolutions topic could be read. */
+  get hasLog(): boolean {
+    return this.#hasLog;
+  }
+
+  /** Whether dead letters before the group's offsets may be open. */
+  get isMarked(): boolean {
+    return this.#isMarked;
+  }
+
+  /** Why open dead letters may be taken for resolved; `null` if none is. */
+  get gap(): string | null {
+    if (this.#hasLog || !this.#isMarked) return null;
+    return `Topic "${this.log.topic}" was deleted, or this user needs READ on it. Without it, dead letters before the last resolved one are left out.`;
+  }
+
+  /** For a commit without membership: joining a new group takes three seconds. */
+  get group(): GroupMetadata {
+    const topicTag = this.letters.cluster.incarnationOf(this.letters.topic)?.tag ?? null;
+    const offsetMetadata = encodeMetadata({ reading: null, initialCount: null, topicTag }) + recordedMark;
+    return { groupId: this.#groupId, memberId: '', generationId: -1, groupInstanceId: null, offsetMetadata };
+  }
+
+  /**
+   * Reads what is new. Returns the same object each time, until the topic is recreated. With `isStable`, it waits for open transactions.
+   * @throws {SendonceError} `TOPIC_UNKNOWN`
+   */
+  async resolutions({ isStable = false } = {}): Promise<Resolutions> {
+    const { cluster, topic } = this.letters;
+    const partitions = await this.letters.ranges();
+    const topicId = cluster.topicIdOf(topic);
+    if (this.#resolutions === undefined || this.#resolutions.topicId !== topicId) {
+      this.#resolutions = new Resolutions(topic, topicId, this.#groupId);
+      this.#logReadTo = 0;
+    }
+    const resolutions = this.#resolutions;
+    // In this order, no offset is newer than its record, and no record newer than the end offsets.
+    const lookup = { coordinator: this.#coordinator, groupId: this.#groupId, cluster };
+    const offsets = [
+      ...(await this.letters.retried(() => committedOffsets(lookup, partitions, { isStable: false }))).values(),
+    ];
+    this.#isMarked = offsets.some(({ metadata }) => metadata?.endsWith(recordedMark));
+    this.#hasLog = await this.#readLog(resolutions, isStable);
+    resolutions.update(await this.letters.ranges(), new Map(offsets.map((each) => [each.partition, each.offset])));
+    return resolutions;
+  }
+
+  /** Whether this record, of an open transaction, directly follows what was read. If not, another run may have resolved the same. */
+  async isNext({ value }: MovedRecord): Promise<boolean> {
+    const rest = { topic: this.log.topic, partition: 0, from: this.#logReadTo, to: Number.POSITIVE_INFINITY };
+    for await (const [first] of this.log.pages([rest], { readsUncommitted: true }))
+      if (first !== undefined) return first.value?.equals(value!) === true;
+    return false;
+  }
+
+  async #readLog(resolutions: Resolutions, isStable: boolean): Promise<boolean> {
+    try {
+      const range = (await this.log.ranges(isStable ? 'read_uncommitted' : 'read_committed'))[0]!;
+      for (let pauseMs = 2; isStable && (await this.log.ranges())[0]!.to < range.to; pauseMs *= 2) {
+        if (pauseMs > longestPauseMs) this.#access.onRetry?.(notRead(range, 'another run has an open transaction'));
+        await new Condition(this.#access.runtime).wait(Math.min(pauseMs, longestPauseMs));
+      }
+      for await (const page of this.log.pages([{ ...range, from: Math.max(range.from, this.#logReadTo) }]))
+        for (const record of page) resolutions.read(record);
+      this.#logReadTo = range.to;
+      return true;
+    } catch (error) {
+      if (fieldOf(error, 'code') === 'TOPIC_UNKNOWN' || isForbidden(error)) return false;
+      throw error;
+    }
+  }
+}

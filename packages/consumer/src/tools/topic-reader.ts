@@ -1,0 +1,91 @@
+import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { ClusterView } from '../cluster/cluster-view.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { nameOf } from '../model/topic-partition.ts';
+import { type LogLookup, offsetsAt } from '../partition/start-offsets.ts';
+import { Condition } from '../time/condition.ts';
+import { fetchPage, notRead, type OffsetRange, type Page, type PageRequest } from './fetch-page.ts';
+
+/** How a tool reaches Kafka. */
+export interface KafkaAccess {
+  /** Connected. */
+  readonly transport: ProtocolTransport;
+  readonly runtime: Runtime;
+  /** Called for each retriable error. Requests are retried until it throws, or `signal` aborts. */
+  readonly onRetry?: ((error: unknown) => void) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+const retryAfterMs = 250;
+
+/** Reads a topic. It joins no group and commits nothing, so it needs no more than the right to read. */
+export class TopicReader {
+  readonly topic: string;
+  readonly cluster: ClusterView;
+  readonly #access: KafkaAccess;
+
+  constructor(access: KafkaAccess, topic: string) {
+    this.topic = topic;
+    this.cluster = new ClusterView(access.transport, [topic]);
+    this.#access = access;
+  }
+
+  async retried<T>(request: (isRetry: boolean) => Promise<T>): Promise<T> {
+    const { signal, onRetry, runtime } = this.#access;
+    for (let isRetry = false; ; isRetry = true) {
+      signal?.throwIfAborted();
+      try {
+        return await request(isRetry);
+      } catch (error) {
+        if (!(error instanceof SendonceError && error.retriable)) throw error;
+        onRetry?.(error);
+        await new Condition(runtime).wait(retryAfterMs);
+      }
+    }
+  }
+
+  /**
+   * What each partition holds now, by its number.
+   * @throws {SendonceError} `TOPIC_UNKNOWN` if the topic does not exist or may not be described.
+   */
+  ranges(isolation: LogLookup['isolation'] = 'read_committed'): Promise<OffsetRange[]> {
+    const { cluster, topic } = this;
+    return this.retried(async () => {
+      await cluster.countPartitions([topic]);
+      const fault = cluster.faultOf(topic);
+      if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN' });
+      const partitions = cluster.partitionsOf(topic);
+      const lookup = { transport: this.#access.transport, cluster, isolation };
+      const starts = await offsetsAt(lookup, partitions, 'earliest');
+      const ends = await offsetsAt(lookup, partitions, 'latest');
+      return partitions.map((partition) => {
+        const [from, to] = [starts.get(nameOf(partition)), ends.get(nameOf(partition))];
+        if (from === undefined || to === undefined) throw notRead(partition, 'its leader returned no offsets');
+        return { ...partition, from, to };
+      });
+    });
+  }
+
+  /** Yields the messages of ranges, a fetch at a time. */
+  async *pages(ranges: readonly OffsetRange[], request: PageRequest = {}): AsyncGenerator<ConsumerMessage[]> {
+    for (const range of ranges)
+      for (let from = range.from; from < range.to; ) {
+        const { messages, next } = await this.retried((isRetry) => this.#fetch({ ...range, from }, request, isRetry));
+        from = next;
+        yield messages;
+      }
+  }
+
+  async #fetch(range: OffsetRange, request: PageRequest, isRetry: boolean): Promise<Page> {
+    if (isRetry) {
+      // Retention or a truncation may have removed records meanwhile.
+      const now = (await this.ranges('read_uncommitted'))[range.partition];
+      if (now === undefined || now.to <= range.from) return { messages: [], next: range.to };
+      if (now.from > range.from) return { messages: [], next: now.from };
+    }
+    const page = await fetchPage(this.#access.transport, this.cluster.leaderOf(range), range, request);
+    if (page === null) throw notRead(range, 'the broker returned OFFSET_OUT_OF_RANGE');
+    return page;
+  }
+}
