@@ -6,7 +6,7 @@ import { guardCluster } from '@sendonce/outbox/internal';
 import type { Client } from './client.ts';
 import { holdMessagesWhileRefused } from './consuming/hold-messages.ts';
 import { openDatabases } from './database/open.ts';
-import type { Postgres } from './database/postgres.ts';
+import type { DataSource, Postgres } from './database/postgres.ts';
 import { startProducer } from './kafka/producer.ts';
 import type { SqlClient } from './model/context.ts';
 import { logTo } from './model/log.ts';
@@ -16,11 +16,13 @@ import { type ClientOptions, resolveOptions, type Settings } from './settings/op
 /** The type of `client` in a transaction of this database. */
 export type SqlClientOf<Database> = [Database] extends [undefined]
   ? never
-  : [Database] extends [PostgresPool]
-    ? ClientOf<Database>
-    : [Database] extends [PGliteDatabaseLike<infer Transaction>]
-      ? Transaction
-      : SqlClient;
+  : [Database] extends [DataSource]
+    ? SqlClient
+    : [Database] extends [PostgresPool]
+      ? ClientOf<Database>
+      : [Database] extends [PGliteDatabaseLike<infer Transaction>]
+        ? Transaction
+        : SqlClient;
 
 /** Where a client with these options keeps its keys. */
 export type KeyStoreOf<Database, Redis> = Redis extends undefined
@@ -35,7 +37,7 @@ export type KeyStoreOf<Database, Redis> = Redis extends undefined
  * @throws {SendonceError} `CLUSTER_MISMATCH` if a running client of the same outbox uses another Kafka cluster.
  */
 export async function createClient<
-  Database extends Postgres | undefined = undefined,
+  Database extends Postgres | DataSource | undefined = undefined,
   Redis extends RedisClient | undefined = undefined,
 >(
   options: ClientOptions<Database, Redis> = {},

@@ -3,6 +3,7 @@
 export { type Consumer, type ConsumerMessage, UnprocessableError } from '@sendonce/consumer';
 export { prismaPool, transactionPool, typeormManager, withPrisma } from '@sendonce/consumer-dedup/postgres';
 export { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
+export { joined, outside } from '@sendonce/postgres';
 export type { Client, ClientCloseOptions, IdleOptions } from './client.ts';
 export type { ConsumeOptions } from './consuming/options.ts';
 export { createClient, type KeyStoreOf, type SqlClientOf } from './create-client.ts';
@@ -23,6 +24,7 @@ export type {
   TransactionContext,
 } from './model/context.ts';
 export type { OutgoingEvent, OutgoingEvents } from './model/event.ts';
+export { currentContext } from './publishing/current-context.ts';
 export type { ClientOptions, ClientTelemetry, TransportSource } from './settings/options.ts';
 export { defineTopic } from './typed-topics/define-topic.ts';
 export type {

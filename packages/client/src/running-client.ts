@@ -4,6 +4,7 @@ import { callback, duration, readOptions } from '@sendonce/kafka-protocol/option
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { OutboxRelay } from '@sendonce/outbox';
 import type { ClusterGuard } from '@sendonce/outbox/internal';
+import { beforePoolEnds } from '@sendonce/postgres';
 import type { Producer } from '@sendonce/producer-core';
 import type { Client, ClientCloseOptions, IdleOptions } from './client.ts';
 import { type ConsumeParts, consumingGuarantees, type RunningConsumer, startConsumer } from './consuming/consume.ts';
@@ -17,6 +18,7 @@ import { ensureTopics, readTopics, type Topics } from './kafka/topics.ts';
 import type { Cancel, KeyStore, Publish } from './model/context.ts';
 import type { Log } from './model/log.ts';
 import { TimeLimit } from './model/time.ts';
+import { Findings } from './publishing/findings.ts';
 import { Publisher } from './publishing/publisher.ts';
 import type { Settings } from './settings/options.ts';
 
@@ -31,6 +33,7 @@ interface Dependencies extends Databases {
 /** Shares of the close timeout. The producer gets the rest. */
 const drainShare = 0.6;
 const relayShare = 0.85;
+const handOverMs = 5_000;
 
 export class RunningClient implements Client {
   readonly producer: Client['producer'];
@@ -39,6 +42,8 @@ export class RunningClient implements Client {
   readonly #deps: Dependencies;
   readonly #keyStore: KeyStore;
   readonly #publisher: Publisher;
+  readonly #findings: Findings;
+  readonly #stopWatchingPool: (() => void) | undefined;
   readonly #consumers: RunningConsumer[] = [];
   readonly #retryTopicReaders = new RetryTopicReaders();
   /** Ends when the topics that are waiting for Kafka to return have been created. */
@@ -58,7 +63,9 @@ export class RunningClient implements Client {
     this.outbox = postgres?.outbox ?? null;
     this.relay = relay;
     this.#keyStore = redisProbe !== null ? 'redis' : postgres !== null ? 'postgres' : 'none';
-    this.#publisher = new Publisher(producer, postgres, settings.producer?.idempotencyKey);
+    this.#findings = new Findings(log);
+    this.#stopWatchingPool = settings.postgres && beforePoolEnds(settings.postgres, () => this.#handOver());
+    this.#publisher = new Publisher(producer, postgres, settings.producer?.idempotencyKey, this.#findings);
     const publishing =
       postgres === null
         ? 'Events go directly to Kafka, independently of any database transaction.'
@@ -181,7 +188,15 @@ export class RunningClient implements Client {
       end.wait(Promise.resolve(this.#deps.guard?.close())),
       this.producer.close({ timeoutMs: end.leftMs }),
     ]);
+    this.#stopWatchingPool?.();
     this.#state = 'closed';
+  }
+
+  /** A framework may end the pool before it closes the client. Other instances would then have to wait for the relay's lease to expire. */
+  async #handOver(): Promise<void> {
+    const limit = new TimeLimit(handOverMs);
+    await limit.wait(Promise.resolve(this.relay?.close({ timeoutMs: handOverMs * relayShare })));
+    await limit.wait(Promise.resolve(this.#deps.guard?.close()));
   }
 
   async #whileOpen<T>(call: () => Promise<T>): Promise<T> {

@@ -3,6 +3,7 @@
  * What they export from it keeps their promise.
  */
 
+export { reportEscape } from './escape/statements.ts';
 export { ArrayParameter, columnsOf } from './model/array-parameter.ts';
 export type { CallRecord, CallRecords, CallState, FoundCalls } from './model/call-records.ts';
 export { explain, missingPrivilege } from './model/classification.ts';
@@ -24,21 +25,22 @@ export { type ForeignQuery, noTransactionError, type OutboxClient, queryOf } fro
 export {
   type CompatiblePool,
   type HandlerClient,
-  type PrismaTransactions,
-  prismaPool,
   type TransactionPool,
-  type TypeormDataSource,
   transactionPool,
-  typeormManager,
-  withPrisma,
 } from './orm/handler-pools.ts';
+export { joined, outside } from './orm/joined.ts';
+export { type PrismaTransactions, prismaPool, withPrisma } from './orm/prisma.ts';
+export { type TypeormDataSource, typeormManager } from './orm/typeorm.ts';
 export type { PostgresClient } from './pg/pg-connection.ts';
 export { type ClientOf, PgDatabase, type PostgresPool } from './pg/pg-database.ts';
+export { poolBehind } from './pg/pool-view.ts';
+export { beforePoolEnds, observePool } from './pg/pool-watch.ts';
 export { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from './pglite/pglite-database.ts';
+export { observePGlite } from './pglite/pglite-watch.ts';
 export { columnNames, relation, schemaOid } from './schema/catalog.ts';
 export { createSchema, ownRefusal, pinned, type Setup, versionsColumns } from './schema/migration.ts';
 export { bare, isIdentifier, parseTable, safeSearchPath, unqualified, unquoted } from './schema/names.ts';
-export { Attempt, type Claim } from './session/attempt.ts';
+export { Attempt, type Claim, type Finding } from './session/attempt.ts';
 export type { SqlDatabase } from './session/connection.ts';
 export { intercept, type SessionHost, type SessionUse, sessionOf } from './session/handler-session.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';

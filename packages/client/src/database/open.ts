@@ -3,7 +3,7 @@ import { pgliteStore, postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { type RedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { createOutbox, type Outbox, type OutboxOptions } from '@sendonce/outbox';
-import type { Transactions } from '@sendonce/postgres';
+import { observePGlite, observePool, type Transactions } from '@sendonce/postgres';
 import { mergedOutboxHooks } from '../model/hooks.ts';
 import type { Log } from '../model/log.ts';
 import { isPool, type Postgres } from './postgres.ts';
@@ -46,6 +46,8 @@ export async function openDatabases(
   const redisProbe = redis ? new Probe('Redis', async () => redis.call('PING')) : null;
   if (postgres === undefined) return { postgres: null, redisProbe, store: inRedis ?? null };
 
+  if (isPool(postgres)) observePool(postgres);
+  else observePGlite(postgres as object);
   const tables = await locateTables(postgres, schema);
   const unused = [
     outboxOptions?.table === undefined && tables.inBothSchemas.outbox && 'sendonce_outbox',

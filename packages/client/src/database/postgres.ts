@@ -2,13 +2,19 @@ import type { PGliteDatabaseLike, PGliteTransaction, PostgresPool } from '@sendo
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { FieldReader } from '@sendonce/kafka-protocol/option-reader';
 import type { OutboxPGlite, OutboxPool } from '@sendonce/outbox';
-import { PGliteDatabase, PgDatabase } from '@sendonce/postgres';
+import { PGliteDatabase, PgDatabase, poolBehind } from '@sendonce/postgres';
 
 type Pool = PostgresPool & OutboxPool;
 type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & { query(sql: string): Promise<unknown> };
 
 /** A `pg` pool or a PGlite database. */
 export type Postgres = Pool | PGlite;
+
+/** A TypeORM `DataSource`, whose pool the client uses. */
+export interface DataSource {
+  readonly isInitialized: boolean;
+  readonly driver: object;
+}
 
 export function isPool(postgres: Postgres): postgres is Pool {
   return 'connect' in postgres;
@@ -17,14 +23,22 @@ export function isPool(postgres: Postgres): postgres is Pool {
 export const readPostgres: FieldReader<Postgres> = (given, field) => {
   const has = (...methods: readonly string[]): boolean =>
     methods.every((method) => typeof (given as Record<string, unknown> | null)?.[method] === 'function');
+  if (has('createQueryRunner')) return readPostgres(poolOf(given as DataSource, field), field);
   // A single pg Client has escapeLiteral; the relay's statements would run inside the application's transactions.
-  if ((has('connect', 'query') && !has('escapeLiteral')) || has('exec', 'transaction')) return given as Postgres;
+  if ((has('connect', 'query') && !has('escapeLiteral')) || has('exec', 'transaction'))
+    return poolBehind(given as Postgres);
   // The value is not echoed: it may be a URL with a password.
   throw new ConfigError(
-    `${field} must be pg's Pool, such as new Pool({ connectionString }), or a PGlite database. A URL, a single Client or an ORM will not do.`,
+    `${field} must be pg's Pool, such as new Pool({ connectionString }), a TypeORM DataSource or a PGlite database. A URL, a single Client or another ORM will not do.`,
     [field],
   );
 };
+
+function poolOf({ driver }: DataSource, field: string): unknown {
+  const { master } = driver as { readonly master?: unknown };
+  if (master !== undefined) return master;
+  throw new ConfigError(`${field} needs a DataSource of the type 'postgres'. Await its initialize() first.`, [field]);
+}
 
 /** The first row of a query whose columns are text. */
 export async function selectRow(

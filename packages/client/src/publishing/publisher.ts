@@ -9,6 +9,7 @@ import type { OpenPostgres } from '../database/open.ts';
 import type { Cancel, CancelOptions, Publish, PublishOptions, TransactionContext } from '../model/context.ts';
 import { type OutgoingEvents, recordsOf } from '../model/event.ts';
 import { isValidating, validated } from '../model/validating.ts';
+import type { Findings } from './findings.ts';
 import { watched } from './watched.ts';
 
 /** Sends events through the outbox or, without Postgres, directly. */
@@ -16,8 +17,15 @@ export class Publisher {
   readonly #producer: Producer;
   readonly #postgres: OpenPostgres | null;
   readonly #readKey: IdempotencyKeyReader | undefined;
+  readonly #findings: Findings;
 
-  constructor(producer: Producer, postgres: OpenPostgres | null, readKey: IdempotencyKeyReader | undefined) {
+  constructor(
+    producer: Producer,
+    postgres: OpenPostgres | null,
+    readKey: IdempotencyKeyReader | undefined,
+    findings: Findings,
+  ) {
+    this.#findings = findings;
     this.#producer = producer;
     this.#postgres = postgres;
     this.#readKey = readKey;
@@ -36,9 +44,9 @@ export class Publisher {
   async transaction<T>(work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#postgres === null) throw needsPostgres('transaction');
     const outer = this.#attempt;
-    if (outer?.isRunning && outer.session !== null) {
+    if (outer?.isRunning && outer.session !== null && Attempt.scope().side === 'inside') {
       throw new SendonceError(
-        "A handler or transaction is running, and this call would commit even if that rolls back. Use the client and publish that it was given, not the sendonce client's own transaction or publish. The same holds for cancel.",
+        "A handler or transaction is running, and this call would commit even if that rolls back. Use the client and publish that it was given, which currentContext() also has, not the sendonce client's own transaction or publish. The same holds for cancel.",
         { code: 'NESTED_TRANSACTION' },
       );
     }
@@ -114,6 +122,7 @@ export class Publisher {
     const cancel: Cancel = (idempotencyKey, options) => watch(this.cancel(idempotencyKey, options, client));
     const own = { ...context, publish, cancel };
     attempt.owner = this;
+    attempt.report = this.#findings.report;
     attempt.context = own;
     try {
       const result = await work(own);

@@ -20,7 +20,7 @@ import type { OutboxHooks, OutboxOptions, RelayOptions } from '@sendonce/outbox'
 import type { ProducerHooks, ProducerOptions } from '@sendonce/producer-core';
 import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
-import { type Postgres, readPostgres } from '../database/postgres.ts';
+import { type DataSource, type Postgres, readPostgres } from '../database/postgres.ts';
 import { readSchema } from '../database/tables.ts';
 import type { CallTelemetry } from '../model/call.ts';
 
@@ -39,7 +39,7 @@ export interface ClientTelemetry extends CallTelemetry {
 }
 
 export interface ClientOptions<
-  Database extends Postgres | undefined = Postgres | undefined,
+  Database extends Postgres | DataSource | undefined = Postgres | undefined,
   Redis extends RedisClient | undefined = RedisClient | undefined,
 > {
   /**
@@ -52,7 +52,7 @@ export interface ClientOptions<
     | TransportSource
     | undefined;
   /**
-   * A `pg` pool or a PGlite database, for the outbox and the deduplication keys. The client does not close it.
+   * A `pg` pool, a TypeORM `DataSource` or a PGlite database, for the outbox and the deduplication keys. The client does not close it.
    * @defaultValue none: events go directly to Kafka
    */
   readonly postgres?: Database;
@@ -157,7 +157,7 @@ const readKafka: FieldReader<TransportSource> = (given = {}, field) => {
 };
 
 /** @throws {ConfigError} naming the invalid option. */
-export function resolveOptions(options: ClientOptions): Settings {
+export function resolveOptions(options: ClientOptions<Postgres | DataSource | undefined>): Settings {
   // Otherwise the service would start, and fail later with a TypeError.
   if (typeof Promise.withResolvers !== 'function')
     throw new ConfigError(`sendonce needs Node 22.12 or newer, and this is ${process.version}. Upgrade Node.`, []);

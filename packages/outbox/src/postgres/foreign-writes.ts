@@ -8,6 +8,7 @@ import {
   noTransactionError,
   type OutboxClient,
   queryOf,
+  reportEscape,
   type SessionUse,
 } from '@sendonce/postgres';
 import { notMigratedError, unconfirmedError } from '../model/errors.ts';
@@ -63,6 +64,7 @@ export class ForeignWrites {
       },
     );
     if (own !== undefined) return own;
+    reportEscape('cancel with another transaction');
     await earlier;
     const sql = cancelSql(this.#names, digest, values, hasMark);
     return untilSettled(() => query(sql, values));
@@ -120,6 +122,7 @@ export class ForeignWrites {
     if (deferred !== undefined) return deferred;
     rows ??= rowsFor(null);
     if (rows.length === 0) return;
+    reportEscape('publish with another transaction');
     if (added === '0') {
       await earlier;
       added = await insertIf(hasMark);

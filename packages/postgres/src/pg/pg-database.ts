@@ -2,9 +2,11 @@ import { EventEmitter } from 'node:events';
 import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { type Results, resultsOf } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
+import { Attempt } from '../session/attempt.ts';
 import type { SqlDatabase } from '../session/connection.ts';
 import { type Checkouts, PgConnection, type PostgresClient } from './pg-connection.ts';
 import { PoolLimiter } from './pool-limiter.ts';
+import { poolBehind } from './pool-view.ts';
 import { watchPool } from './pool-watch.ts';
 
 /** The part of `pg`'s `Pool` that is used. */
@@ -49,7 +51,8 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   /** Attempts to connect that have timed out, but not ended. */
   readonly #lateConnects = new Set<Promise<unknown>>();
 
-  static of<Client extends PostgresClient>(pool: PostgresPool<Client>): PgDatabase<Client> {
+  static of<Client extends PostgresClient>(given: PostgresPool<Client>): PgDatabase<Client> {
+    const pool = poolBehind(given);
     if (!databases.has(pool)) databases.set(pool, new PgDatabase(pool));
     return databases.get(pool) as PgDatabase<Client>;
   }
@@ -66,7 +69,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   }
 
   async connect(timeoutMs: number): Promise<PgConnection<Client>> {
-    const connecting = this.#pool.connect();
+    const connecting = Attempt.own(() => this.#pool.connect());
     try {
       this.lastConnection = new PgConnection(
         await withTimeout(connecting, timeoutMs, 'a connection from the pool'),
@@ -110,7 +113,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
 
   /** An application's wrapper may have its logic in `query`. Only the pool behind it can end the connection. */
   async #throughWrapper(text: string, timeoutMs: number): Promise<Results> {
-    const querying = this.#pool.query!({ text, query_timeout: timeoutMs });
+    const querying = Attempt.own(() => this.#pool.query!({ text, query_timeout: timeoutMs }));
     try {
       const response = await withTimeout(querying, timeoutMs + wrapperMarginMs, 'a statement');
       return ([response].flat() as { rows: Results[number] }[]).map(({ rows }) => rows);

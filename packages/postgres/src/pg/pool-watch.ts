@@ -1,43 +1,76 @@
+import { type Interceptor, interceptMethods } from '../escape/intercept-methods.ts';
+import { reportingWrite } from '../escape/statements.ts';
 import { Attempt } from '../session/attempt.ts';
+import { type CheckedOut, watchCheckout } from './checkout-watch.ts';
 
 /** Returns the error with which the call fails instead of running, or `null`. */
 type OnUse = () => Error | null;
-type Methods = Readonly<Record<string, unknown>>;
 
-const watched = new WeakSet<object>();
+const lastUses = new WeakMap<object, Set<() => Promise<unknown>>>();
 
 /**
  * Runs `work`, and calls `onUse` before each `connect` or `query` that its attempt makes on the pool, also through an ORM. Calls from other async
  * contexts are not affected. The pool's `acquire` event would not do: it fires in the context of whoever freed the connection.
  */
 export function watchPool<T>(pool: object, onUse: OnUse, work: () => T): T {
-  if (!watched.has(pool)) intercept(pool);
-  watched.add(pool);
+  observePool(pool);
   const attempt = Attempt.current();
   if (attempt !== null) attempt.onPoolUse = (used) => (used === pool ? onUse() : null);
   return work();
 }
 
-/** Inherited methods are overridden in a prototype in between, since a `connect` of the pool's own marks an application that follows checkouts. */
-function intercept(pool: object): void {
-  const inherited: Methods = Object.getPrototypeOf(pool) ?? {};
-  const between: object = Object.create(inherited);
-  for (const name of ['connect', 'query']) {
-    const found = (pool as Methods)[name];
-    if (typeof found !== 'function') continue;
-    const isOwn = Object.hasOwn(pool, name);
-    function value(this: unknown, ...args: unknown[]): unknown {
-      const refusal = Attempt.find(({ onPoolUse }) => onPoolUse)?.onPoolUse?.(pool) ?? null;
-      if (refusal !== null) return refuse(refusal, args.at(-1));
-      // Looked up for each call, since tracing libraries patch the class.
-      return Reflect.apply(isOwn ? (found as () => unknown) : (inherited[name] as () => unknown), this, args);
-    }
-    Reflect.defineProperty(isOwn ? pool : between, name, { value, writable: true, configurable: true });
-  }
-  Reflect.setPrototypeOf(pool, between);
+/** Makes the `end` of an observed pool wait for `lastUse`, until the result is called. */
+export function beforePoolEnds(pool: object, lastUse: () => Promise<unknown>): () => void {
+  const uses = lastUses.get(pool) ?? new Set();
+  lastUses.set(pool, uses.add(lastUse));
+  return () => void uses.delete(lastUse);
 }
 
-function refuse(error: Error, callback: unknown): Promise<never> | undefined {
+/** From now on, attempts learn how their code uses the pool. */
+export function observePool(pool: object): void {
+  const asCaller =
+    (interceptor: Interceptor): Interceptor =>
+    (proceed, args) => {
+      const callback = args.at(-1);
+      const refusal = Attempt.find(({ onPoolUse }) => onPoolUse)?.onPoolUse?.(pool) ?? null;
+      if (refusal !== null) return refuse(refusal, callback);
+      if (typeof callback !== 'function') return interceptor(proceed, args);
+      // `pg` calls back in the context of whoever freed the connection, whose transaction the callback would join.
+      const scope = Attempt.scope();
+      const bound = (...results: unknown[]): unknown => Attempt.within(scope, () => callback(...results));
+      return interceptor(proceed, args.with(-1, bound));
+    };
+  interceptMethods(pool, () => ({
+    connect: asCaller(connect),
+    query: asCaller(query),
+    // A socket's events keep the context in which it was opened.
+    newClient: (proceed, args) => Attempt.within(Attempt.noScope, () => proceed(...args)),
+    end(proceed, args) {
+      const uses = Array.from(lastUses.get(pool) ?? [], (use) => use());
+      return uses.length === 0 ? proceed(...args) : Promise.allSettled(uses).then(() => proceed(...args));
+    },
+  }));
+}
+
+const query: Interceptor = (proceed, args) => {
+  const attempt = Attempt.observed();
+  return attempt === null ? proceed(...args) : reportingWrite(attempt, args[0], () => proceed(...args));
+};
+
+const connect: Interceptor = (proceed, args) => {
+  const attempt = Attempt.observed();
+  if (attempt === null) return proceed(...args);
+  const isOnPurpose = Attempt.scope().side === 'outside';
+  const watch = (client: unknown): CheckedOut => watchCheckout(attempt, client as CheckedOut, isOnPurpose);
+  const [callback] = args;
+  if (typeof callback !== 'function') return Promise.resolve(proceed(...args)).then(watch);
+  return proceed((error: unknown, client: unknown, release: unknown) =>
+    callback(error, client, client ? watch(client).release : release),
+  );
+};
+
+/** Fails a call of `pg`'s, in either of its forms. */
+export function refuse(error: Error, callback: unknown): Promise<never> | undefined {
   if (typeof callback === 'function') return void process.nextTick(callback, error, undefined, () => {});
   const refused = Promise.reject(error);
   // A query that nobody awaits would have succeeded, so it must not end the process.

@@ -1,6 +1,7 @@
 import { InProgressError } from '../model/errors.ts';
 import type { Results } from '../model/statement.ts';
 import { commit, type Response, type Row, requestsOf, resultParsers, type Statement } from '../model/statement.ts';
+import { Attempt } from '../session/attempt.ts';
 import { isGuardGone, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, SqlDatabase } from '../session/connection.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
@@ -48,14 +49,15 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Sq
         waiting = false;
         reject(new InProgressError('another transaction of this process is open, and PGlite runs one at a time'));
       }, waitMs);
-      const ended: Promise<unknown> = this.#db.transaction(async (transaction) => {
+      const hold = async (transaction: Transaction): Promise<void> => {
         clearTimeout(timer);
         if (!waiting) return;
         const connection = new PGliteConnection(transaction, () => ended);
         this.lastConnection = connection;
         resolve(connection);
         await connection.end.promise;
-      });
+      };
+      const ended: Promise<unknown> = Attempt.own(() => this.#db.transaction(hold));
       ended.catch((error: unknown) => {
         clearTimeout(timer);
         reject(error);
@@ -64,7 +66,7 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Sq
   }
 
   async script(sql: string, _: number, check?: (results: Results) => void): Promise<Results> {
-    const results = (await this.#db.exec(sql, ownParsers)).map(({ rows }) => rows as Row[]);
+    const results = (await Attempt.own(() => this.#db.exec(sql, ownParsers))).map(({ rows }) => rows as Row[]);
     check?.(results);
     return results;
   }

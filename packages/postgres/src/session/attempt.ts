@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { CallRecords } from '../model/call-records.ts';
+import { callSite } from '../model/call-site.ts';
 import { type HandlerSession, sessionOf } from './handler-session.ts';
 
 /** The keys that a deduplicator has claimed for an attempt, from which those of its events and calls are derived. */
@@ -18,20 +19,37 @@ export interface Claim {
   readonly callRecords: CallRecords | null;
 }
 
-/** The part of an attempt that is the function of an external call. */
-interface InCall {
-  readonly attempt: Attempt;
-  isRunning: boolean;
+/** Work of an attempt that is not in its transaction. */
+export interface Finding {
+  readonly kind: 'escaped' | 'late' | 'own-lock' | 'own-connection';
+  /** Such as `INSERT INTO orders`. It holds no values. */
+  readonly what: string;
+  /** Where in the application's code. */
+  site(): string | null;
 }
 
-const current = new AsyncLocalStorage<Attempt | InCall>();
+/** What the async context holds: an attempt, and how the running code relates to it. */
+export interface Scope {
+  readonly attempt: Attempt | null;
+  /** `outside`: the application has left the transaction on purpose. `own`: the statements are ours. */
+  readonly side: 'inside' | 'outside' | 'own';
+  /** Set in the function of an external call. */
+  readonly call?: { readonly isRunning: boolean };
+  /** Gives Prisma's adapter its connection. */
+  readonly lend?: () => object | null;
+}
+
+const current = new AsyncLocalStorage<Scope>();
+let lastId = 0;
 const bySession = new WeakMap<object, Attempt>();
 
 /** One run of a handler, or of a transaction's function. The deduplicator creates it if there is one, and otherwise the client. */
 export class Attempt {
   /** Set by the outbox. Without one, a lease store's handlers need no attempt, and pay nothing for the async context. */
   static isAlwaysNeeded = false;
+  static readonly noScope: Scope = { attempt: null, side: 'inside' };
 
+  readonly id: number = ++lastId;
   /** That of its transaction, as the application gets it; `null` without one. */
   readonly client: unknown;
   /** Leads to the transaction and its pool slot; `null` unless the transaction is ours. */
@@ -45,6 +63,9 @@ export class Attempt {
   context: object | null = null;
   /** Called when the application asks a watched pool for a connection. An error fails that request. */
   onPoolUse: ((pool: object) => Error | null) | null = null;
+  /** Set by the client. It stays set, for work that outlives the attempt. */
+  report: ((finding: Finding) => void) | null = null;
+  hasEscaped = false;
   /** The running attempt whose code has started this one. */
   readonly #outer: Attempt | null = Attempt.find(({ isRunning }) => isRunning);
   #hasReturned = false;
@@ -58,8 +79,32 @@ export class Attempt {
 
   /** Timers, queues and pools inherit the async context, so the attempt may have ended, or be another message's. */
   static current(): Attempt | null {
-    const found = current.getStore();
-    return found instanceof Attempt ? found : (found?.attempt ?? null);
+    return Attempt.scope().attempt;
+  }
+
+  static scope(): Scope {
+    return current.getStore() ?? Attempt.noScope;
+  }
+
+  static within<T>(scope: Scope, work: () => T): T {
+    return scope === Attempt.scope() ? work() : current.run(scope, work);
+  }
+
+  /** Runs statements of ours, which neither join the caller's transaction nor escape from it. */
+  static own<T>(work: () => T): T {
+    const scope = Attempt.scope();
+    return scope.attempt === null ? work() : current.run({ attempt: scope.attempt, side: 'own' }, work);
+  }
+
+  /** The attempt in whose transaction the caller's statements belong. It may have ended. */
+  static joinable({ attempt, side }: Scope = Attempt.scope()): Attempt | null {
+    return side === 'inside' && attempt?.session ? attempt : null;
+  }
+
+  /** The attempt that wants to know of the caller's statements on other connections. */
+  static observed(): Attempt | null {
+    const { attempt, side } = Attempt.scope();
+    return side !== 'own' && attempt?.session && attempt.report && attempt.isRunning ? attempt : null;
   }
 
   /** The current attempt, or the nearest around it, that matches. */
@@ -80,8 +125,8 @@ export class Attempt {
 
   /** Whether the caller is the function of a running call of the attempt that has this session. */
   static isInCallOf(session: HandlerSession): boolean {
-    const found = current.getStore();
-    return !(found instanceof Attempt) && found?.isRunning === true && found.attempt.session === session;
+    const { attempt, call } = Attempt.scope();
+    return call?.isRunning === true && attempt?.session === session;
   }
 
   /** A transaction also waits for statements that were not awaited, and so for the code that continues after them. */
@@ -91,7 +136,11 @@ export class Attempt {
 
   async run<T>(work: () => T | Promise<T>): Promise<T> {
     try {
-      return await current.run(this, work);
+      const result = await current.run({ attempt: this, side: 'inside' }, work);
+      // After a failure, late statements are to be expected, as from the rest of a Promise.all.
+      if (this.session !== null)
+        this.session.onLateUse = () => this.report?.({ kind: 'late', what: 'a query or publish', site: callSite() });
+      return result;
     } finally {
       this.#hasReturned = true;
       // Work that outlives the attempt gets no key, and a timer or socket that inherits the context retains no message.
@@ -104,10 +153,10 @@ export class Attempt {
 
   /** Runs the function of an external call. */
   async runCall<T>(work: () => T): Promise<Awaited<T>> {
-    const call = { attempt: this, isRunning: true };
+    const call = { isRunning: true };
     try {
       // Awaited inside, since an ORM's lazy query starts only then.
-      return await current.run(call, async () => await work());
+      return await current.run({ attempt: this, side: 'outside', call }, async () => await work());
     } finally {
       call.isRunning = false;
     }

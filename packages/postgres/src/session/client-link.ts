@@ -18,6 +18,10 @@ export class ClientLink {
   #isDetached = false;
   #listenerCalls: (readonly [method: PropertyKey, args: readonly unknown[]])[] | undefined;
 
+  get isDetached(): boolean {
+    return this.#isDetached;
+  }
+
   attach(client: object): void {
     this.client = client;
     this.#isDetached = false;

@@ -128,6 +128,8 @@ export class HandlerSession {
   /** `null` unless the handler can make external calls. */
   readonly reads: ReadLog | null;
   readonly link: ClientLink = new ClientLink();
+  /** Called when a statement or an event is refused because the session is closed. */
+  onLateUse: (() => void) | null = null;
   readonly #host: SessionHost;
   readonly #inner = new InnerTransactions();
   #idleSinceMs = performance.now();
@@ -385,6 +387,7 @@ export class HandlerSession {
   }
 
   #lateStatement(): unknown {
+    this.onLateUse?.();
     return this.#fail(
       new StoreError(
         'the function that was given this client has ended: await every query and publish in it, and keep no client beyond it',

@@ -1,0 +1,25 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { Attempt } from '@sendonce/postgres';
+import type { HandlerContext } from '../model/context.ts';
+
+/**
+ * The `publish`, `cancel` and `call` of the running handler or `sendonce.transaction`, for service code that is not given them. `null`
+ * elsewhere, which includes `outside` and the function of a call.
+ *
+ * ```ts
+ * await (currentContext() ?? sendonce).publish(event);
+ * ```
+ */
+export function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'call'> | null {
+  const { attempt, side } = Attempt.scope();
+  if (side !== 'inside' || !attempt?.context) return null;
+  const { publish, cancel, call = refuseCall } = attempt.context as HandlerContext;
+  return { publish, cancel, call };
+}
+
+async function refuseCall(): Promise<never> {
+  throw new SendonceError(
+    'sendonce.transaction cannot use call: a call belongs to an event. Publish one, and make the call in its handler.',
+    { code: 'CALL_MISUSED' },
+  );
+}

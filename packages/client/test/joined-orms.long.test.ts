@@ -1,0 +1,145 @@
+/** Application-wide ORM objects, with and without `joined`. */
+import { PGlite } from '@electric-sql/pglite';
+import { PrismaPg } from '@prisma/adapter-pg';
+import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
+import { and, eq } from 'drizzle-orm';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { pgTable, text } from 'drizzle-orm/pg-core';
+import { Kysely, PostgresDialect } from 'kysely';
+import { DataSource, EntitySchema } from 'typeorm';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { joined, typeormManager, withPrisma } from '../src/index.ts';
+import { order, start } from '../src/testkit/service.testkit.ts';
+import { useDatabases } from './databases.testkit.ts';
+import { itJoins, legsTable, startService } from './joined.testkit.ts';
+
+const newDatabase = useDatabases();
+
+describe('Drizzle', () => {
+  const legs = pgTable('legs', { run: text(), leg: text() });
+  itJoins(newDatabase, ({ pool }, wrap) => {
+    const db = drizzle({ client: wrap(pool) });
+    return {
+      add: (run, leg, on = db) => on.insert(legs).values({ run, leg }),
+      has: (run, leg) => db.$count(legs, and(eq(legs.run, run), eq(legs.leg, leg))),
+      transaction: (work) => db.transaction(work),
+    };
+  });
+});
+
+describe('Kysely', () => {
+  itJoins(newDatabase, ({ pool }, wrap) => {
+    const db = new Kysely({ dialect: new PostgresDialect({ pool: wrap(pool) }) });
+    return {
+      add: (run, leg, on = db) => on.insertInto('legs').values({ run, leg }).execute(),
+      has: (run, leg) =>
+        db
+          .selectFrom('legs')
+          .selectAll()
+          .where((is) => is.and({ run, leg }))
+          .executeTakeFirst(),
+      transaction: (work) => db.transaction().execute(work),
+    };
+  });
+});
+
+describe('TypeORM', () => {
+  const key = { type: 'text', primary: true };
+  const Leg = new EntitySchema({ name: 'legs', columns: { run: key, leg: key } });
+  async function open({ url }, wrap) {
+    const source = await new DataSource({ type: 'postgres', url, entities: [Leg] }).initialize();
+    onTestFinished(() => source.isInitialized && source.destroy());
+    const injected = source.getRepository(Leg);
+    return {
+      postgres: wrap(source),
+      add: (run, leg, manager) => (manager?.getRepository(Leg) ?? injected).save({ run, leg }),
+      has: (run, leg) => injected.existsBy({ run, leg }),
+      transaction: (work) => source.transaction(work),
+    };
+  }
+  itJoins(newDatabase, open);
+
+  it.each([
+    ['joined', (source) => joined(source).manager],
+    ['typeormManager', typeormManager],
+  ])('%s locks rows, and the error of a save can be caught', async (_, managerOf) => {
+    const { sendonce, postgres, pool, add, legs } = await startService(newDatabase, open, (same) => same);
+    const lock = (manager) => manager.findOne(Leg, { where: { run: 'a' }, lock: { mode: 'pessimistic_write' } });
+    await add('a', '1');
+    await sendonce.transaction(async ({ client }) => {
+      const manager = managerOf(postgres, client);
+      await lock(manager);
+      await expect(pool.query('SELECT FROM legs FOR UPDATE NOWAIT')).rejects.toMatchObject({ code: '55P03' });
+      await expect(manager.save(Leg, { run: 'b' })).rejects.toMatchObject({ code: '23502' });
+      await add('c', '1', manager);
+    });
+    expect(await legs()).toEqual(['a1', 'c1']);
+    await expect(lock(postgres.manager)).rejects.toThrow('open transaction is required');
+  });
+
+  it('runs nested transactions in a Promise.all', async () => {
+    const { handle, add, transaction, legs } = await startService(newDatabase, open);
+    await handle('a', (id) => transaction(() => Promise.all([...'123'].map((leg) => transaction(() => add(id, leg))))));
+    expect(await legs()).toEqual(['a1', 'a2', 'a3']);
+  });
+
+  it('the relay hands over before the data source ends its pool', async () => {
+    const relay = { leaseMs: 600_000 };
+    const { sendonce, postgres, pool, kafka, warnings } = await startService(newDatabase, open, joined, { relay });
+    await sendonce.publish(order('a'));
+    await sendonce.idle();
+    await postgres.destroy();
+    await sendonce.close();
+    const next = await start({ postgres: pool, kafka });
+    await next.sendonce.publish(order('b'));
+    await next.sendonce.idle();
+    expect([kafka.records('orders').length, warnings()]).toEqual([2, []]);
+    await expect(start({ postgres })).rejects.toThrow('initialize()');
+  });
+});
+
+describe('Prisma', () => {
+  let generated: GeneratedPrisma;
+  beforeAll(async () => {
+    generated = await generatePrismaClient();
+  });
+  afterAll(() => generated.remove());
+  const prismaOn = (pool) => new generated.PrismaClient({ adapter: new PrismaPg(pool) });
+  const create = (on, run, leg) => on.leg.create({ data: { run, leg } });
+  const using = (prisma) => ({
+    add: (run, leg, on = prisma) => create(on, run, leg),
+    addAll: (run, leg) => prisma.$transaction([create(prisma, run, leg), prisma.leg.count()]),
+    has: (run, leg) => prisma.leg.findUnique({ where: { run_leg: { run, leg } } }),
+    transaction: (work) => prisma.$transaction(work),
+  });
+  const open = ({ pool }, wrap) => using(wrap(prismaOn(pool)));
+  itJoins(newDatabase, open);
+
+  describe('with an extension, on a joined pool', () => {
+    const query = { $allOperations: async ({ args, query }) => await query(await args) };
+    itJoins(newDatabase, ({ pool }, wrap) => using(wrap(prismaOn(wrap(pool)).$extends({ query }))));
+  });
+
+  it('is refused on a joined pool alone, and if it has connected before', async () => {
+    const { sendonce, pool, legs } = await startService(newDatabase, open);
+    const write = (prisma) => sendonce.transaction(() => create(prisma, 'a', '1'));
+    await expect(write(prismaOn(joined(pool)))).rejects.toThrow('Prisma cannot use a joined pool');
+    const connected = prismaOn(pool);
+    await connected.$connect();
+    await expect(write(joined(connected))).rejects.toThrow('before its first query');
+    expect(await legs()).toEqual([]);
+  });
+
+  it('joins on PGlite, beside withPrisma', async () => {
+    const postgres = new PGlite();
+    onTestFinished(() => postgres.close());
+    await postgres.exec(legsTable);
+    const { sendonce } = await start({ postgres });
+    const prisma = joined(prismaOn({ connectionString: (await newDatabase()).url }));
+    await sendonce.transaction(async ({ client }) => {
+      await create(prisma, 'a', '1');
+      await withPrisma(prisma, client, (tx) => create(tx, 'a', '2'));
+    });
+    expect((await postgres.query('TABLE legs')).rows).toHaveLength(2);
+  });
+});

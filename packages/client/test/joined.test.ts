@@ -1,0 +1,118 @@
+/** Service code that reaches the database by itself, through `pg`. The ORMs are in joined-orms.long.test.ts. */
+import { Client } from 'pg';
+import { describe, expect, it } from 'vitest';
+import { currentContext, joined, outside } from '../src/index.ts';
+import { order } from '../src/testkit/service.testkit.ts';
+import { useDatabases } from './databases.testkit.ts';
+import { barrier, itJoins, startService, until } from './joined.testkit.ts';
+
+const newDatabase = useDatabases();
+
+function open({ pool }, wrap) {
+  const db = wrap(pool);
+  return {
+    db,
+    postgres: db,
+    add: (run, leg, on = db) => on.query('INSERT INTO legs VALUES ($1, $2)', [run, leg]),
+    has: async (...key) => (await db.query('SELECT FROM legs WHERE run = $1 AND leg = $2', key)).rowCount === 1,
+    async transaction(work) {
+      const client = await db.connect();
+      try {
+        await client.query('BEGIN');
+        await work(client);
+        await client.query('COMMIT');
+      } catch (error) {
+        await client.query('ROLLBACK');
+        throw error;
+      } finally {
+        client.release();
+      }
+    },
+  };
+}
+
+describe('a joined pool', () => {
+  itJoins(newDatabase, open);
+
+  it('refuses the connection of another transaction, another database, and what is no pool', async () => {
+    const { sendonce, db, add, legs } = await startService(newDatabase, open);
+    await sendonce.transaction(async () => {
+      const kept = await db.connect();
+      const other = outside(() => sendonce.transaction(() => add('a', '1', kept)));
+      await expect(other).rejects.toMatchObject({ code: 'TRANSACTION_MISUSED' });
+    });
+    const elsewhere = joined((await newDatabase()).pool);
+    await expect(sendonce.transaction(() => add('a', '2', elsewhere))).rejects.toThrow('cannot join a transaction');
+    expect(await legs()).toEqual([]);
+    for (const given of [new Client(), null, 'postgres://']) expect(() => joined(given)).toThrow("takes pg's Pool");
+  });
+
+  it('does not run a callback in the transaction that opened or freed its connection', async () => {
+    const { sendonce, connect } = await startService(newDatabase, open);
+    const single = connect({ max: 1 });
+    const db = joined(single);
+    const [taken, asked] = [barrier(2), barrier(2)];
+    const contexts = Promise.withResolvers();
+    const running = sendonce.transaction(async () => {
+      const held = await single.connect();
+      await taken().then(asked);
+      held.release();
+      await contexts.promise;
+    });
+    await taken();
+    db.connect((_, client, release) => {
+      const first = currentContext();
+      client.query('SELECT 1', () => contexts.resolve([first, currentContext(), release()]));
+    });
+    await Promise.all([asked(), running]);
+    expect(await contexts.promise).toEqual([null, null, undefined]);
+  });
+
+  it('shares a transaction between messages', async () => {
+    const { handle, add, pool, warnings } = await startService(newDatabase, open);
+    await handle('aaaa', (id) => add(id, crypto.randomUUID()), { concurrency: 1, messagesPerTransaction: 4 });
+    expect((await pool.query('SELECT count(*)::int AS n FROM legs GROUP BY xmin::text')).rows).toEqual([{ n: 4 }]);
+    expect(warnings()).toEqual([]);
+  });
+});
+
+it('currentContext publishes in the running transaction, and is null outside it', async () => {
+  const { sendonce, kafka, warnings } = await startService(newDatabase, open);
+  const place = (id) => (currentContext() ?? sendonce).publish({ ...order(id), partition: 0 });
+  await place('request');
+  await sendonce.transaction(() => place('committed'));
+  const failing = sendonce.transaction(async () => {
+    await place('undone');
+    await outside(() => place('outside'));
+    await sendonce.outbox.makeDue();
+    await currentContext().call('charge', () => {});
+  });
+  await expect(failing).rejects.toMatchObject({ code: 'CALL_MISUSED' });
+  await sendonce.idle();
+  expect(kafka.records('orders').map(({ key }) => String(key))).toEqual(['request', 'committed', 'outside']);
+  expect(warnings()).toEqual([]);
+});
+
+it('warns of a publish in a transaction of any other pool', async () => {
+  const { sendonce, handle, connect, said } = await startService(newDatabase, open);
+  const other = open({ pool: connect() }, (same) => same);
+  await handle('ab', () =>
+    other.transaction((transaction) => sendonce.publish({ topic: 'invoices', value: 'x' }, { transaction })),
+  );
+  expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([expect.stringContaining('publish with another transaction')]);
+});
+
+it('names a wait for the transaction’s own lock, and gives the connection back unchanged', async () => {
+  const { sendonce, pool, add, said } = await startService(newDatabase, open);
+  await add('a', '1');
+  const { other, waiting } = await sendonce.transaction(async ({ client }) => {
+    await client.query('SELECT FROM legs FOR UPDATE');
+    const other = await pool.connect();
+    const waiting = other.query('DELETE FROM legs');
+    await until(() => expect(said('SENDONCE_WAITS_FOR_ITSELF')[0]).toContain('own lock: DELETE FROM legs'));
+    return { other, waiting };
+  });
+  expect((await waiting).rowCount).toBe(1);
+  other.release();
+  expect(Object.hasOwn(other, 'query')).toBe(false);
+});

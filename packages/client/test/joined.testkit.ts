@@ -1,0 +1,113 @@
+import { expect, it, vi } from 'vitest';
+import { currentContext, joined, outside } from '../src/index.ts';
+import { billing, order, start } from '../src/testkit/service.testkit.ts';
+
+export const legsTable = 'CREATE TABLE legs (run text, leg text, PRIMARY KEY (run, leg))';
+export const until = (check) => vi.waitFor(check, { timeout: 20_000, interval: 20 });
+
+/** Resolves for all callers in the same tick, once `count` are waiting. */
+export function barrier(count) {
+  const all = Promise.withResolvers<void>();
+  return () => {
+    if (--count === 0) all.resolve();
+    return all.promise;
+  };
+}
+
+/** A client, and an application-wide database object that `open` creates. */
+export async function startService(newDatabase, open, wrap = joined, options = {}) {
+  const database = await newDatabase();
+  await database.pool.query(legsTable);
+  const library = await open(database, wrap);
+  const service = await start({ postgres: library.postgres ?? database.pool, ...options });
+  return {
+    ...database,
+    ...service,
+    ...library,
+    legs: async () =>
+      (await database.pool.query('SELECT run || leg AS id FROM legs ORDER BY 1')).rows.map(({ id }) => id),
+    said: (code) => service.logs.filter((entry) => entry.code === code).map(({ message }) => message),
+    async handle(ids, handler, more = {}) {
+      const handle = ({ value }, context) => handler(value.id, context);
+      await service.sendonce.publish([...ids].map((id) => order(id)));
+      await service.sendonce.consume({ ...billing, concurrency: 8, handle, ...more });
+      await service.sendonce.idle();
+    },
+  };
+}
+
+/** What holds for every library. `open` gives `add(run, leg, transaction?)`, `has(run, leg)` and `transaction(work)`. */
+export function itJoins(newDatabase, open) {
+  it('has one effect, with inner transactions as savepoints, and `outside` repeats without a warning', async () => {
+    const { handle, add, transaction, legs, sendonce, kafka, said } = await startService(newDatabase, open);
+    const book = (id, leg, end) =>
+      transaction(async (tx) => {
+        await add(id, leg, tx);
+        await sendonce.publish({ topic: 'invoices', value: leg }, { transaction: tx });
+        end();
+      });
+    await handle('a', async (id, { attempt }) => {
+      await add(id, `-plain${attempt}`);
+      await book(id, `-kept${attempt}`, () => {});
+      await book(id, '-undone', () => JSON.parse('')).catch(() => {});
+      await outside(() => add(id, `-audit${attempt}`));
+      if (attempt === 1) throw new Error('interrupted');
+    });
+    await add('b', '-request');
+    expect(await legs()).toEqual(['a-audit1', 'a-audit2', 'a-kept2', 'a-plain2', 'b-request']);
+    expect(kafka.records('invoices').map(({ value }) => String(value))).toEqual(['-kept2']);
+    expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
+  });
+
+  it('keeps apart handlers and other code that resume in the same tick', async () => {
+    const { handle, add, has, addAll = add, legs } = await startService(newDatabase, open);
+    const [written, read] = [barrier(5), barrier(5)];
+    const seen = {};
+    const look = async (who) => {
+      await written();
+      const found = await Promise.all([...'abcd'].map((id) => has(id, '1')));
+      seen[who] ??= [...'abcd'].filter((_, index) => found[index]).join();
+      await read();
+    };
+    await Promise.all([
+      look('request'),
+      handle('abcd', async (id, { attempt }) => {
+        await add(id, '1');
+        await look(id);
+        await addAll(id, '2');
+        if (attempt === 1 && id < 'c') throw new Error('interrupted');
+      }),
+    ]);
+    expect(seen).toEqual({ a: 'a', b: 'b', c: 'c', d: 'd', request: '' });
+    expect(await legs()).toEqual(['a1', 'a2', 'b1', 'b2', 'c1', 'c2', 'd1', 'd2']);
+  });
+
+  it('refuses and reports work that outlives its handler', async () => {
+    const { handle, add, legs, said } = await startService(newDatabase, open);
+    const ended = barrier(2);
+    let late: Promise<unknown> | undefined;
+    await handle('a', (id) => {
+      late = ended()
+        .then(() => add(id, '1'))
+        .catch((error) => `${error} ${error.cause}`);
+    });
+    await ended();
+    expect(await late).toContain('has ended');
+    expect(await legs()).toEqual([]);
+    expect(said('SENDONCE_LATE_WORK')).toHaveLength(1);
+  });
+
+  it('without `joined`, warns once of a write and names its place, but not of a read', async () => {
+    const { handle, add, has, legs, said, sendonce } = await startService(newDatabase, open, (same) => same);
+    await sendonce.transaction(() => has('a', '1'));
+    await add('a', '0');
+    expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
+    await handle('ab', async (id) => {
+      await add(id, '1');
+    });
+    expect(await legs()).toEqual(['a0', 'a1', 'b1']);
+    expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([
+      expect.stringMatching(/insert into \S*legs"?, at .*test.joined[\w.-]+:\d+.*joined\(\)/i),
+    ]);
+  });
+}

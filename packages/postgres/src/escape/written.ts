@@ -1,0 +1,25 @@
+import { statementsOf } from '../session/transaction-control.ts';
+
+const namesAndNoise =
+  /("[^"]*")|--.*|\/\*[\s\S]*?\*\/|\be'(?:[^'\\]|\\[\s\S])*'|'[^']*'|(\$(?:[a-z_]\w*)?\$)[\s\S]*?\2/gi;
+const name = String.raw`(?:only\s+)?(?:"[^"]*"|[\p{L}\d_.])+`;
+const change = String.raw`(?:insert\s+into|update|delete\s+from|merge\s+into)\s+${name}`;
+const leading = new RegExp(
+  String.raw`^(?:${change}|(?:truncate(?:\s+table)?|call)\s+${name}|copy\s+${name}(?=\s*(?:\([^)]*\)\s*)?from\b)|(?:create|alter|drop)\s+(?!temp)\w+)`,
+  'iu',
+);
+const afterWith = new RegExp(String.raw`(?<=[()]\s*)${change}`, 'iu');
+
+/**
+ * The command and table of the first write in SQL text, without any value, or `null`. It goes by the text, since asking the server would change
+ * the application's statement: a function that writes is not seen.
+ */
+export function writeIn(text: string): string | null {
+  for (const { sql } of statementsOf(text)) {
+    if (/^\s*select\b/i.test(sql)) continue;
+    const bare = sql.replace(namesAndNoise, (_, quotedName?: string) => quotedName ?? ' ').trim();
+    const found = (/^with\b/i.test(bare) ? afterWith : leading).exec(bare);
+    if (found !== null) return found[0].replace(/\s+/g, ' ');
+  }
+  return null;
+}

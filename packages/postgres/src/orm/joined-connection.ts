@@ -1,0 +1,37 @@
+import { invalid, misuse } from '../model/errors.ts';
+import type { PostgresClient } from '../pg/pg-connection.ts';
+import { refuse } from '../pg/pool-watch.ts';
+import { Attempt } from '../session/attempt.ts';
+import { connect, type HandlerClient } from './handler-pools.ts';
+
+/** The options of `pg` or TypeORM. */
+export interface Address {
+  readonly database?: unknown;
+  readonly connectionString?: unknown;
+  readonly url?: unknown;
+}
+
+/** `null` if the options do not name it. */
+export function databaseOf({ database, connectionString, url = connectionString }: Address = {}): string | null {
+  if (typeof url === 'string') return /^postgres(?:ql)?:\/\/[^/?]*\/([\w-]+)(?:\?|$)/.exec(url)?.[1] ?? null;
+  return typeof database === 'string' && database !== '' ? database : null;
+}
+
+/** A connection in the caller's transaction, or `null` if there is none. If that has ended, its statements reject. */
+export function joinedConnection(database: string | null): PostgresClient | null {
+  const attempt = Attempt.joinable();
+  if (attempt === null) return null;
+  const connection: PostgresClient & Address = connect(attempt.client as HandlerClient);
+  if (database !== null && typeof connection.database === 'string' && connection.database !== database) {
+    invalid(
+      'joined',
+      `this object is for the database "${database}", and cannot join a transaction in "${connection.database}". Use it inside outside(), or without joined()`,
+    );
+  }
+  const query = (...args: [sql: string]): unknown => {
+    if ((Attempt.joinable() ?? attempt) === attempt) return connection.query(...args);
+    const what = 'your code used a connection or query runner that another handler or transaction has opened';
+    return refuse(misuse(what, 'Open one in each, and do not share it'), args.at(-1));
+  };
+  return new Proxy(connection, { get: (target, name) => (name === 'query' ? query : Reflect.get(target, name)) });
+}

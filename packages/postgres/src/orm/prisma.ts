@@ -1,0 +1,82 @@
+import { invalid } from '../model/errors.ts';
+import type { PostgresClient } from '../pg/pg-connection.ts';
+import type { PostgresPool } from '../pg/pg-database.ts';
+import { poolView } from '../pg/pool-view.ts';
+import { Attempt } from '../session/attempt.ts';
+import { isolationLevels } from '../session/transaction-control.ts';
+import { connect, type HandlerClient } from './handler-pools.ts';
+
+/** The connection that Prisma's adapter is to use instead of its pool. */
+export function lentConnection(): PostgresClient | null {
+  return (Attempt.scope().lend?.() ?? null) as PostgresClient | null;
+}
+
+/**
+ * The pool for Prisma's driver adapter, so that {@link withPrisma} works. All other queries of that Prisma client use `pool` as usual.
+ *
+ * ```ts
+ * const prisma = new PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) });
+ * ```
+ */
+export function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool {
+  return poolView(pool, lentConnection);
+}
+
+/** The part of `PrismaClient` that is used. */
+export interface PrismaTransactions<Transaction> {
+  $transaction<T>(
+    work: (transaction: Transaction) => Promise<T>,
+    options: { maxWait: number; timeout: number },
+  ): Promise<T>;
+}
+
+/** The longest delay that a timer can have: `maxTransactionMs` limits the transaction, and Prisma need not. */
+const noTimeouts = { maxWait: 2 ** 31 - 1, timeout: 2 ** 31 - 1 };
+
+/**
+ * Runs `work` with a Prisma transaction client that works in the handler's transaction. The adapter of `prisma` must have been
+ * given a {@link prismaPool}. As in any Prisma transaction, queries on `prisma` itself are outside of it.
+ *
+ * ```ts
+ * await withPrisma(prisma, client, (tx) => tx.entry.create({ data }));
+ * ```
+ */
+export async function withPrisma<Transaction, T>(
+  prisma: PrismaTransactions<Transaction>,
+  client: HandlerClient,
+  work: (transaction: Transaction) => Promise<T>,
+): Promise<T> {
+  // An interactive transaction is bound to its connection. Routing single queries by async context would not be safe, since Prisma
+  // batches the queries of different callers.
+  const connection = connect(client);
+  const untaken = [connection];
+  const checked = async (transaction: Transaction): Promise<T> => {
+    if (untaken.length === 0) return work(confined(transaction as Transaction & object, connection));
+    return invalid('prisma', 'its writes would not commit with the key; create it with new PrismaPg(prismaPool(pool))');
+  };
+  const lend = (): PostgresClient | null => untaken.pop() ?? null;
+  return Attempt.within({ ...Attempt.scope(), lend }, async () => prisma.$transaction(checked, noTimeouts));
+}
+
+type NestedWork = ((transaction: object) => Promise<unknown>) | readonly PromiseLike<unknown>[];
+
+/**
+ * Inside a transaction, Prisma runs `$transaction([…])` on another connection, where it would commit without the key, and it ignores
+ * `isolationLevel`. This makes the first a nested transaction and applies the second.
+ */
+function confined<Transaction extends object>(transaction: Transaction, connection: PostgresClient): Transaction {
+  const $transaction = async (work: NestedWork, options?: { readonly isolationLevel?: string }): Promise<unknown> => {
+    const level = isolationLevels.find((known) => known.replace(' ', '') === options?.isolationLevel?.toLowerCase());
+    if (level !== undefined) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${level}`);
+    const nested = async (inner: object): Promise<unknown> => {
+      if (typeof work === 'function') return work(confined(inner, connection));
+      const results: unknown[] = [];
+      for (const operation of work) results.push(await operation);
+      return results;
+    };
+    return (transaction as PrismaTransactions<object>).$transaction(nested, noTimeouts);
+  };
+  return new Proxy(transaction, {
+    get: (target, name) => (name === '$transaction' ? $transaction : Reflect.get(target, name)),
+  });
+}

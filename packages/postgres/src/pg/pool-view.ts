@@ -1,0 +1,53 @@
+import type { PostgresClient } from './pg-connection.ts';
+import { refuse } from './pool-watch.ts';
+
+type Method = (...args: unknown[]) => unknown;
+
+const pools = new WeakMap<object, object>();
+
+/** The pool behind a view, or else the argument. */
+export function poolBehind<Pool extends object>(pool: Pool): Pool {
+  return (pools.get(pool) ?? pool) as Pool;
+}
+
+/** The same pool, except that `connect` and `query` use the connection that `take` gives, if any. `onCall` precedes its other methods. */
+export function poolView<Pool extends object>(
+  given: Pool,
+  take: () => PostgresClient | null,
+  onCall?: (args: readonly unknown[]) => void,
+): Pool {
+  const pool = poolBehind(given);
+  const routed =
+    (name: string, use: (connection: PostgresClient, args: unknown[]) => unknown): Method =>
+    (...args) => {
+      let connection: PostgresClient | null;
+      try {
+        connection = take();
+      } catch (error) {
+        return refuse(error as Error, args.at(-1));
+      }
+      return connection === null ? (pool as Record<string, Method>)[name]!(...args) : use(connection, args);
+    };
+  const query = routed('query', (connection, args) => connection.query(...(args as [string])));
+  const connect = routed('connect', (connection, [callback]) =>
+    typeof callback === 'function'
+      ? process.nextTick(callback, undefined, connection, () => {})
+      : Promise.resolve(connection),
+  );
+  const view: Pool = new Proxy(pool, {
+    get(_, name) {
+      const value: unknown = Reflect.get(pool, name);
+      if (typeof value !== 'function') return value;
+      if (name === 'connect') return connect;
+      if (name === 'query') return query;
+      if (name === 'constructor' || name === 'Client' || name === 'Promise') return value;
+      return (...args: unknown[]): unknown => {
+        onCall?.(args);
+        const result: unknown = value.apply(pool, args);
+        return result === pool ? view : result;
+      };
+    },
+  });
+  pools.set(view, pool);
+  return view;
+}
