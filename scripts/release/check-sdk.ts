@@ -52,9 +52,9 @@ for (const extension of ['js', 'cjs']) {
     const [original, bundled] = [require(`@sendonce/${name}`), require(join(sdk, `dist/${name}.${extension}`))];
     assert.deepEqual(Object.keys(bundled).sort(), Object.keys(original).sort());
     for (const [key, value] of Object.entries<{ name?: string }>(original)) {
+      assert.equal(bundled[key].name, value.name);
       if (!copies.has(value)) copies.set(value, bundled[key]);
       assert.equal(bundled[key], copies.get(value), `${name}.${extension} has a second copy of ${key}`);
-      assert.equal(bundled[key].name, value.name);
     }
   }
 }
