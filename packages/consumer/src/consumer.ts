@@ -198,6 +198,7 @@ export class Consumer implements AsyncDisposable {
       fetcher: this.#fetcher,
       endOffsets: new EndOffsets({ ...options, cluster, supervisor }),
       assignmentWait: new AssignmentWait({ membership, coordinator }),
+      committer: commits && options.transactions === undefined ? this.#committer : null,
     });
     options.hooks.started({ groupId, health: () => this.health() });
     // Progress within a driver's batch is not visible here.
@@ -346,6 +347,7 @@ export class Consumer implements AsyncDisposable {
 
   async #close(): Promise<void> {
     const { end } = this.#assigned.closeDeadlines;
+    this.#observer.info('The consumer is closing.');
     this.#group.close();
     this.#storeWatch.close();
     this.#changes.notify();
@@ -360,6 +362,7 @@ export class Consumer implements AsyncDisposable {
     await end.wait(leaving);
     await end.wait(Promise.allSettled([this.#options.transport.close(), this.#running]));
     this.#isClosed = true;
+    this.#observer.info('The consumer is closed.');
     this.#options.hooks.closed();
   }
 }

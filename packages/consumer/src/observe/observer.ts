@@ -1,10 +1,12 @@
-import { type AnyLogger, inOneLine, type LogDetails, log } from '@sendonce/kafka-protocol/common';
+import { type AnyLogger, inOneLine, type LogDetails, log, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ConsumerEvent } from './events.ts';
+import { LifecycleLog } from './lifecycle-log.ts';
 
 const lineMax = 2_000;
 
 interface ObserverOptions {
   readonly groupId: string;
+  readonly runtime: Runtime;
   /** Never throws. */
   readonly hooks: { onEvent(event: ConsumerEvent): void };
   readonly logger: AnyLogger | undefined;
@@ -16,12 +18,16 @@ interface ObserverOptions {
  */
 export class Observer {
   readonly #options: ObserverOptions;
+  readonly #lifecycle: LifecycleLog;
 
   constructor(options: ObserverOptions) {
     this.#options = options;
+    this.#lifecycle = new LifecycleLog(options.runtime);
   }
 
   event(event: ConsumerEvent): void {
+    const line = this.#lifecycle.lineOf(event);
+    if (line !== null) this.info(line);
     this.#options.hooks.onEvent(event);
   }
 

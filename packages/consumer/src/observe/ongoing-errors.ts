@@ -19,12 +19,13 @@ export interface OngoingError {
   readonly sinceMs: number;
   readonly reason: string;
   readonly error: unknown;
+  /** Of the failing message. */
+  readonly offset?: bigint | undefined;
   /** An error that is resolved before then is not reported. */
   readonly graceEndMs: number;
 }
 
 interface Known extends OngoingError {
-  readonly offset: bigint | undefined;
   reportedAtMs: number | null;
 }
 

@@ -1,4 +1,5 @@
 import type { DedupCheckpoint } from '../model/deduplicator.ts';
+import type { Blockage } from './blockage.ts';
 import type { HandlingState } from './handling-state.ts';
 import type { Reading } from './reading.ts';
 
@@ -21,6 +22,10 @@ export class CommitState {
   #reading: Reading | null = null;
   #checkpoint: DedupCheckpoint | null = null;
   #initialCount: number | null = null;
+  #blockage: Blockage | null = null;
+  /** The position at which it was noted. */
+  #blockedAt = -1;
+  #committedBlockage: Blockage | null = null;
 
   constructor(partition: Owner) {
     this.#partition = partition;
@@ -51,6 +56,13 @@ export class CommitState {
     return this.#initialCount;
   }
 
+  /** It ends with progress, and with a revocation: the next owner may be a release that cannot read it. Transactions commit none. */
+  get blockage(): Blockage | null {
+    if (this.#blockage === null || this.#isInTransactions) return null;
+    const { handling, isActive } = this.#partition;
+    return isActive && handling.handledTo === this.#blockedAt ? this.#blockage : null;
+  }
+
   /**
    * Whether there is an offset to commit. The start position counts: a member that starts at the log end and crashes before its first
    * message would otherwise restart at a later end.
@@ -59,6 +71,7 @@ export class CommitState {
     if (!this.isCommittable) return false;
     const { handling, isActive } = this.#partition;
     if (handling.handledTo !== this.#committedTo) return true;
+    if (this.blockage !== this.#committedBlockage) return true;
     return this.#renewal === 'evenIfRevoked' || (this.#renewal !== null && isActive);
   }
 
@@ -104,6 +117,19 @@ export class CommitState {
   renewIfUnchanged(evenIfRevoked: boolean): void {
     if (this.#lastChecked === this.#committedTo) this.renew(evenIfRevoked);
     this.#lastChecked = this.#committedTo;
+  }
+
+  /** Returns whether that has changed what is to be committed. */
+  noteBlockage(blockage: Blockage | null): boolean {
+    const known = this.blockage;
+    if (blockage !== null && known?.cause === blockage.cause && known.code === blockage.code) return false;
+    this.#blockage = blockage;
+    this.#blockedAt = this.#partition.handling.handledTo;
+    return this.blockage !== known;
+  }
+
+  noteCommittedBlockage(blockage: Blockage | null): void {
+    this.#committedBlockage = blockage;
   }
 
   useTransactions(): void {

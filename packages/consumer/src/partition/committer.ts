@@ -11,6 +11,7 @@ import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { sourceOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
+import { withBlockage } from './blockage.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import { confirmTopics } from './confirm-topics.ts';
 import type { Partition } from './partition.ts';
@@ -234,14 +235,15 @@ export class Committer {
 /** A partition's entry in an OffsetCommit request, and what to record once that is accepted. */
 function commitOf({ partition, handling, fetching, commits, topicTag }: Partition) {
   const { handledTo } = handling;
-  const { reading, initialCount } = commits;
+  const { reading, initialCount, blockage } = commits;
   const entry = {
     partitionIndex: partition,
     committedOffset: BigInt(handledTo),
     committedLeaderEpoch: fetching.epochs.before(handledTo),
-    committedMetadata: encodeMetadata({ reading, initialCount, topicTag }),
+    committedMetadata: withBlockage(encodeMetadata({ reading, initialCount, topicTag }), blockage),
   };
   const acknowledge = (): void => {
+    commits.noteCommittedBlockage(blockage);
     // After a concurrent seek the new reading still has to be committed, even at the same offset.
     if (commits.reading === reading) commits.committed(handledTo);
   };

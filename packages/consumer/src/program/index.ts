@@ -1,6 +1,8 @@
 /** The dead-letter command, and the parts of it that the `sendonce` command shares. */
 
 export { addresseeOf } from '../failure/addressee.ts';
+export { type Blockage, blockageIn } from '../partition/blockage.ts';
+export { isOfEarlierTopic } from '../partition/commit-metadata.ts';
 export { DeadLetterTopic } from '../tools/dead-letters/dead-letter-topic.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from '../tools/dead-letters/resolutions.ts';
 export { fetchPage, type OffsetRange, type Page, type PageRequest } from '../tools/fetch-page.ts';

@@ -14,6 +14,7 @@ import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { AssignmentWait } from './assignment-wait.ts';
+import { blockageOf } from './blockages.ts';
 import type { EndOffsets } from './end-offsets.ts';
 import { PartitionProgress, type StandstillSample } from './partition-progress.ts';
 import { type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts';
@@ -31,6 +32,8 @@ interface Dependencies {
   readonly fetcher: Fetcher;
   readonly endOffsets: EndOffsets;
   readonly assignmentWait: AssignmentWait;
+  /** Commits the blockages; `null` where offsets are committed in transactions. */
+  readonly committer: { schedule(): void } | null;
 }
 
 /**
@@ -103,8 +106,19 @@ export class ProgressWatch {
       this.#sampleOf(partition, nowMs);
     });
     supervisor.watch(assignmentWait.describe());
+    this.#noteBlockages(sample);
     this.#report(sample);
     errors.remind();
+  }
+
+  #noteBlockages({ nowMs, partitions: samples }: ProgressSample): void {
+    const { committer, errors, partitions, runtime } = this.#deps;
+    if (committer === null) return;
+    for (const each of samples) {
+      const error = errors.find(sourceOf(each)) ?? errors.find(fetchSourceOf(each));
+      const blockage = blockageOf(each, error, nowMs, runtime.wallClockMs());
+      if (partitions.get(nameOf(each))?.commits.noteBlockage(blockage)) committer.schedule();
+    }
   }
 
   #report(sample: ProgressSample): void {

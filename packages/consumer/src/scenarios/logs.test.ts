@@ -95,11 +95,15 @@ test.each(Object.keys(libraries))('%s receives each line with its fields, and no
   expect(entries()).toMatchObject([
     { clientId: 'till', message: expect.stringContaining('till') },
     { clientId: 'till', code: 'SENDONCE_TOPIC_MISSING', topic: 'absent' },
+    { groupId: 'ledger', message: 'Partitions assigned in generation 1: payments-0, payments-1.' },
     { groupId: 'ledger', code: 'SENDONCE_CONSUMER_TROUBLE', ...at, offset: '1', message, err: { message } },
     { groupId: 'ledger', ...at, message: expect.stringContaining('recovered') },
+    { groupId: 'ledger', message: 'The consumer is closing.' },
+    { groupId: 'ledger', message: 'Partitions revoked: payments-0, payments-1.' },
+    { groupId: 'ledger', message: 'The consumer is closed.' },
     { namespace: 'books', ...at, offset: '7', message, err: { name: 'RangeError', code: '23514', message, stack } },
   ]);
-  expect(JSON.stringify(entries()[2])).toContain('at driverError');
+  expect(JSON.stringify(entries()[3])).toContain('at driverError');
   expect(JSON.stringify(entries())).not.toMatch(/hunter2|DE89-secret|\\n {4}at DE89-forged/);
 });
 
@@ -130,7 +134,7 @@ test('a logger written for a release is still called as a method, with one strin
   }
   const logger = new AppLogger();
   await logTo(logger);
-  expect(logger.calls).toEqual(Array(5).fill([expect.any(String)]));
+  expect(logger.calls).toEqual(Array(9).fill([expect.any(String)]));
 });
 
 test.each([
@@ -149,7 +153,7 @@ test.each([
   };
   await logTo({ info: failing, warn: failing });
   await logTo(failing);
-  expect(write).toHaveBeenCalledTimes(10);
+  expect(write).toHaveBeenCalledTimes(18);
 });
 
 test('with concurrency the offset is the failing message’s, not the partition’s position', async () => {
@@ -159,7 +163,7 @@ test('with concurrency the offset is the failing message’s, not the partition�
     await group.send(numbers(2));
     await group.consume({
       concurrency: 2,
-      logger: (entry) => void entries.push(entry),
+      logger: (entry) => void (entry.level === 'warn' && entries.push(entry)),
       handle: ({ offset }) => (offset === 0n ? group.pause(5_000) : Promise.reject(new Error('no account'))),
     });
     await group.until(() => entries.length > 0);
@@ -228,7 +232,7 @@ test.each([
     const refused = new Error('GET https://app:hunter2@api/pay?token=hunter2&id=7', { cause: { row: 'hunter2' } });
     const cause = new AggregateError([new Error('violates foreign key'), refused]);
     const consumer = await group.consume({
-      logger: (entry) => void entries.push(entry),
+      logger: (entry) => void (entry.level === 'warn' && entries.push(entry)),
       onFailure,
       handle: () => Promise.reject(new Error(`Failed query: ${'x'.repeat(5_000)}`, { cause })),
     });

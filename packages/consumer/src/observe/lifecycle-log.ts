@@ -1,0 +1,43 @@
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import type { ConsumerEvent } from './events.ts';
+
+const namesShown = 20;
+const repeatAfterMs = 60_000;
+
+function listed(partitions: readonly TopicPartition[]): string {
+  const more = partitions.length - namesShown;
+  return `${partitions.slice(0, namesShown).map(nameOf).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
+/** Decides which events are worth a log line although they are no problem: rebalances, and reading handled messages again. */
+export class LifecycleLog {
+  /** The last redelivered offset of each partition, so that a rewind gets one line. */
+  readonly #redelivered = new Map<string, bigint>();
+  readonly #loggedAtMs = new Map<string, number>();
+  readonly #runtime: Runtime;
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+  }
+
+  lineOf(event: ConsumerEvent): string | null {
+    if (event.type === 'partitions-revoked') return `Partitions revoked: ${listed(event.partitions)}.`;
+    if (event.type === 'partitions-assigned') {
+      for (const partition of event.partitions) this.#redelivered.delete(nameOf(partition));
+      return `Partitions assigned in generation ${event.generation}: ${listed(event.partitions)}.`;
+    }
+    if (event.type !== 'message-duplicate') return null;
+    const { topic, partition, offset, first } = event;
+    if (first.offset !== offset || first.partition !== partition || first.topic !== topic) return null;
+    const name = nameOf(event);
+    const last = this.#redelivered.get(name);
+    this.#redelivered.set(name, offset);
+    if (last !== undefined && offset > last) return null;
+    const nowMs = this.#runtime.monotonicMs();
+    // With `concurrency`, offsets also go back without a rewind.
+    if (nowMs - (this.#loggedAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < repeatAfterMs) return null;
+    this.#loggedAtMs.set(name, nowMs);
+    return `Skipping messages of ${name} from offset ${offset} that were already handled, as after a crash or a rewind. To handle them again, see "Handle events again" in the runbook.`;
+  }
+}

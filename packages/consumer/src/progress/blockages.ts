@@ -1,0 +1,30 @@
+import { causesOf, fieldOf } from '../model/thrown.ts';
+import type { OngoingError } from '../observe/ongoing-errors.ts';
+import { type Blockage, isBlockageCode } from '../partition/blockage.ts';
+import { isBlocked, type PartitionSample } from './stalls.ts';
+
+/** What the group's commit should say about a partition; `null` unless it is blocked, or paused with records waiting. */
+export function blockageOf(
+  sample: PartitionSample,
+  ongoing: OngoingError | undefined,
+  nowMs: number,
+  wallClockMs: number,
+): Blockage | null {
+  const { standstill, position } = sample;
+  if (standstill === null || position < 0) return null;
+  const { cause } = standstill;
+  if (cause !== 'paused' && !isBlocked(sample, nowMs)) return null;
+  const failure = cause === 'error' ? ongoing : undefined;
+  return {
+    cause,
+    code: failure === undefined ? null : codeOf(failure.error),
+    offset: Math.max(position, Number(failure?.offset ?? 0)),
+    sinceMs: Math.max(0, Math.round(wallClockMs - (nowMs - standstill.sinceMs))),
+  };
+}
+
+/** The outermost code, or else class, of what the handler threw or the consumer ran into. */
+function codeOf(error: unknown): string | null {
+  const chain = [error, ...causesOf(error)].filter((each) => fieldOf(each, 'code') !== 'MESSAGE_FAILED');
+  return ['code', 'name'].flatMap((field) => chain.map((each) => fieldOf(each, field))).find(isBlockageCode) ?? null;
+}
