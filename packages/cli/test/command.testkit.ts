@@ -10,10 +10,15 @@ import { run } from '../src/index.ts';
 
 export const logger = { info: () => {}, warn: () => {} };
 
-export async function sendonce(args: string, environment: Record<string, string> = {}) {
+export async function sendonce(args: string | string[], environment: Record<string, string> = {}) {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   const texts = Promise.all([text(stdout), text(stderr)]);
-  const code = await run(args.split(' '), { environment, stdout, stderr, interrupt: new AbortController().signal });
+  const code = await run(typeof args === 'string' ? args.split(' ') : args, {
+    environment,
+    stdout,
+    stderr,
+    interrupt: new AbortController().signal,
+  });
   for (const stream of [stdout, stderr]) stream.end();
   const [out, err] = await texts;
   return { code, out, err };

@@ -67,7 +67,7 @@ test('a poison message is found by its key, and followed through a replay and a 
   expect(await json('find order-42 --limit 1')).toMatchObject({
     hasMore: true,
     events: [{ position: { offset: '3' } }],
-    searched: { partitions: 2, ofPartitions: 5 },
+    searched: { partitions: 5, ofPartitions: 5 },
   });
   expect(await json('find order-42 --all-partitions')).toMatchObject({ hasMore: false, searched: { partitions: 5 } });
 
@@ -317,4 +317,106 @@ test('find reads other partitions if it must, starts at --since, and says what i
     code: 3,
     out: expect.stringContaining('Unknown: Kafka'),
   });
+});
+
+const refuse = (): never => {
+  throw new UnprocessableError('No account');
+};
+
+test('find takes a position, any header, a JSON field, and a key as `list` prints it', async () => {
+  const { kafka, pool, environment, json, states } = await start();
+  await using client = await createClient({ kafka, postgres: pool, logger });
+  await client.consume({ ...group, handle: refuse });
+  for (const [id, key] of [Buffer.from([0xff, 0]), 'line\nbreak', 'long'.repeat(30)].entries()) {
+    const value = `{"invoice": 900719925474099${id}}`;
+    await client.producer.send({ topic: 'orders', partition: 0, key, value, headers: { ce_id: `id-${id}` } });
+  }
+  await client.idle();
+  const rows = (await sendonce('dead-letters list failures', environment)).out.trim().split('\n').slice(1);
+  expect(rows).toHaveLength(3);
+  for (const [position, , origin, , , key] of rows.map((row) => row.split(/ {2,}/)))
+    for (const wanted of [`failures:${position}`, origin!, key!])
+      expect(JSON.parse((await sendonce(['find', wanted, '--json'], environment)).out).events, wanted).toMatchObject([
+        { position: { offset: origin!.at(-1) }, groups: [{ state: 'dead-lettered' }] },
+      ]);
+  expect(await states('id-1')).toEqual(['billing dead-lettered']);
+  expect(await json('find 9007199254740992')).toMatchObject({
+    matchedBy: 'value',
+    events: [{ position: { offset: '2' } }],
+  });
+  for (const other of ['900719925474099', 'billing', 'orders:0:3']) expect(await states(other)).toEqual([]);
+});
+
+test('a key is found in every partition, and --since holds for unordered timestamps, keys and dead letters', async () => {
+  const { kafka, pool, states } = await start();
+  await using client = await createClient({ kafka, postgres: pool, logger });
+  await client.consume({ ...group, handle: ({ value }) => (String(value) === 'bad' ? refuse() : undefined) });
+  const sent = [
+    [0, 0, 'good'],
+    [0, 2, 'good'],
+    [1, 2, 'good'],
+    [2, 2, 'bad'],
+  ] as const;
+  for (const [index, [partition, hours, value]] of sent.entries()) {
+    const [timestamp, headers] = [Date.now() - hours * hourMs, { 'idempotency-key': `id-${index}` }];
+    await client.producer.send({ topic: 'orders', key: 'order-1', partition, value, timestamp, headers });
+  }
+  await client.idle();
+  expect(await states('order-1')).toHaveLength(4);
+  expect([await states('order-1 --since 1h'), await states('id-2 --since 1h')]).toEqual([['billing handled'], []]);
+});
+
+test('nothing about a deleted topic is said of the record that has taken its position', async () => {
+  const { kafka, pool, states } = await start();
+  await using client = await createClient({ kafka, postgres: pool, logger });
+  const consumer = await client.consume({ ...group, handle: refuse });
+  const record = { topic: 'orders', partition: 0, key: 'order-1', value: '', timestamp: Date.now() };
+  await client.producer.send(record);
+  await client.idle();
+  await consumer.close();
+  kafka.deleteTopic('orders');
+  kafka.createTopic('orders');
+  await using next = await createClient({ kafka, postgres: pool, logger });
+  await next.producer.send(record);
+  await next.consume({ ...group, handle: () => {} });
+  await next.idle();
+  expect((await states('order-1')).sort()).toEqual(['billing dead-lettered', 'billing handled']);
+});
+
+test('a key in a shared namespace proves nothing about either group', async () => {
+  const { kafka, pool, states } = await start();
+  await using client = await createClient({ kafka, postgres: pool, logger });
+  for (const groupId of ['billing', 'mail'])
+    await client.consume({ groupId, topics: ['orders'], dedup: { namespace: 'billing' }, handle: () => {} });
+  await client.publish({ topic: 'orders', key: 'order-1', value: '' });
+  await client.idle();
+  await expect
+    .poll(() => states('order-1'), { ...pollOptions, interval: 1_000 })
+    .toEqual(['billing unknown, mail unknown']);
+});
+
+test('status judges topics by their records, and groups by what they subscribe to and have missed', async () => {
+  const { kafka, pool, json } = await start();
+  await using client = await createClient({ kafka, postgres: pool, logger });
+  const fill = (topic: string, headers = {}) =>
+    client.producer.send({ topic, key: 'k', value: '', headers, timestamp: Date.now() - hourMs });
+  const consume = (groupId: string, topic: string, handle = () => {}) =>
+    client.consume({ groupId, topics: [topic], handle });
+  for (const topic of ['old', 'payment-retries', 'vehicle.parked', 'mixed.dlq']) {
+    kafka.createTopic(topic);
+    await fill(topic);
+  }
+  await fill('mixed.dlq', { 'parked-topic': 'old', 'parked-partition': '0', 'parked-offset': '0' });
+  const stopping = [await consume('lost', 'old'), await consume('moved', 'old')];
+  await client.idle();
+  for (const each of stopping) await each.close();
+  await fill('old');
+  kafka.partition('old', 0).deleteRecordsBefore(2);
+  for (const each of [await consume('moved', 'orders'), await consume('stuck', 'payment-retries', refuse)])
+    await each.ready();
+  expect((await json<Status>('status')).problems).toMatchObject([
+    { name: 'lost', reason: expect.stringMatching(/deleted up to 1 message .* old:0:1/) },
+    { name: 'stuck', reason: expect.stringContaining('at payment-retries:0:0 (key k)'), position: { offset: '0' } },
+    { name: 'mixed.dlq' },
+  ]);
 });

@@ -1,5 +1,5 @@
-import { alignedRows, type ConnectionFlags, type JsonBytes } from '@sendonce/consumer/program';
-import { inOneLine } from '@sendonce/kafka-protocol/common';
+import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
+import { textOf } from '../model/key-text.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
@@ -40,28 +40,24 @@ export async function find(
   return { json, lines: linesOf(json), exitCode };
 }
 
-function linesOf({ events, hasMore, searched, databases, unknown }: Timeline): string[] {
+function linesOf({ matchedBy, events, hasMore, searched, databases, unknown }: Timeline): string[] {
   const { partitions, ofPartitions, records } = searched;
-  const rest = partitions < ofPartitions ? ' Add --all-partitions to read the others too.' : '';
+  const rest = matchedBy === 'position' ? ' Add --all-partitions to search for this text as a key too.' : '';
   return [
     ...events.flatMap((event) => [...eventLines(event, databases.length > 1), '']),
     `Found ${counted(events.length, 'event')}${hasMore ? ', and there are more: raise --limit' : ''}.`,
+    ...(matchedBy === 'value' ? ['No record has this key or header. These have it in a field of their value.'] : []),
     `Searched ${counted(records, 'record')} in ${partitions} of ${counted(ofPartitions, 'partition')}.${rest}`,
     `Databases searched: ${databases.join(', ') || 'none'}. Add others with --postgres.`,
     ...(events.length === 0
-      ? ['An event that was cancelled, discarded in the outbox or rolled back leaves no trace.']
+      ? [
+          'An event that was cancelled, discarded in the outbox or rolled back leaves no trace.',
+          'A business key that is computed, or inside a binary value, may be missed: try the record key.',
+        ]
       : []),
     ...unknown.map(({ subject, reason }) => `Unknown: ${subject}: ${reason}.`),
   ];
 }
-
-const textOf = (bytes: JsonBytes, max = 250): string =>
-  inOneLine(
-    bytes === null || typeof bytes === 'string'
-      ? (bytes ?? '-')
-      : `0x${Buffer.from(bytes.base64, 'base64').toString('hex')}`,
-    max,
-  );
 
 function eventLines(event: FoundEvent, hasSeveralDatabases: boolean): string[] {
   const { time, key, businessKey, value, row, position, groups } = event;

@@ -1,5 +1,6 @@
 import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
+import { positionText } from '../model/sightings.ts';
 import { ageText, listed } from '../model/text.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
 import { type Status, statusOf } from '../reports/status.ts';
@@ -47,7 +48,11 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status): 
     ),
   ];
   const notes = [
-    ...problems.flatMap(({ name, reason, remedy }) => [`${name}: ${reason}`, `  -> ${remedy}`]),
+    ...problems.flatMap(({ name, reason, remedy, position }) => [
+      `${name}: ${reason}`,
+      `  -> ${remedy}`,
+      ...(position ? [`  -> sendonce find ${positionText(position)}`] : []),
+    ]),
     ...unknown.map(({ subject, reason }) => `Unknown: ${subject}: ${reason}.`),
   ];
   if (unknown.length > 0) return [...tables, ...notes];

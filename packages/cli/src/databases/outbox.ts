@@ -2,6 +2,7 @@ import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { createOutbox, type OutboxStats } from '@sendonce/outbox';
 import type { Pool } from 'pg';
 import type { DelayedRow, OutboxRow } from '../model/sightings.ts';
+import type { WantedKey } from '../model/wanted-key.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 
 export interface OutboxState extends OutboxStats {
@@ -23,26 +24,25 @@ export async function readOutbox(database: InspectedDatabase): Promise<OutboxSta
 }
 
 export interface RowSearch {
-  readonly key: string;
+  readonly wanted: WantedKey;
+  readonly sinceMs?: number | undefined;
   readonly topics?: readonly string[] | undefined;
   readonly showsValues?: boolean | undefined;
 }
 
 /** Headers are stored as JSON pairs in ASCII. They are searched as text, since a failed row's may be no JSON. */
-const pairStart = `["${idempotencyKeyHeader}",`;
 const inAscii = (json: string): string =>
   json.replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 
 /** Takes the {@link parametersOf} a search. */
-const isMatch =
-  '(key = $1 OR strpos(headers, $2) > 0 OR strpos(headers, $3) > 0) AND ($4::text[] IS NULL OR topic = ANY ($4))';
+const isMatch = (
+  time: string,
+): string => `(key = ANY ($1::bytea[]) OR EXISTS (SELECT FROM unnest($2::text[]) v WHERE strpos(headers, v) > 0))
+  AND ${time} >= $3 AND ($4::text[] IS NULL OR topic = ANY ($4))`;
 
-function parametersOf({ key, topics }: RowSearch): unknown[] {
-  const bytes = Buffer.from(key);
-  const pairs = [key, { base64: bytes.toString('base64') }].map(
-    (value) => `${pairStart}${inAscii(JSON.stringify(value))}]`,
-  );
-  return [bytes, ...pairs, topics ?? null];
+function parametersOf({ wanted: { spellings }, sinceMs = 0, topics }: RowSearch): unknown[] {
+  const values = spellings.flatMap((bytes) => [bytes.toString(), { base64: bytes.toString('base64') }]);
+  return [spellings, values.map((value) => `",${inAscii(JSON.stringify(value))}]`), new Date(sinceMs), topics ?? null];
 }
 
 const valueColumn = ({ showsValues }: RowSearch): string => (showsValues ? 'value' : 'NULL AS value');
@@ -62,7 +62,7 @@ export async function searchOutbox(
       CASE WHEN failed_at IS NOT NULL THEN coalesce(error_message, '') END AS reason,
       (SELECT min(f.id)::text FROM ${quoted(table)} f WHERE f.failed_at IS NOT NULL AND r.failed_at IS NULL
         AND f.topic = r.topic AND sha256(f.key) = sha256(r.key)) AS "heldBackBy"
-    FROM (SELECT * FROM ${quoted(table)} WHERE ${isMatch}
+    FROM (SELECT * FROM ${quoted(table)} WHERE ${isMatch('created_at')}
       ORDER BY failed_at IS NULL, id DESC LIMIT $5) r ORDER BY r.id`,
     [...parametersOf(search), limit],
   );
@@ -85,7 +85,7 @@ export async function searchDelayed(
   const table = `${(await database.tables()).outbox}_v4_delayed`;
   if (!(await hasTable(pool, table))) return [];
   const { rows } = await pool.query(
-    `SELECT due_at, topic, key, headers, ${valueColumn(search)} FROM ${quoted(table)} WHERE ${isMatch}
+    `SELECT due_at, topic, key, headers, ${valueColumn(search)} FROM ${quoted(table)} WHERE ${isMatch('due_at')}
     ORDER BY due_at, position LIMIT $5`,
     [...parametersOf(search), limit],
   );

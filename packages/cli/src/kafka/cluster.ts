@@ -43,6 +43,11 @@ export function byTopic(partitions: readonly PartitionLayout[]): { name: string;
   );
 }
 
+export interface ClusterIdentity {
+  readonly id: string | null;
+  readonly brokers: readonly string[];
+}
+
 /** Sends requests that only read. */
 export class Cluster implements AsyncDisposable {
   readonly transport: ProtocolTransport;
@@ -73,6 +78,11 @@ export class Cluster implements AsyncDisposable {
     versions?: VersionRange,
   ): Promise<ValueOf<R>> {
     return (await this.transport.request(brokerId, api, body, { ...this.#options, versions })).body;
+  }
+
+  async identity(): Promise<ClusterIdentity> {
+    const { clusterId, brokers } = await this.request(null, metadata, { topics: [] });
+    return { id: clusterId, brokers: brokers.map(({ host, port }) => `${host}:${port}`).sort() };
   }
 
   async brokerIds(): Promise<number[]> {

@@ -1,3 +1,4 @@
+import { type Blockage, blockageIn } from '@sendonce/consumer/program';
 import { consumerGroupDescribe, consumerSubscription, describeGroups, listGroups } from '@sendonce/kafka-protocol';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type Fact, factOf, Unknown } from '../model/facts.ts';
@@ -9,9 +10,12 @@ export interface Group {
   readonly id: string;
   /** `null` if the broker does not describe them. */
   readonly members: number | null;
-  /** Those that its members subscribe to, and those in which it has committed. */
+  /** Those that its members subscribe to. If that is unknown or it has none, also those in which it has committed. */
   readonly topics: readonly string[];
   readonly commits: Offsets;
+  /** Both by `topic-partition`. */
+  readonly metadata: ReadonlyMap<string, string>;
+  readonly blockages: ReadonlyMap<string, Blockage>;
 }
 
 interface Listed {
@@ -49,13 +53,21 @@ async function groupsOf(cluster: Cluster, coordinator: number): Promise<Listed[]
 }
 
 async function describe(cluster: Cluster, group: Listed): Promise<Group> {
-  const { topics, offsets } = await commitsOf(cluster, group.id);
+  const { topics, offsets, metadata } = await commitsOf(cluster, group.id);
   const subscriptions = await subscriptionsOf(cluster, group).catch(() => null);
+  const areKnown = subscriptions?.length && subscriptions.every((each) => each.length > 0);
+  const blockages = [...metadata].flatMap(([name, text]) => {
+    // A member that was killed leaves its report behind.
+    const blockage = subscriptions?.length === 0 ? null : blockageIn(text);
+    return blockage === null ? [] : [[name, blockage] as const];
+  });
   return {
     id: group.id,
     members: subscriptions?.length ?? null,
-    topics: [...new Set([...topics, ...(subscriptions ?? []).flat()])].sort(),
+    topics: [...new Set([...(areKnown ? [] : topics), ...(subscriptions ?? []).flat()])].sort(),
     commits: offsets,
+    metadata,
+    blockages: new Map(blockages),
   };
 }
 

@@ -1,3 +1,4 @@
+import { type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { PartitionLayout } from '../model/facts.ts';
 import { type Cluster, nameOf } from './cluster.ts';
@@ -13,6 +14,8 @@ export interface PartitionOffsets {
   readonly end: bigint | null;
   /** The age of the first record after the commit, or without one, of the first record. 0 if there is none; `null` if it cannot be read. */
   readonly ageMs: number | null;
+  /** That record. */
+  readonly next?: { readonly offset: string; readonly key: JsonBytes };
 }
 
 export function readLag(
@@ -29,11 +32,13 @@ export function readLag(
     if (start === null || end === null || (committed ?? 0n) > end) return { ...offsets, ageMs: null };
     const range = { ...each, from: Math.max(Number(committed), Number(start)), to: Number(end) };
     // Reading a record needs READ on the topic, and the offsets only DESCRIBE.
-    const ageMs = await firstMessageOf(cluster, range).then(
-      (first) => (first ? ageOf(first.timestamp) : 0),
-      () => null,
-    );
-    return { ...offsets, ageMs };
+    const first = await firstMessageOf(cluster, range).catch(() => undefined);
+    if (!first) return { ...offsets, ageMs: first === null ? 0 : null };
+    return {
+      ...offsets,
+      ageMs: ageOf(first.timestamp),
+      next: { offset: String(first.offset), key: jsonBytes(first.key) },
+    };
   });
 }
 

@@ -8,6 +8,8 @@ export type Offsets = ReadonlyMap<string, bigint>;
 export interface Commits {
   readonly topics: readonly string[];
   readonly offsets: Offsets;
+  /** By `topic-partition`. */
+  readonly metadata: ReadonlyMap<string, string>;
 }
 
 /** A partition without a leader is in neither. */
@@ -26,13 +28,15 @@ export function commitsOf(cluster: Cluster, groupId: string): Promise<Commits> {
     const response = await cluster.request(coordinator, offsetFetch, { groupId, topics: null }, offsetFetchVersions);
     checkResponse(response.errorCode);
     const offsets = new Map<string, bigint>();
+    const metadata = new Map<string, string>();
     for (const { name: topic, partitions } of response.topics) {
-      for (const { partitionIndex: partition, committedOffset, errorCode } of partitions) {
+      for (const { partitionIndex: partition, committedOffset, metadata: text, errorCode } of partitions) {
         checkResponse(errorCode);
         if (committedOffset >= 0n) offsets.set(nameOf({ topic, partition }), committedOffset);
+        if (text) metadata.set(nameOf({ topic, partition }), text);
       }
     }
-    return { topics: response.topics.map(({ name }) => name), offsets };
+    return { topics: response.topics.map(({ name }) => name), offsets, metadata };
   });
 }
 

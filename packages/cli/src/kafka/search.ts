@@ -1,20 +1,30 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { jsonBytes, moveOf, timeOf } from '@sendonce/consumer/program';
-import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
-import { parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
+import { moveOf } from '@sendonce/consumer/program';
+import { positionsHeader } from '@sendonce/kafka-protocol/common';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
-import { partitionForKey } from '@sendonce/producer-core';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { factOf, type PartitionLayout, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
-import { byTime, isOlderThan, type KeyRow, positionText, type SeenMove, type SeenRecord } from '../model/sightings.ts';
+import {
+  byTime,
+  isMoveOf,
+  isOlderThan,
+  isSamePosition,
+  type KeyRow,
+  type Position,
+  positionText,
+  type SeenMove,
+  type SeenRecord,
+} from '../model/sightings.ts';
+import type { WantedKey } from '../model/wanted-key.ts';
 import { type Cluster, nameOf } from './cluster.ts';
-import { offsetsAt, timestamps } from './offsets.ts';
+import { businessKeyOf, hasKey, mentionsKey, sightingOf } from './matching.ts';
+import { type Offsets, offsetsAt, timestamps } from './offsets.ts';
 import { concurrentReads, type LedRange, pagesOf } from './records.ts';
-import type { Survey, SurveyedTopic } from './survey.ts';
+import type { Survey } from './survey.ts';
 
 export interface SearchOptions {
-  readonly key: string;
+  readonly wanted: WantedKey;
   readonly topics?: readonly string[] | undefined;
   readonly sinceMs?: number | undefined;
   readonly showsValues?: boolean | undefined;
@@ -23,11 +33,13 @@ export interface SearchOptions {
   readonly limit: number;
   /** The rows that have the key as their business key. Their records match, wherever the consumer found the key in them. */
   readonly keyRows: readonly KeyRow[];
-  /** Whether it is known to be a record key. */
-  readonly isRecordKey: boolean;
 }
 
 export interface SearchResult {
+  /** `value`: nothing has it as a key or header, so these are the records that have it in a JSON field. */
+  readonly matchedBy: 'key' | 'position' | 'value';
+  /** Where each partition was read from. */
+  readonly starts: Offsets;
   readonly records: readonly SeenRecord[];
   readonly moves: readonly SeenMove[];
   readonly searched: { readonly partitions: number; readonly ofPartitions: number; readonly records: number };
@@ -36,19 +48,36 @@ export interface SearchResult {
 /** Enough for several groups, each with several retry topics. */
 const movesPerRecord = 20;
 
-const isBusinessKey = (header: string): boolean => header.toLowerCase() === idempotencyKeyHeader;
+interface Reader {
+  /** Decides cheaply which records become messages. */
+  keep?(record: DecodedRecord): boolean;
+  take(message: ConsumerMessage): void;
+}
 
-/** Finds the records of a key, in bounded memory. */
+class Found {
+  readonly records: SeenRecord[] = [];
+  readonly moves: SeenMove[] = [];
+  readonly #limit: number;
+
+  constructor(limit: number) {
+    this.#limit = limit;
+  }
+
+  add(seen: SeenRecord | SeenMove): void {
+    if ('move' in seen) keepNewest(this.moves, seen, this.#limit * movesPerRecord);
+    else keepNewest(this.records, seen, this.#limit);
+  }
+}
+
+/** Finds the records of a key or position, in bounded memory. */
 export class Search {
   readonly #cluster: Cluster;
   readonly #survey: Survey;
   readonly #options: SearchOptions;
   readonly #session: Session;
   readonly #onUnknown: (subject: string, unknown: Unknown) => void;
-  readonly #key: Buffer;
-  readonly #records: SeenRecord[] = [];
-  readonly #moves: SeenMove[] = [];
-  readonly #partitionsRead = new Set<PartitionLayout>();
+  readonly #starts = new Map<string, bigint>();
+  readonly #partitionsRead = new Set<string>();
   #recordsRead = 0;
   #recordsToRead = 0;
 
@@ -64,49 +93,128 @@ export class Search {
     this.#options = options;
     this.#session = session;
     this.#onUnknown = onUnknown;
-    this.#key = Buffer.from(options.key);
   }
 
   async run(): Promise<SearchResult> {
-    const { readsAllPartitions, isRecordKey } = this.#options;
+    const { wanted, keyRows, limit, readsAllPartitions } = this.#options;
     const all = [...this.#survey.topics.values()];
-    const eventTopics = all.filter(({ name, role }) => role === 'events' && this.#isWanted(name));
-    const failureTopics = all.filter(({ role }) => role !== 'events');
-    await this.#read(eventTopics, [this.#key]);
-    // Otherwise it is a business key, or its producer has another partitioner.
-    const isNarrow = !readsAllPartitions && (isRecordKey || this.#records.some(({ key }) => key?.equals(this.#key)));
-    if (!isNarrow) await this.#read(eventTopics, [null]);
-    // A moved record keeps its key.
-    await this.#read(failureTopics, isNarrow ? [this.#key, ...this.#records.map(({ key }) => key)] : [null]);
-    const ofPartitions = [...eventTopics, ...failureTopics].flatMap(({ partitions }) => partitions).length;
+    const events = all.flatMap(({ name, role, partitions }) =>
+      role === 'events' && this.#isWanted(name) ? partitions : [],
+    );
+    const failures = all.flatMap(({ role, partitions }) => (role === 'events' ? [] : partitions));
+    const [found, mentions] = [new Found(limit), new Found(limit)];
+    const { position } = wanted;
+    const isPosition = position !== null && this.#survey.topics.has(position.topic) && keyRows.length === 0;
+    const isEmpty = (): boolean => found.records.length + found.moves.length === 0;
+    if (isPosition && !readsAllPartitions) await this.#follow(position, events, failures, found);
+    let matchedBy: SearchResult['matchedBy'] = 'position';
+    if (isEmpty()) {
+      // A key may be in any partition: they get added, and producers have different partitioners.
+      for (const layout of [events, failures]) await this.#searchKey(layout, found, mentions, layout === failures);
+      matchedBy = isEmpty() && mentions.records.length + mentions.moves.length > 0 ? 'value' : 'key';
+    }
+    const { records, moves } = matchedBy === 'value' ? mentions : found;
+    const ofPartitions = events.length + failures.length;
     const searched = { partitions: this.#partitionsRead.size, ofPartitions, records: this.#recordsRead };
-    return { records: this.#records, moves: this.#moves, searched };
+    return { matchedBy, starts: this.#starts, records, moves, searched };
   }
 
   #isWanted(topic: string): boolean {
     return this.#options.topics?.includes(topic) ?? true;
   }
 
-  #rowsIn({ topic, partition }: PartitionLayout): KeyRow[] {
-    return this.#options.keyRows.filter(
-      ({ position }) => position?.topic === topic && position.partition === partition,
-    );
+  async #searchKey(
+    layout: readonly PartitionLayout[],
+    found: Found,
+    mentions: Found,
+    areMoves: boolean,
+  ): Promise<void> {
+    const { wanted, keyRows } = this.#options;
+    const origins = new Set(found.records.map(({ position }) => positionText(position)));
+    await this.#read(await this.#rangesOf(layout), (range) => {
+      const isHere = (position: Position | null): boolean => position !== null && nameOf(position) === nameOf(range);
+      const offset = isHere(wanted.position) ? BigInt(wanted.position!.offset) : null;
+      const rows = keyRows.filter(({ position }) => isHere(position));
+      const rowsByOffset = Map.groupBy(rows, ({ position }) => BigInt(position!.offset));
+      const isOfRow = (record: DecodedRecord): boolean =>
+        rows.length > 0 &&
+        (rowsByOffset.get(record.offset) ?? []).some((row) => !isOlderThan(row, record.timestamp)) &&
+        (businessKeyOf(record) === null || wanted.spellings.some((key) => record.value?.includes(key)));
+      const matches = (record: DecodedRecord): boolean =>
+        hasKey(record, wanted) || record.offset === offset || isOfRow(record);
+      return {
+        keep: (record) => areMoves || matches(record) || mentionsKey(record, wanted),
+        take: (message) => {
+          const isMoved = areMoves && originsOf(message).some((origin) => origins.has(origin));
+          if (matches(message) || isMoved) this.#add(found, message);
+          else if (mentionsKey(message, wanted)) this.#add(mentions, message);
+        },
+      };
+    });
   }
 
-  /** Reads the partitions that may hold these keys. A record without a key may be in any. */
-  async #read(topics: readonly SurveyedTopic[], keys: readonly (Buffer | null)[]): Promise<void> {
-    const layout = topics.flatMap(({ partitions }) =>
-      partitions.filter(
-        (each) =>
-          !this.#partitionsRead.has(each) &&
-          (keys.some((key) => key === null || partitionForKey(key, partitions.length) === each.partition) ||
-            this.#rowsIn(each).length > 0),
-      ),
-    );
-    for (const each of layout) this.#partitionsRead.add(each);
-    const origins = new Set(this.#records.map(({ position }) => positionText(position)));
-    await mapConcurrently(await this.#rangesOf(layout), concurrentReads, async (range) => {
-      const failure = await factOf(this.#scan(range, origins));
+  /** Reads one record, its moves and its replays. A position in a retry or dead-letter topic stands for its origin. */
+  async #follow(
+    given: Position,
+    events: readonly PartitionLayout[],
+    failures: readonly PartitionLayout[],
+    found: Found,
+  ): Promise<void> {
+    const at = async (
+      position: Position,
+      layout: readonly PartitionLayout[],
+    ): Promise<SeenRecord | SeenMove | undefined> => {
+      const from = Number(position.offset);
+      const ranges = await this.#rangesOf(layout.filter((each) => nameOf(each) === nameOf(position)));
+      let seen: SeenRecord | SeenMove | undefined;
+      await this.#read(
+        ranges.filter((each) => each.from <= from && from < each.to).map((each) => ({ ...each, from, to: from + 1 })),
+        () => ({
+          take: (message) => {
+            seen = this.#sightingOf(message);
+          },
+        }),
+      );
+      return seen;
+    };
+    const seen = await at(given, [...events, ...failures]);
+    const moved = seen !== undefined && 'move' in seen ? seen : null;
+    const origin = moved?.move.origin ?? given;
+    const record = moved === null ? seen : await at(origin, events);
+    if (record !== undefined && (moved === null || isMoveOf(moved, record))) found.add(record);
+    const first = moved?.first ?? record?.replayOf ?? origin;
+    const take = (message: ConsumerMessage): void => {
+      const each = this.#sightingOf(message);
+      const isRelated =
+        'move' in each
+          ? isSamePosition(each.move.origin, origin) || isSamePosition(each.first, first)
+          : !isSamePosition(each.position, origin) && isSamePosition(each.replayOf ?? each.position, first);
+      if (isRelated) this.#add(found, message);
+    };
+    await this.#read(await this.#rangesOf(failures), () => ({ take }));
+    if (!found.moves.some(({ kind }) => kind === 'dead-letter')) return;
+    const firstOffset = BigInt(first.offset);
+    const keep = ({ offset, headers }: DecodedRecord): boolean =>
+      offset === firstOffset || headers.some(([name]) => name === positionsHeader);
+    await this.#read(await this.#rangesOf(events.filter(({ topic }) => topic === origin.topic)), () => ({
+      keep,
+      take,
+    }));
+  }
+
+  #sightingOf(message: ConsumerMessage): SeenRecord | SeenMove {
+    return sightingOf(message, this.#survey, this.#options.showsValues);
+  }
+
+  #add(found: Found, message: ConsumerMessage): void {
+    const seen = this.#sightingOf(message);
+    if (this.#isWanted('move' in seen ? seen.move.origin.topic : message.topic)) found.add(seen);
+  }
+
+  async #read(ranges: readonly LedRange[], readerOf: (range: LedRange) => Reader): Promise<void> {
+    for (const { from, to } of ranges) this.#recordsToRead += to - from;
+    await mapConcurrently(ranges, concurrentReads, async (range) => {
+      const failure = await factOf(this.#scan(range, readerOf(range)));
       if (failure instanceof Unknown) this.#onUnknown(`topic ${range.topic}`, failure);
     });
   }
@@ -118,58 +226,34 @@ export class Search {
     const ends = await offsetsAt(this.#cluster, layout, timestamps.latest, true);
     return layout.flatMap((each) => {
       const name = nameOf(each);
+      this.#partitionsRead.add(name);
       const [start, end, written = 0n] = [starts, ends, this.#survey.ends].map((offsets) => offsets.get(name));
       if (start === undefined || end === undefined) {
         this.#onUnknown(name, new Unknown('it has no leader'));
         return [];
       }
       if (end < written) this.#onUnknown(name, new Unknown(`an open transaction hides the records from offset ${end}`));
+      this.#starts.set(name, start < 0n ? end : start);
       if (start < 0n || start >= end) return [];
-      this.#recordsToRead += Number(end - start);
       return [{ ...each, from: Number(start), to: Number(end) }];
     });
   }
 
-  async #scan(range: LedRange, origins: ReadonlySet<string>): Promise<void> {
-    const { role } = this.#survey.topics.get(range.topic)!;
-    const kind = role === 'events' ? null : role === 'retry' ? 'retry' : 'dead-letter';
-    const wanted = this.#key;
-    const rows = this.#rowsIn(range).map((row) => ({ row, offset: BigInt(row.position!.offset) }));
-    const isKey = (bytes: Buffer | null): boolean => bytes?.length === wanted.length && bytes.equals(wanted);
-    const matches = ({ key, headers, offset, timestamp }: DecodedRecord): boolean =>
-      isKey(key) ||
-      headers.some(([name, value]) => isKey(value) && isBusinessKey(name)) ||
-      rows.some((each) => each.offset === offset && !isOlderThan(each.row, timestamp));
+  async #scan(range: LedRange, { keep = () => true, take }: Reader): Promise<void> {
     let from = range.from;
-    for await (const { messages, next } of pagesOf(this.#cluster, range, kind === null ? { keep: matches } : {})) {
-      for (const message of messages) {
-        const move = kind && moveOf(message, kind);
-        if (kind !== null && !matches(message) && !(move && origins.has(positionText(move.origin)))) continue;
-        if (!this.#isWanted((move?.origin ?? message).topic)) continue;
-        if (kind !== null && move !== null)
-          keepNewest(this.#moves, { ...this.#seen(message), kind, move }, this.#options.limit * movesPerRecord);
-        else keepNewest(this.#records, this.#seen(message), this.#options.limit);
-      }
+    for await (const { messages, next } of pagesOf(this.#cluster, range, { keep })) {
+      for (const message of messages) take(message);
       this.#recordsRead += Math.min(next, range.to) - from;
       from = next;
       this.#session.onProgress(`Searching: ${this.#recordsRead} of ${this.#recordsToRead} records`);
     }
   }
+}
 
-  #seen({ topic, partition, offset, timestamp, key, value, headers }: ConsumerMessage): SeenRecord {
-    const businessKey = headers.find(([name, bytes]) => isBusinessKey(name) && bytes?.length)?.[1];
-    // A replay names the first position last, and adds a digest.
-    const { entries, digest } = parsePositions(headers.get(positionsHeader)?.toString() ?? '');
-    const first = digest === undefined ? undefined : entries.at(-1);
-    return {
-      position: { topic, partition, offset: String(offset) },
-      time: timeOf(timestamp),
-      key: key && Buffer.from(key),
-      businessKey: businessKey ? Buffer.from(businessKey) : null,
-      ...(this.#options.showsValues && { value: jsonBytes(value) }),
-      replayOf: first?.topic === topic ? { ...first, offset: String(first.offset) } : null,
-    };
-  }
+function originsOf(message: ConsumerMessage): string[] {
+  return [moveOf(message, 'retry'), moveOf(message, 'dead-letter')].flatMap((move) =>
+    move ? [positionText(move.origin)] : [],
+  );
 }
 
 function keepNewest<T extends SeenRecord>(list: T[], added: T, limit: number): void {

@@ -1,14 +1,13 @@
-import { moveOf } from '@sendonce/consumer/program';
+import { isOfEarlierTopic } from '@sendonce/consumer/program';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type PartitionLayout, partitionsOf, type TopicLayout, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
-import { isDeadLetterName, isRetryName, isToolName } from '../model/topic-names.ts';
-import { type Cluster, nameOf } from './cluster.ts';
+import { isToolName } from '../model/topic-names.ts';
+import { type Cluster, type ClusterIdentity, nameOf } from './cluster.ts';
 import { type Group, readGroups } from './groups.ts';
 import { boundsOf, type LogBounds, type Offsets } from './offsets.ts';
-import { concurrentReads, firstMessageOf } from './records.ts';
-
-export type TopicRole = 'events' | 'retry' | 'dead-letters';
+import { concurrentReads } from './records.ts';
+import { roleOf, type TopicRole } from './topic-roles.ts';
 
 export interface SurveyedTopic {
   readonly name: string;
@@ -21,8 +20,9 @@ export interface SurveyedTopic {
 
 /** The topics and groups of a cluster. Commits are read first, so whatever a group has passed or moved is within the bounds. */
 export interface Survey extends LogBounds {
+  readonly cluster: ClusterIdentity;
   readonly topics: ReadonlyMap<string, SurveyedTopic>;
-  /** Without the groups of replays, and with only the topics that exist. */
+  /** Without the groups of replays, and with only the topics that exist, and the commits in those. */
   readonly groups: readonly Group[];
 }
 
@@ -52,59 +52,48 @@ export async function survey(
     onUnknown(`topic ${name}`, new Unknown('it does not exist, or this user may not describe it'));
   for (const { name, partitions } of layouts) if (partitions instanceof Unknown) onUnknown(`topic ${name}`, partitions);
   const bounds = await boundsOf(cluster, layouts.flatMap(partitionsOf));
+  const identity = await cluster.identity();
 
+  const topicsByPartition = new Map(
+    layouts.flatMap((topic) => partitionsOf(topic).map((each) => [nameOf(each), topic] as const)),
+  );
+  const currentOf = <T>({ metadata }: Group, all: ReadonlyMap<string, T>): Map<string, T> =>
+    new Map(
+      [...all].filter(([partition]) => {
+        const { name = '', topicId } = topicsByPartition.get(partition) ?? {};
+        return (
+          topicId === undefined ||
+          !isOfEarlierTopic(metadata.get(partition) ?? '', identity.id ?? undefined, name, topicId)
+        );
+      }),
+    );
   const replays = new Set([...names].map(replayGroupOf));
   const groups = [...all.values()]
     .filter(({ id }) => !replays.has(id))
     .map((group) => {
       // A stopped group has no subscription, and no commit in a retry topic whose first message is still waiting.
-      const own = [...names].filter((name) => name.startsWith(`${group.id}.retry-`));
-      return { ...group, topics: [...new Set([...group.topics.filter((name) => names.has(name)), ...own])] };
+      const own = [...names].filter((name) => isRetryTopicOf(group.id, name));
+      return {
+        ...group,
+        commits: currentOf(group, group.commits),
+        blockages: currentOf(group, group.blockages),
+        topics: [...new Set([...group.topics.filter((name) => names.has(name)), ...own])],
+      };
     });
-  const consumed = new Set(groups.flatMap(({ topics }) => topics));
-  const roleOf = async (layout: TopicLayout): Promise<TopicRole> => {
+  const knownRoleOf = async (layout: TopicLayout): Promise<TopicRole> => {
     const { name } = layout;
     if (deadLetterTopics.includes(name) || all.get(replayGroupOf(name))?.commits.size) return 'dead-letters';
-    if (/\.retry-\d+$/.test(name)) return 'retry';
-    if (isDeadLetterName(name)) return 'dead-letters';
-    if (isRetryName(name)) return 'retry';
-    return !consumed.has(name) && (await startsWithDeadLetter(cluster, layout, bounds)) ? 'dead-letters' : 'events';
+    const readers = groups.filter(({ topics }) => topics.includes(name)).map(({ id }) => id);
+    return readers.some((id) => isRetryTopicOf(id, name)) ? 'retry' : roleOf(cluster, layout, bounds, readers);
   };
   const topics = await mapConcurrently(layouts, concurrentReads, async (layout): Promise<SurveyedTopic> => {
     const { name, topicId } = layout;
     const partitions = partitionsOf(layout);
     const resolved = all.get(replayGroupOf(name))?.commits ?? new Map();
-    return { name, topicId, role: await roleOf(layout), partitions, resolved };
+    return { name, topicId, role: await knownRoleOf(layout), partitions, resolved };
   });
-  return { ...bounds, groups, topics: new Map(topics.map((topic) => [topic.name, topic])) };
+  return { ...bounds, cluster: identity, groups, topics: new Map(topics.map((topic) => [topic.name, topic])) };
 }
 
-interface FirstRecord {
-  readonly at: string;
-  readonly isDeadLetter: boolean;
-}
-
-/** By topic, so that a repeated report does not fetch the same record of each topic again. */
-const lastFirstRecords = new WeakMap<Cluster, Map<string, FirstRecord>>();
-
-/** False also for a topic that this user may not read. */
-async function startsWithDeadLetter(
-  cluster: Cluster,
-  topic: TopicLayout,
-  { starts, ends }: LogBounds,
-): Promise<boolean> {
-  const range = partitionsOf(topic)
-    .map((each) => ({ ...each, from: Number(starts.get(nameOf(each))), to: Number(ends.get(nameOf(each))) }))
-    .find(({ from, to }) => from < to);
-  if (range === undefined) return false;
-  const known = lastFirstRecords.get(cluster) ?? new Map<string, FirstRecord>();
-  lastFirstRecords.set(cluster, known);
-  const at = `${topic.topicId}:${range.partition}:${range.from}`;
-  const last = known.get(topic.name);
-  if (last?.at === at) return last.isDeadLetter;
-  const first = await firstMessageOf(cluster, range).catch(() => null);
-  if (first === null) return false;
-  const isDeadLetter = moveOf(first, 'dead-letter') !== null;
-  known.set(topic.name, { at, isDeadLetter });
-  return isDeadLetter;
-}
+/** The names that the client gives the topics of `retryDelaysMs`. */
+const isRetryTopicOf = (group: string, topic: string): boolean => /^(.*)\.retry-\d+$/.exec(topic)?.[1] === group;

@@ -12,6 +12,7 @@ export const positionText = ({ topic, partition, offset }: Position): string => 
 /** It holds no view of a fetch response. */
 export interface SeenRecord {
   readonly position: Position;
+  readonly topicId: string | undefined;
   readonly time: string | null;
   readonly key: Buffer | null;
   readonly businessKey: Buffer | null;
@@ -19,12 +20,34 @@ export interface SeenRecord {
   readonly value?: JsonBytes;
   /** Where a replayed record was first. */
   readonly replayOf: (Position & { readonly topicId: string | undefined }) | null;
+  /** Set if it was not read, and only a moved copy or a key row shows that it existed. Its position may now hold another. */
+  readonly impliedBy?: 'move' | 'row';
 }
 
 /** A record in a retry or dead-letter topic. */
 export interface SeenMove extends SeenRecord {
   readonly kind: 'retry' | 'dead-letter';
   readonly move: Move;
+  /** The first position of its origin, before any replay. */
+  readonly first: SeenRecord['replayOf'];
+}
+
+export const isSamePosition = (one: Position | null, other: Position): boolean =>
+  one?.offset === other.offset && one.partition === other.partition && one.topic === other.topic;
+
+const areEqual = (one: Buffer | null, other: Buffer | null): boolean =>
+  one && other ? one.equals(other) : one === other;
+
+/** A recreated or truncated topic reuses positions, so everything that a move keeps of its record must agree. */
+export function isMoveOf({ move, first, key, businessKey }: SeenMove, record: SeenRecord): boolean {
+  const topicId = (record.replayOf ?? record).topicId;
+  return (
+    isSamePosition(move.origin, record.position) &&
+    (move.originTime ?? record.time) === record.time &&
+    (topicId === undefined || (first?.topicId ?? topicId) === topicId) &&
+    areEqual(key, record.key) &&
+    areEqual(businessKey, record.businessKey)
+  );
 }
 
 /** A deduplicator's proof that it has handled the message at `position`. */
@@ -65,7 +88,8 @@ export interface CallRow extends Pick<KeyRow, 'namespace' | 'groups' | 'key' | '
   readonly result?: string | null;
 }
 
-const clockSkewMs = 60_000;
+/** Short, since too little only makes a state unknown. */
+const clockSkewMs = 1_000;
 
 /** A recreated topic reuses offsets, so a row that is older than a record is about another one. */
 export const isOlderThan = (row: KeyRow, timestamp: number): boolean => Date.parse(row.time) + clockSkewMs < timestamp;

@@ -11,6 +11,7 @@ import { Path } from './path.tsx';
 import { Problems } from './problems.tsx';
 import { live, type Pace, type Report, useReport } from './requests.ts';
 import { Search, SearchBox } from './search.tsx';
+import { timeZone, visible } from './text.tsx';
 
 const once: Pace = () => null;
 
@@ -60,6 +61,7 @@ export function App(): VNode {
           )}
           <Freshness report={report} />
         </div>
+        <Context cluster={status?.cluster ?? null} />
       </header>
       <main ref={main} tabIndex={-1}>
         {search.get('key') ? (
@@ -70,8 +72,8 @@ export function App(): VNode {
             {status && (
               <>
                 <Gaps unknown={status.unknown} />
-                <Path status={status} history={history} />
                 <Problems status={status} onShowTopic={setDeadLetterTopic} />
+                <Path status={status} history={history} />
                 <FailedRows outboxes={status.outboxes} />
                 <DeadLetters
                   topics={status.deadLetters}
@@ -86,6 +88,16 @@ export function App(): VNode {
       </main>
       {proposal && <Confirmation proposal={proposal} onChanged={refresh} onClose={endProposal} />}
     </Propose.Provider>
+  );
+}
+
+/** Pages of different clusters look alike, and their buttons change things. */
+function Context({ cluster }: Pick<Status, 'cluster'>): VNode {
+  return (
+    <p class="context muted">
+      {cluster && `Cluster ${visible(cluster.id ?? 'without an ID')} at ${visible(cluster.brokers[0] ?? null)} · `}
+      Times in {timeZone}
+    </p>
   );
 }
 

@@ -1,8 +1,9 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
+import { positionText } from '../model/sightings.ts';
 import type { Problem } from '../reports/problems.ts';
 import type { Status } from '../reports/status.ts';
-import { figure, visible } from './text.tsx';
+import { figure, timelineLink, visible } from './text.tsx';
 
 const firstLimit = 5;
 const limitStep = 50;
@@ -16,7 +17,8 @@ interface ProblemsProps {
 export function Problems({ status: { problems, unknown, outboxes }, onShowTopic }: ProblemsProps): VNode | null {
   const [limit, setLimit] = useState(firstLimit);
   if (problems.length === 0) return unknown.length > 0 ? null : <p class="notice good">No problems.</p>;
-  const linkOf = ({ part, name }: Problem): VNode | null => {
+  const linkOf = ({ part, name, position }: Problem): VNode | null => {
+    if (position) return <a href={timelineLink(positionText(position))}>Show the event</a>;
     const isOutbox =
       part === 'outbox' && outboxes.some(({ database, failedRows }) => database === name && failedRows > 0);
     if (!isOutbox && part !== 'dead-letters') return null;

@@ -39,8 +39,8 @@ export function SearchBox({ search, onRepeat }: { readonly search: URLSearchPara
         <input
           ref={input}
           type="search"
-          aria-label="Record key or business key"
-          placeholder="A key, such as order-42"
+          aria-label="Record key, business key or position"
+          placeholder="order-42, or orders:0:17"
           autocomplete="off"
           autocapitalize="off"
           spellcheck={false}
@@ -97,7 +97,8 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
         {choice('Topic', 'topic', [['', 'All topics'], ...names])}
         {choice('Period', 'since', Object.entries(periods))}
         {toggle('Show values', 'values')}
-        {toggle('Read all partitions', 'all-partitions')}
+        {(timeline?.matchedBy === 'position' || search.has('all-partitions')) &&
+          toggle('Search as a key too', 'all-partitions')}
         <button type="button" onClick={onRepeat}>
           Search again
         </button>
@@ -106,6 +107,9 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
       {timeline && (
         <>
           <Gaps unknown={timeline.unknown} />
+          {timeline.matchedBy === 'value' && (
+            <p>No record has this key or header. These have it in a field of their value.</p>
+          )}
           {timeline.events.length > 0 ? (
             <Events events={timeline.events} />
           ) : (

@@ -22,6 +22,7 @@ export const errorText = (code: string | null, reason: string | null): string =>
   visible([code, reason].filter(Boolean).join(': ') || 'No reason was recorded.', 2_000);
 
 const localTime = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
+export const timeZone = localTime.resolvedOptions().timeZone;
 
 export function Time({ iso }: { readonly iso: string | null }): VNode {
   const date = new Date(iso ?? Number.NaN);
@@ -33,14 +34,13 @@ export function Time({ iso }: { readonly iso: string | null }): VNode {
   );
 }
 
+export const timelineLink = (key: string): string => `#${new URLSearchParams({ key })}`;
+
 /** Links to the key's timeline, if it can be searched for. */
 export function Key({ bytes }: { readonly bytes: JsonBytes }): VNode {
   const text = <code>{visible(bytes, 120)}</code>;
-  return typeof bytes === 'string' && bytes !== '' && bytes.length <= 1_000 ? (
-    <a href={`#${new URLSearchParams({ key: bytes })}`}>{text}</a>
-  ) : (
-    text
-  );
+  const key = bytes === null || typeof bytes === 'string' ? bytes : `base64 ${bytes.base64}`;
+  return key && key.length <= 1_000 ? <a href={timelineLink(key)}>{text}</a> : text;
 }
 
 export function Value({ bytes }: { readonly bytes: JsonBytes }): VNode {

@@ -1,11 +1,11 @@
 import type { VNode } from 'preact';
-import { positionText } from '../model/sightings.ts';
+import { isSamePosition, positionText } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
 import type { FoundEvent } from '../timeline/events.ts';
 import type { Outcome } from '../timeline/outcome.ts';
 import { DeadLetterButtons, RowButtons } from './changes.tsx';
 import { Badge, type Tone } from './notices.tsx';
-import { errorText, Key, Time, Value, visible } from './text.tsx';
+import { errorText, Key, Time, timelineLink, Value, visible } from './text.tsx';
 
 const looks: Record<FoundEvent['state'] | Outcome['state'], readonly [label: string, tone: Tone]> = {
   scheduled: ['Scheduled', 'plain'],
@@ -42,7 +42,7 @@ export function Events({ events }: { readonly events: readonly FoundEvent[] }): 
   return (
     <ol class="timeline" aria-label="Timeline">
       {events.map((event) => (
-        <Entry key={`${whereText(event)} ${visible(event.businessKey)}`} event={event} />
+        <Entry key={`${whereText(event)} ${event.time} ${visible(event.businessKey)}`} event={event} />
       ))}
     </ol>
   );
@@ -78,6 +78,9 @@ function Entry({ event }: { readonly event: FoundEvent }): VNode {
             <State state={outcome.state} />
             <div>
               <Details outcome={outcome} />
+              {outcome.blockedAt && !isSamePosition(position, outcome.blockedAt) && (
+                <a href={timelineLink(positionText(outcome.blockedAt))}>Show the event that it waits for</a>
+              )}
               {outcome.calls?.map((call) => (
                 <div key={call.name}>
                   Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />.

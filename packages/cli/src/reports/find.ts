@@ -1,9 +1,11 @@
 import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
 import { callsWithKeys, rowsAt, rowsWithKeys } from '../databases/keys.ts';
 import { searchDelayed, searchOutbox } from '../databases/outbox.ts';
+import { nameOf } from '../kafka/cluster.ts';
 import { Search, type SearchResult } from '../kafka/search.ts';
 import { survey as surveyOf } from '../kafka/survey.ts';
-import { byTime, type CallRow, positionText } from '../model/sightings.ts';
+import { byTime, type CallRow, positionText, type SeenRecord } from '../model/sightings.ts';
+import { type WantedKey, wantedKeyOf } from '../model/wanted-key.ts';
 import {
   defaultKeysOf,
   eventOfDelayed,
@@ -20,7 +22,7 @@ export const defaultLimit = 50;
 export const maxLimit = 1_000;
 
 export interface TimelineOptions {
-  /** A record key or a business key. */
+  /** A record key, a business key or a position. */
   readonly key: string;
   readonly topics?: readonly string[] | undefined;
   readonly deadLetterTopics?: readonly string[] | undefined;
@@ -34,6 +36,7 @@ export interface TimelineOptions {
 /** What `find --json` prints. */
 export interface Timeline {
   readonly key: string;
+  readonly matchedBy: SearchResult['matchedBy'];
   /** Oldest first. */
   readonly events: readonly FoundEvent[];
   /** Whether the limit has left out older ones, or scheduled ones that are due later. */
@@ -44,7 +47,8 @@ export interface Timeline {
   readonly unknown: readonly UnknownPart[];
 }
 
-export async function timelineOf(sources: Sources, options: TimelineOptions): Promise<Timeline> {
+export async function timelineOf(sources: Sources, given: TimelineOptions): Promise<Timeline> {
+  const options = { ...given, wanted: wantedKeyOf(given.key) };
   const { key, showsValues = false, limit = defaultLimit } = options;
   const gaps = new Gaps();
   let hasMoreRows = false;
@@ -62,10 +66,12 @@ export async function timelineOf(sources: Sources, options: TimelineOptions): Pr
     const oldestWaiting = found.findIndex(({ code }) => code === null);
     return found.toSpliced(Math.max(0, oldestWaiting), 1);
   });
-  const isRecordKey = rows.some((row) => row.key?.equals(Buffer.from(key)));
-  const inKafka = await gaps.read('Kafka', searchKafka(sources, { ...options, limit }, isRecordKey, gaps));
+  if (options.wanted.isShortened && sources.databases.length > 0)
+    gaps.add('the outbox', { reason: 'it can be searched only for a whole key' });
+  const inKafka = await gaps.read('Kafka', searchKafka(sources, { ...options, limit }, gaps));
   return {
     key,
+    matchedBy: inKafka?.matchedBy ?? 'key',
     events: [
       ...(inKafka?.events ?? []),
       ...rows.map((row) => eventOfRow(row, showsValues)),
@@ -80,23 +86,31 @@ export async function timelineOf(sources: Sources, options: TimelineOptions): Pr
 
 async function searchKafka(
   { kafka, databases, session }: Sources,
-  options: TimelineOptions & { readonly limit: number },
-  isRecordKey: boolean,
+  options: TimelineOptions & { readonly limit: number; readonly wanted: WantedKey },
   gaps: Gaps,
-): Promise<Pick<Timeline, 'events' | 'hasMore' | 'searched'>> {
-  const { key, topics, limit, showsValues = false } = options;
+): Promise<Pick<Timeline, 'matchedBy' | 'events' | 'hasMore' | 'searched'>> {
+  const { wanted, topics, limit, sinceMs = 0, showsValues = false } = options;
   const cluster = await kafka();
   const survey = await surveyOf(cluster, options, session, gaps.add);
-  const asBusinessKey = (topics ?? [...survey.topics.keys()]).flatMap((topic) => storedKeysOf(topic, Buffer.from(key)));
+  const asBusinessKey = (topics ?? [...survey.topics.keys()]).flatMap((topic) =>
+    wanted.spellings.flatMap((key) => storedKeysOf(topic, key)),
+  );
   const keyRows = await gaps.readEach(databases, (database) => rowsWithKeys(database, asBusinessKey));
-  const search = new Search(cluster, survey, { ...options, limit: limit + 1, keyRows, isRecordKey }, session, gaps.add);
-  const { records: read, moves, searched } = await search.run();
+  const search = new Search(cluster, survey, { ...options, limit: limit + 1, keyRows }, session, gaps.add);
+  const { records: read, moves, searched, matchedBy, starts } = await search.run();
 
   session.onProgress('Reading keys');
   const wantedRows = keyRows.filter(({ position }) => topics?.includes(position?.topic ?? '') ?? true);
   const records = withImplied(read, moves, wantedRows);
-  const shown = records.slice(-limit);
-  const keys = shown.flatMap((record) => defaultKeysOf(record, survey));
+  // Timestamps need not be in order, and a key row has only the time of its handling.
+  const isRecent = ({ time, position, impliedBy }: SeenRecord): boolean => {
+    const [start = 0n, readFrom = 0n] = [survey.starts, starts].map((offsets) => offsets.get(nameOf(position)));
+    const isBefore = impliedBy !== undefined && start < readFrom && BigInt(position.offset) < readFrom;
+    return !isBefore && (time === null || Date.parse(time) >= sinceMs);
+  };
+  const recent = records.filter(isRecent);
+  const shown = recent.slice(-limit);
+  const keys = shown.flatMap(defaultKeysOf);
   const rows = [...keyRows, ...(await gaps.readEach(databases, (database) => rowsWithKeys(database, keys)))];
   const calls: CallRow[] = [];
   const eventsSoFar = (): FoundEvent[] =>
@@ -113,5 +127,10 @@ async function searchKafka(
     calls.push(
       ...(await gaps.readEachOptional('calls', databases, (database) => callsWithKeys(database, keys, showsValues))),
     );
-  return { events: await withNextEvents(cluster, survey, eventsSoFar()), hasMore: records.length > limit, searched };
+  return {
+    events: await withNextEvents(cluster, survey, eventsSoFar()),
+    hasMore: recent.length > limit,
+    searched,
+    matchedBy,
+  };
 }

@@ -13,7 +13,10 @@ export function withNextEvents(cluster: Cluster, survey: Survey, events: readonl
   const explain = async (outcome: Outcome, own: Position): Promise<Outcome> => {
     const group = survey.groups.find(({ id }) => id === outcome.group);
     if (outcome.state !== 'waiting' || !group?.members) return outcome;
-    const from = Math.max(Number(group.commits.get(nameOf(own)) ?? 0), Number(survey.starts.get(nameOf(own)) ?? 0));
+    const from = Math.max(
+      Number(outcome.blockedAt?.offset ?? group.commits.get(nameOf(own)) ?? 0),
+      Number(survey.starts.get(nameOf(own)) ?? 0),
+    );
     const name = `${nameOf(own)}:${from}`;
     // The outcome is true without it, and the search has reported a topic that cannot be read.
     if (!reads.has(name))

@@ -6,9 +6,18 @@ import type { Group } from '../kafka/groups.ts';
 import { ageOf, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
 import type { Offsets } from '../kafka/offsets.ts';
 import { concurrentReads, firstMessageOf, type LedRange } from '../kafka/records.ts';
-import type { Survey, SurveyedTopic, TopicRole } from '../kafka/survey.ts';
+import type { Survey, SurveyedTopic } from '../kafka/survey.ts';
+import type { TopicRole } from '../kafka/topic-roles.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type ListedDeadLetter, rangesAfter, readDeadLetters } from './dead-letters.ts';
+import {
+  type BlockedPartition,
+  blockedIn,
+  type Head,
+  type MissedRange,
+  missedIn,
+  oldestIn,
+} from './held-partitions.ts';
 import type { Gaps } from './sources.ts';
 
 export interface OutboxStatus extends OutboxState {
@@ -36,6 +45,10 @@ export interface GroupStatus extends Lag {
   readonly members: number | null;
   readonly retrying: number | null;
   readonly topics: readonly (Lag & { readonly topic: string; readonly role: TopicRole })[];
+  readonly blocked: readonly BlockedPartition[];
+  readonly missed: readonly MissedRange[];
+  /** The record whose age is `ageMs`. */
+  readonly oldest: Head | null;
 }
 
 export interface DeadLetterStatus {
@@ -90,9 +103,13 @@ async function countAfter(
 
 export async function groupStatusOf(cluster: Cluster, group: Group, survey: Survey, gaps: Gaps): Promise<GroupStatus> {
   const own = group.topics.map((name) => survey.topics.get(name)!);
-  const topics = await mapConcurrently(own, concurrentReads, async (topic) => {
-    const { name, role, partitions } = topic;
-    const lag = totalOf((await readLag(cluster, partitions, group.commits, survey)).map(lagOf));
+  const read = await mapConcurrently(own, concurrentReads, async (topic) => {
+    const offsets = await readLag(cluster, topic.partitions, group.commits, survey);
+    return { topic, offsets, blocked: await blockedIn(cluster, group, topic, offsets) };
+  });
+  const topics = await mapConcurrently(read, concurrentReads, async ({ topic, offsets }) => {
+    const { name, role } = topic;
+    const lag = totalOf(offsets.map(lagOf));
     if (role !== 'retry') return { topic: name, role, ...lag };
     const counted = await gaps.read(`topic ${name}`, countAfter(cluster, group.commits, topic, survey));
     return { topic: name, role, ...lag, lag: counted?.count ?? null, isExact: counted?.isExact ?? false };
@@ -105,6 +122,9 @@ export async function groupStatusOf(cluster: Cluster, group: Group, survey: Surv
     ...totalOf(topics.filter(({ role }) => role !== 'retry')),
     retrying: totalOf(topics.filter(({ role }) => role === 'retry')).lag,
     topics,
+    blocked: read.flatMap(({ blocked }) => blocked),
+    missed: read.flatMap(({ offsets }) => missedIn(offsets)),
+    oldest: oldestIn(read.flatMap(({ topic, offsets }) => (topic.role === 'retry' ? [] : offsets))),
   };
 }
 

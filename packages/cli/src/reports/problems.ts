@@ -1,4 +1,9 @@
-import { counted, durationText } from '../model/text.ts';
+import { nameOf } from '../kafka/cluster.ts';
+import { blockageRemedy, blockageText } from '../model/blockage-text.ts';
+import { textOf } from '../model/key-text.ts';
+import { type Position, positionText } from '../model/sightings.ts';
+import { counted, durationText, listed } from '../model/text.ts';
+import type { Head } from './held-partitions.ts';
 import type { DeadLetterStatus, GroupStatus, OutboxStatus } from './parts.ts';
 
 export interface Problem {
@@ -7,6 +12,8 @@ export interface Problem {
   readonly name: string;
   readonly reason: string;
   readonly remedy: string;
+  /** The event that it is about, for `find`. */
+  readonly position?: Position;
 }
 
 const longDelayMs = 60_000;
@@ -33,19 +40,48 @@ export function outboxProblems({ database: name, backlog, oldestAgeMs, failedRow
   return problems;
 }
 
-export function groupProblems({ group: name, members, lag, ageMs, retrying }: GroupStatus): Problem[] {
-  const problem = (reason: string, remedy: string): Problem[] => [{ part: 'group', name, reason, remedy }];
+type Finding = Omit<Problem, 'part' | 'name'>;
+
+const headText = ({ position, key }: Head): string =>
+  `${positionText(position)}${key === null ? '' : ` (key ${textOf(key, 60)})`}`;
+
+export function groupProblems(status: GroupStatus): Problem[] {
+  const findings = [...blockages(status), ...delays(status), ...losses(status)];
+  return findings.map((finding) => ({ part: 'group', name: status.group, ...finding }));
+}
+
+/** One for each cause, since an outage blocks every partition. */
+function blockages({ blocked }: GroupStatus): Finding[] {
+  return Array.from(Map.groupBy(blocked, blockageText), ([what, all]) => {
+    const first = all[0]!;
+    const others = all.length > 1 ? ` Also at ${listed(all.slice(1).map(headText))}.` : '';
+    const duration = durationText(Math.max(0, Date.now() - Date.parse(first.since)));
+    return {
+      reason: `Partition ${first.position.partition} of ${first.position.topic} has been ${what} for ${duration}, at ${headText(first)}.${others}`,
+      remedy: blockageRemedy(first),
+      position: first.position,
+    };
+  });
+}
+
+function delays({ members, lag, ageMs, retrying, oldest, blocked }: GroupStatus): Finding[] {
   const waiting = (lag ?? 0) + (retrying ?? 0);
-  if (members === 0 && waiting > 0)
-    return problem(
-      `It has no member, and ${counted(waiting, 'message')} to handle.`,
-      'Start its consumer, or delete the group if it is no longer used.',
-    );
-  if (ageMs === null || ageMs <= longDelayMs) return [];
-  return problem(
-    `It is ${durationText(ageMs)} behind.`,
-    'If it is advancing, add consumers or concurrency. If not, its log or health() gives the reason, such as a provider’s outage, a failing handler or an unknown event type. "sendonce find" with a late key shows where it waits.',
-  );
+  if (members === 0 && waiting > 0) {
+    const reason = `It has no member, and ${counted(waiting, 'message')} to handle.`;
+    return [{ reason, remedy: 'Start its consumer, or delete the group if it is no longer used.' }];
+  }
+  if (oldest === null || ageMs === null || ageMs <= longDelayMs) return [];
+  const { position } = oldest;
+  if (blocked.some((each) => nameOf(each.position) === nameOf(position))) return [];
+  const remedy = 'If it is advancing, add consumers or concurrency. If not, its log or health() gives the reason.';
+  return [{ reason: `It is ${durationText(ageMs)} behind, at ${headText(oldest)}.`, remedy, position }];
+}
+
+function losses({ missed }: GroupStatus): Finding[] {
+  if (missed.length === 0) return [];
+  const total = missed.reduce((sum, { count }) => sum + count, 0);
+  const reason = `Kafka deleted up to ${counted(total, 'message')} before the group committed them, from ${listed(missed.map(({ from }) => positionText(from)))}.`;
+  return [{ reason, remedy: 'Publish them again from their source, and raise the topic’s retention.' }];
 }
 
 export function deadLetterProblems({ topic: name, count, isExact }: DeadLetterStatus): Problem[] {

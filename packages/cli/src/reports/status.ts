@@ -1,4 +1,5 @@
 import { readOutbox } from '../databases/outbox.ts';
+import type { ClusterIdentity } from '../kafka/cluster.ts';
 import { concurrentReads } from '../kafka/records.ts';
 import { type Survey, type SurveyOptions, survey as surveyOf } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -17,6 +18,8 @@ import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 
 /** What `status --json` prints. */
 export interface Status {
+  /** `null` if Kafka cannot be read. */
+  readonly cluster: ClusterIdentity | null;
   readonly outboxes: readonly OutboxStatus[];
   readonly topics: readonly TopicStatus[];
   readonly groups: readonly GroupStatus[];
@@ -39,20 +42,20 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
     }),
     gaps.read('Kafka', readKafka(sources, options, gaps)),
   ]);
-  const { topics = [], groups = [], deadLetters = [] } = kafka ?? {};
+  const { cluster = null, topics = [], groups = [], deadLetters = [] } = kafka ?? {};
   const problems = [
     ...outboxes.flatMap(outboxProblems),
     ...groups.flatMap(groupProblems),
     ...deadLetters.flatMap(deadLetterProblems),
   ];
-  return { outboxes, topics, groups, deadLetters, problems, unknown: gaps.parts };
+  return { cluster, outboxes, topics, groups, deadLetters, problems, unknown: gaps.parts };
 }
 
 async function readKafka(
   { kafka, session }: Sources,
   options: StatusOptions,
   gaps: Gaps,
-): Promise<Pick<Status, 'topics' | 'groups' | 'deadLetters'>> {
+): Promise<Pick<Status, 'cluster' | 'topics' | 'groups' | 'deadLetters'>> {
   const cluster = await kafka();
   const whole = await surveyOf(cluster, options, session, gaps.add);
   const survey = options.groups ? narrowed(whole, options.groups, gaps) : whole;
@@ -67,7 +70,7 @@ async function readKafka(
     concurrentReads,
     (topic) => deadLetterStatusOf(cluster, topic, survey, gaps),
   );
-  return { topics: topics.map((topic) => topicStatusOf(topic, survey)), groups, deadLetters };
+  return { cluster: survey.cluster, topics: topics.map((topic) => topicStatusOf(topic, survey)), groups, deadLetters };
 }
 
 /** Any group may write to any dead-letter topic, so only those that are named after another group are left out. */

@@ -1,15 +1,17 @@
 import { type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
 import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
 import { nameOf } from '../kafka/cluster.ts';
+import type { Offsets } from '../kafka/offsets.ts';
 import type { Survey } from '../kafka/survey.ts';
 import {
   byTime,
   type CallRow,
   type DelayedRow,
+  isMoveOf,
+  isSamePosition,
   type KeyRow,
   type OutboxRow,
   type Position,
-  positionText,
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
@@ -63,27 +65,28 @@ export function withImplied(
   moves: readonly SeenMove[],
   rows: readonly KeyRow[],
 ): SeenRecord[] {
-  const implied = [
-    ...moves.map(({ kind, move, ...copy }) => ({
+  const all = [...records];
+  // Shortened headers have no timestamp, and match any.
+  for (const each of moves.toSorted((a, b) => Number(!a.move.originTime) - Number(!b.move.originTime))) {
+    const { kind, move, first, ...copy } = each;
+    if ([...all, ...moves].some((record) => isMoveOf(each, record))) continue;
+    all.push({
       ...copy,
-      position: move.origin,
-      time: move.originTime ?? copy.time,
-      replayOf: null,
-    })),
-    ...rows.flatMap(({ position, time }) =>
-      position ? [{ position, time, key: null, businessKey: null, replayOf: null }] : [],
-    ),
-  ];
-  const known = new Set([...records, ...moves].map(({ position }) => positionText(position)));
-  const isNew = ({ position }: SeenRecord): boolean =>
-    !known.has(positionText(position)) && Boolean(known.add(positionText(position)));
-  return [...records, ...implied.filter(isNew)].sort(byTime);
+      ...{ position: move.origin, topicId: first?.topicId, time: move.originTime ?? copy.time },
+      impliedBy: 'move',
+      replayOf: isSamePosition(first, move.origin) ? null : first,
+    });
+  }
+  for (const { position, time } of rows)
+    if (position !== null && ![...all, ...moves].some((each) => isSamePosition(each.position, position)))
+      all.push({ position, topicId: undefined, time, key: null, businessKey: null, replayOf: null, impliedBy: 'row' });
+  return all.sort(byTime);
 }
 
 /** The keys that a deduplicator gives a record, unless it has a `key` or `tenant` option. */
-export function defaultKeysOf({ position, businessKey, replayOf }: SeenRecord, { topics }: Survey): Buffer[] {
+export function defaultKeysOf({ position, topicId, businessKey, replayOf }: SeenRecord): Buffer[] {
   if (businessKey !== null) return storedKeysOf(position.topic, businessKey);
-  const first = replayOf ?? { ...position, topicId: topics.get(position.topic)?.topicId };
+  const first = replayOf ?? { ...position, topicId };
   return storedKeysOf(position.topic, { ...first, offset: BigInt(first.offset) });
 }
 
@@ -106,41 +109,52 @@ export function eventOfRecord(record: SeenRecord, sightings: Sightings): FoundEv
   };
 }
 
-/** A namespace is the group's ID, unless the group has announced another. */
-const groupsOf = ({ namespace, groups }: KeyRow | CallRow): readonly string[] =>
-  groups.length > 0 ? groups : [namespace];
-
-function outcomesOf(record: SeenRecord, { survey, records, moves, rows, calls }: Sightings): Outcome[] {
-  const { position } = record;
-  const at = positionText(position);
-  const ownMoves = moves.filter(({ move }) => positionText(move.origin) === at).sort(byTime);
-  const readers = survey.groups.filter(({ topics }) => topics.includes(position.topic)).map(({ id }) => id);
-  const handlers = rows.filter((row) => row.position !== null && positionText(row.position) === at).flatMap(groupsOf);
-  const first = positionText(record.replayOf ?? position);
-  const isReplayed = records.some(
-    (other) =>
-      other.replayOf !== null &&
-      positionText(other.replayOf) === first &&
-      BigInt(other.position.offset) > BigInt(position.offset),
+/** The groups that may have written a row. A namespace is the group's ID, unless the group has announced another. */
+function groupsOf({ namespace, groups }: KeyRow | CallRow, position: Position, survey: Survey): readonly string[] {
+  const readers = survey.groups.filter(
+    ({ id, topics, members, commits }) =>
+      (id === namespace || groups.includes(id)) &&
+      ((members !== 0 && topics.includes(position.topic)) ||
+        (commits.get(nameOf(position)) ?? 0n) > BigInt(position.offset)),
   );
-  const keys = defaultKeysOf(record, survey);
+  if (readers.length > 0) return readers.map(({ id }) => id);
+  return groups.length > 0 ? groups : [namespace];
+}
+
+function outcomesOf(record: SeenRecord, { survey, records, moves, rows: allRows, calls }: Sightings): Outcome[] {
+  const { position } = record;
+  const rows = allRows.map((row) => ({ ...row, groups: groupsOf(row, position, survey) }));
+  const ownMoves = moves.filter((move) => isMoveOf(move, record)).sort(byTime);
+  const readers = survey.groups.filter(({ topics }) => topics.includes(position.topic)).map(({ id }) => id);
+  const handlers = rows.filter((row) => isSamePosition(row.position, position)).flatMap(({ groups }) => groups);
+  const replays = records.filter(
+    (other) =>
+      other !== record && isSamePosition(other.replayOf, record.replayOf ?? position) && byTime(other, record) >= 0,
+  );
+  const keys = defaultKeysOf(record);
   return [...new Set([...readers, ...ownMoves.map(({ move }) => move.group), ...handlers])].map((id) => {
     const group = survey.groups.find((each) => each.id === id);
     const outcome = outcomeOf({
-      ...{ record, keys, isReplayed, group: id, members: group?.members ?? null },
+      ...{ record, keys, replays, group: id, members: group?.members ?? null },
       moves: ownMoves.filter(({ move }) => move.group === id),
-      rows: rows.filter((row) => id !== null && groupsOf(row).includes(id)),
-      isDeleted: BigInt(position.offset) < (survey.starts.get(nameOf(position)) ?? 0n),
-      committedAt: (each) => group?.commits.get(nameOf(each)),
-      isResolved: (each) => {
-        const committed = survey.topics.get(each.topic)?.resolved.get(nameOf(each)) ?? 0n;
-        // An offset past the end is from a deleted topic of the same name.
-        return committed > BigInt(each.offset) && committed <= (survey.ends.get(nameOf(each)) ?? 0n);
-      },
+      rows: rows.filter(({ groups }) => id !== null && groups.includes(id)),
+      blockage: group?.blockages.get(nameOf(position)),
+      committedAt: (each) => withinLog(group?.commits, each, survey),
+      isResolved: (each) =>
+        (withinLog(survey.topics.get(each.topic)?.resolved, each, survey) ?? 0n) > BigInt(each.offset),
     });
     const own = calls
-      .filter((call) => id !== null && groupsOf(call).includes(id) && keys.some((key) => key.equals(call.key)))
+      .filter(
+        (call) =>
+          id !== null && groupsOf(call, position, survey).includes(id) && keys.some((key) => key.equals(call.key)),
+      )
       .map(({ namespace, groups, key, ...call }) => call);
     return own.length > 0 && !hasCommitted(outcome) ? { ...outcome, calls: own } : outcome;
   });
+}
+
+/** An offset past the end is from a deleted topic of the same name. */
+function withinLog(commits: Offsets | undefined, position: Position, { ends }: Survey): bigint | undefined {
+  const committed = commits?.get(nameOf(position));
+  return committed !== undefined && committed <= (ends.get(nameOf(position)) ?? committed) ? committed : undefined;
 }

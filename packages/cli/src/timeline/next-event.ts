@@ -18,9 +18,12 @@ export function typeOf(value: Buffer | null): string | null {
   }
 }
 
-/** Only the consumer knows why it is waiting, so this states the evidence and the possible causes. */
+/** Unless the consumer has reported why it is waiting, this states the evidence and the possible causes. */
 export function waitingAt(outcome: Outcome, own: Position, next: NextEvent): Outcome {
   const type = `"${inOneLine(next.type, maxTypeLength)}"`;
+  if (outcome.code === 'UNKNOWN_EVENT_TYPE')
+    return { ...outcome, next, remedy: `The consumer does not know the type: add ${type} to defineTopic and deploy.` };
+  if (outcome.blockedAt !== undefined) return { ...outcome, next };
   const where = next.position.offset === own.offset ? 'this event' : `${positionText(next.position)}, an earlier event`;
   return {
     ...outcome,

@@ -1,6 +1,9 @@
+import type { Blockage } from '@sendonce/consumer/program';
+import { blockageRemedy, blockageText } from '../model/blockage-text.ts';
 import {
   type CallRow,
   isOlderThan,
+  isSamePosition,
   type KeyRow,
   type Position,
   positionText,
@@ -37,7 +40,10 @@ export interface Outcome {
   readonly code: string | null;
   /** The handler's error, or why it is waiting or unknown. */
   readonly reason: string | null;
-  /** Both only while it is waiting in a group that has members and stands at an event with a type. */
+  /** Only while its partition is blocked or paused: the record at which it stands, and the standstill's cause. */
+  readonly blockedAt?: Position;
+  readonly cause?: string;
+  /** Only while it is waiting in a group that has members and stands at an event with a type. */
   readonly next?: NextEvent;
   readonly remedy?: string;
   /** Only if the handler has made external calls and not committed. It will not repeat these. */
@@ -56,10 +62,10 @@ export interface Evidence {
   readonly rows: readonly KeyRow[];
   /** The keys that the record has by default. */
   readonly keys: readonly Buffer[];
-  /** Whether a replay has written the record again since. */
-  readonly isReplayed: boolean;
-  /** Whether retention has deleted it. */
-  readonly isDeleted: boolean;
+  /** The later records that replays have made of it. */
+  readonly replays: readonly SeenRecord[];
+  /** What the group reports about the record's partition. */
+  readonly blockage: Blockage | undefined;
   /** The group's commit in the partition of a position. */
   committedAt(position: Position): bigint | undefined;
   isResolved(deadLetter: Position): boolean;
@@ -68,7 +74,12 @@ export interface Evidence {
 export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled' || state === 'duplicate';
 
 const noKey =
-  'The group has passed it, but no key was found. If its keys are in another database, add that with --postgres. Otherwise they are in Redis, have expired, or it keeps none.';
+  'The group has passed it, but no key was found. If its keys are in another database, add that with --postgres. Otherwise they are in Redis, have expired, or it keeps none, or it skipped the record.';
+const noResolution = 'It was dead-lettered, and then replayed or discarded. Nothing records which.';
+const gone = 'The record was deleted or cannot be read, and nothing shows what the group did with it.';
+
+const sharedText = ({ namespace, groups, time }: KeyRow): string =>
+  `Only one of the groups ${groups.join(', ')} handled it, at ${time}: they share the namespace "${namespace}".`;
 
 export function outcomeOf(evidence: Evidence): Outcome {
   const { record, group, moves, rows, keys, committedAt } = evidence;
@@ -83,30 +94,32 @@ export function outcomeOf(evidence: Evidence): Outcome {
 
   const retries = moves.filter(({ kind }) => kind === 'retry');
   const own = new Set([record, ...retries].map(({ position }) => positionText(position)));
-  const handled = rows.find(
-    (row) =>
-      row.position !== null &&
-      own.has(positionText(row.position)) &&
-      (hasKey(row) || !isOlderThan(row, Date.parse(record.time ?? ''))),
-  );
-  if (handled) return outcome('handled', { time: handled.time });
+  const atOwn = rows.filter((row) => row.position !== null && own.has(positionText(row.position)));
+  // A row with another key may be about an earlier record at this position, so it counts only if nothing contradicts it.
+  const mayHaveOwnKey =
+    moves.length === retries.length && (record.impliedBy ? record.impliedBy === 'row' : isPassed(record.position));
+  const handled =
+    atOwn.find(hasKey) ?? atOwn.find((row) => mayHaveOwnKey && !isOlderThan(row, Date.parse(record.time ?? '')));
+  if (handled?.groups.length === 1) return outcome('handled', { time: handled.time });
 
   // A filtered replay or discard leaves a copy at the end of the topic. The first has the time of the failure.
   const deadLetters = moves.filter(({ kind }) => kind === 'dead-letter');
   if (deadLetters.length > 0) {
     const pending = deadLetters.find(({ position }) => !evidence.isResolved(position));
-    const state = pending ? 'dead-lettered' : evidence.isReplayed ? 'replayed' : 'discarded';
+    if (!pending && evidence.replays.length === 0) return outcome('unknown', { reason: noResolution });
+    const state = pending ? 'dead-lettered' : 'replayed';
     return { ...moved(state, pending ?? deadLetters.at(-1)!), time: deadLetters[0]!.time };
   }
   const retry = retries.findLast(({ position }) => !isPassed(position));
   if (retry) return moved('retrying', retry);
 
-  if (retries.length === 0 && !isPassed(record.position)) {
-    if (evidence.isDeleted)
-      return outcome('unknown', { reason: 'Retention deleted it before the group committed it.' });
-    return outcome('waiting', { reason: whyWaiting(evidence) });
-  }
-  const first = rows.find((row) => hasKey(row) && !(retries.length === 0 && isAfter(row.position, record.position)));
+  if (handled) return outcome('unknown', { reason: sharedText(handled) });
+  if (record.impliedBy) return outcome('unknown', { reason: gone });
+  if (retries.length === 0 && !isPassed(record.position)) return outcome('waiting', waitingDetails(evidence));
+  const isLater = ({ position }: KeyRow): boolean =>
+    (retries.length === 0 && isAfter(position, record.position)) ||
+    evidence.replays.some((replay) => isSamePosition(position, replay.position));
+  const first = rows.find((row) => hasKey(row) && !isLater(row));
   return first
     ? outcome('duplicate', { time: first.time, position: first.position })
     : outcome('unknown', { reason: noKey });
@@ -114,6 +127,15 @@ export function outcomeOf(evidence: Evidence): Outcome {
 
 function isAfter(one: Position | null, other: Position): boolean {
   return one?.topic === other.topic && one.partition === other.partition && BigInt(one.offset) > BigInt(other.offset);
+}
+
+function waitingDetails(evidence: Evidence): Partial<Outcome> {
+  const { record, blockage } = evidence;
+  if (blockage === undefined) return { reason: whyWaiting(evidence) };
+  const blockedAt = { ...record.position, offset: String(blockage.offset) };
+  const where = isSamePosition(blockedAt, record.position) ? 'this event' : positionText(blockedAt);
+  const reason = `Its partition is ${blockageText(blockage)}, at ${where}.`;
+  return { blockedAt, cause: blockage.cause, code: blockage.code, reason, remedy: blockageRemedy(blockage) };
 }
 
 function whyWaiting({ record, members, committedAt }: Evidence): string {

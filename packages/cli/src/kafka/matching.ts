@@ -1,0 +1,56 @@
+import type { ConsumerMessage } from '@sendonce/consumer';
+import { jsonBytes, moveOf, timeOf } from '@sendonce/consumer/program';
+import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
+import { parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
+import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
+import type { SeenMove, SeenRecord } from '../model/sightings.ts';
+import type { WantedKey } from '../model/wanted-key.ts';
+import type { Survey } from './survey.ts';
+
+/** Those that a move or a replay adds. */
+const ownHeader = /^(parked-|delayed-|sendonce-|returned-times$)/;
+
+/** A consumer may take its business key from any header. */
+export const hasKey = ({ key, headers }: DecodedRecord, wanted: WantedKey): boolean =>
+  wanted.matches(key) || headers.some(([name, value]) => wanted.matches(value) && !ownHeader.test(name));
+
+/** Whether a JSON value has a field that is exactly the key. It is not parsed, which would round long numbers. */
+export function mentionsKey({ value }: DecodedRecord, { spellings }: WantedKey): boolean {
+  return spellings.some((key) => {
+    if (value === null) return false;
+    for (let at = value.indexOf(key); at >= 0; at = value.indexOf(key, at + 1)) {
+      const before = value.toString('latin1', Math.max(0, at - 8), at);
+      const after = value.toString('latin1', at + key.length, at + key.length + 1);
+      if (/"\s*:\s*"$/.test(before) ? after === '"' : /"\s*:\s*$/.test(before) && /[\s,}]/.test(after)) return true;
+    }
+    return false;
+  });
+}
+
+export const businessKeyOf = ({ headers }: Pick<DecodedRecord, 'headers'>): Buffer | null =>
+  headers.find(([name, bytes]) => name.toLowerCase() === idempotencyKeyHeader && bytes?.length)?.[1] ?? null;
+
+/** What is kept of a message: a move if its topic's role and its headers both say so. */
+export function sightingOf(message: ConsumerMessage, { topics }: Survey, showsValues = false): SeenRecord | SeenMove {
+  const { topic, partition, offset, timestamp, key, value, headers } = message;
+  const businessKey = businessKeyOf(message);
+  const { entries, digest } = parsePositions(headers.get(positionsHeader)?.toString() ?? '');
+  const firstIn = (name: string): SeenRecord['replayOf'] => {
+    const entry = entries.findLast((each) => each.topic === name);
+    return entry === undefined ? null : { ...entry, offset: String(entry.offset) };
+  };
+  const { role, topicId } = topics.get(topic)!;
+  const record: SeenRecord = {
+    position: { topic, partition, offset: String(offset) },
+    topicId,
+    time: timeOf(timestamp),
+    key: key && Buffer.from(key),
+    businessKey: businessKey && Buffer.from(businessKey),
+    ...(showsValues && { value: jsonBytes(value) }),
+    // A replay names the first position last, and adds a digest.
+    replayOf: digest !== undefined && entries.at(-1)?.topic === topic ? firstIn(topic) : null,
+  };
+  const kind = role === 'retry' ? 'retry' : 'dead-letter';
+  const move = role === 'events' ? null : moveOf(message, kind);
+  return move === null ? record : { ...record, kind, move, first: firstIn(move.origin.topic) };
+}

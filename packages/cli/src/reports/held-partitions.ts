@@ -1,0 +1,62 @@
+import { type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
+import { type Cluster, nameOf } from '../kafka/cluster.ts';
+import type { Group } from '../kafka/groups.ts';
+import type { PartitionOffsets } from '../kafka/lag.ts';
+import { concurrentReads, firstMessageOf } from '../kafka/records.ts';
+import type { SurveyedTopic } from '../kafka/survey.ts';
+import { mapConcurrently } from '../model/concurrency.ts';
+import type { Position } from '../model/sightings.ts';
+
+/** The record at which a group stands. */
+export interface Head {
+  readonly position: Position;
+  /** `null` also if the record cannot be read. */
+  readonly key: JsonBytes;
+}
+
+/** A partition that its consumer reports as blocked or paused. */
+export interface BlockedPartition extends Head {
+  /** As `standstill.cause` in `health()`. */
+  readonly cause: string;
+  readonly code: string | null;
+  readonly since: string;
+}
+
+/** Offsets that were deleted before the group committed them. They may include transaction markers. */
+export interface MissedRange {
+  readonly from: Position;
+  readonly count: number;
+}
+
+export async function blockedIn(
+  cluster: Cluster,
+  { blockages }: Group,
+  { partitions }: SurveyedTopic,
+  offsets: readonly PartitionOffsets[],
+): Promise<BlockedPartition[]> {
+  const blocked = partitions.filter((each) => blockages.has(nameOf(each)));
+  return mapConcurrently(blocked, concurrentReads, async (layout) => {
+    const { topic, partition } = layout;
+    const { cause, code, offset, sinceMs } = blockages.get(nameOf(layout))!;
+    // Only a failure is known to be at a record, and not at a transaction marker or a gap.
+    const to = cause === 'error' ? offset + 1 : Number(offsets.find((each) => each.partition === partition)?.end);
+    const message = await firstMessageOf(cluster, { ...layout, from: offset, to }).catch(() => null);
+    const position = { topic, partition, offset: String(message?.offset ?? offset) };
+    return { position, key: jsonBytes(message?.key ?? null), cause, code, since: new Date(sinceMs).toISOString() };
+  });
+}
+
+export function missedIn(offsets: readonly PartitionOffsets[]): MissedRange[] {
+  return offsets.flatMap(({ topic, partition, committed, start }) =>
+    committed !== null && start !== null && committed < start
+      ? [{ from: { topic, partition, offset: String(committed) }, count: Number(start - committed) }]
+      : [],
+  );
+}
+
+export function oldestIn(offsets: readonly PartitionOffsets[]): Head | null {
+  const [oldest] = offsets.filter(({ next }) => next).sort((a, b) => (b.ageMs ?? 0) - (a.ageMs ?? 0));
+  if (oldest?.next === undefined) return null;
+  const { topic, partition, next } = oldest;
+  return { position: { topic, partition, offset: next.offset }, key: next.key };
+}
