@@ -94,7 +94,7 @@ export class Consumer implements AsyncDisposable {
     { commits = true, driver }: { readonly commits?: boolean; readonly driver?: Driver } = {},
   ) {
     const partitions = this.#partitions;
-    const observer = new Observer(given);
+    const observer = new Observer(given, driver !== undefined);
     const errors = new OngoingErrors({ runtime: given.runtime, observer, partitions });
     const wake = (): void => this.#wakeAll();
     const supervisor = new Supervisor({ runtime: given.runtime, errors, wake, stop: () => void this.close() });
@@ -347,7 +347,7 @@ export class Consumer implements AsyncDisposable {
 
   async #close(): Promise<void> {
     const { end } = this.#assigned.closeDeadlines;
-    this.#observer.info('The consumer is closing.');
+    this.#observer.stateChanged('closing');
     this.#group.close();
     this.#storeWatch.close();
     this.#changes.notify();
@@ -362,7 +362,7 @@ export class Consumer implements AsyncDisposable {
     await end.wait(leaving);
     await end.wait(Promise.allSettled([this.#options.transport.close(), this.#running]));
     this.#isClosed = true;
-    this.#observer.info('The consumer is closed.');
+    this.#observer.stateChanged('closed');
     this.#options.hooks.closed();
   }
 }

@@ -114,7 +114,9 @@ async function searchKafka(
   const rows = [...keyRows, ...(await gaps.readEach(databases, (database) => rowsWithKeys(database, keys)))];
   const calls: CallRow[] = [];
   const eventsSoFar = (): FoundEvent[] =>
-    shown.map((each) => eventOfRecord(each, { survey, records, moves, rows, calls }));
+    shown.map((each) =>
+      eventOfRecord(each, { survey, records, moves, rows, calls, isComplete: gaps.parts.length === 0 }),
+    );
 
   const unexplained = eventsSoFar().filter(({ groups }) => groups.some(({ state }) => state === 'unknown'));
   if (unexplained.length > 0) {

@@ -96,6 +96,8 @@ export interface Sightings {
   readonly moves: readonly SeenMove[];
   readonly rows: readonly KeyRow[];
   readonly calls: readonly CallRow[];
+  /** Whether every part could be read. */
+  readonly isComplete: boolean;
 }
 
 export function eventOfRecord(record: SeenRecord, sightings: Sightings): FoundEvent {
@@ -121,7 +123,10 @@ function groupsOf({ namespace, groups }: KeyRow | CallRow, position: Position, s
   return groups.length > 0 ? groups : [namespace];
 }
 
-function outcomesOf(record: SeenRecord, { survey, records, moves, rows: allRows, calls }: Sightings): Outcome[] {
+function outcomesOf(
+  record: SeenRecord,
+  { survey, records, moves, rows: allRows, calls, isComplete }: Sightings,
+): Outcome[] {
   const { position } = record;
   const rows = allRows.map((row) => ({ ...row, groups: groupsOf(row, position, survey) }));
   const ownMoves = moves.filter((move) => isMoveOf(move, record)).sort(byTime);
@@ -138,6 +143,7 @@ function outcomesOf(record: SeenRecord, { survey, records, moves, rows: allRows,
       ...{ record, keys, replays, group: id, members: group?.members ?? null },
       moves: ownMoves.filter(({ move }) => move.group === id),
       rows: rows.filter(({ groups }) => id !== null && groups.includes(id)),
+      areReplaysKnown: isComplete && record.impliedBy === undefined,
       blockage: group?.blockages.get(nameOf(position)),
       committedAt: (each) => withinLog(group?.commits, each, survey),
       isResolved: (each) =>

@@ -64,6 +64,8 @@ export interface Evidence {
   readonly keys: readonly Buffer[];
   /** The later records that replays have made of it. */
   readonly replays: readonly SeenRecord[];
+  /** Whether everything after the record is still in the log and was read, so that no replay was missed. */
+  readonly areReplaysKnown: boolean;
   /** What the group reports about the record's partition. */
   readonly blockage: Blockage | undefined;
   /** The group's commit in the partition of a position. */
@@ -106,8 +108,9 @@ export function outcomeOf(evidence: Evidence): Outcome {
   const deadLetters = moves.filter(({ kind }) => kind === 'dead-letter');
   if (deadLetters.length > 0) {
     const pending = deadLetters.find(({ position }) => !evidence.isResolved(position));
-    if (!pending && evidence.replays.length === 0) return outcome('unknown', { reason: noResolution });
-    const state = pending ? 'dead-lettered' : 'replayed';
+    const isReplayed = evidence.replays.length > 0;
+    if (!pending && !isReplayed && !evidence.areReplaysKnown) return outcome('unknown', { reason: noResolution });
+    const state = pending ? 'dead-lettered' : isReplayed ? 'replayed' : 'discarded';
     return { ...moved(state, pending ?? deadLetters.at(-1)!), time: deadLetters[0]!.time };
   }
   const retry = retries.findLast(({ position }) => !isPassed(position));

@@ -18,7 +18,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([browser?.close(), kafka?.stop(), postgres?.close()]));
 
 const pollOptions = { timeout: 90_000, interval: 500 };
-const phone = { viewport: { width: 360, height: 740 }, colorScheme: 'dark' } as const;
+const phone = { viewport: { width: 360, height: 740 }, colorScheme: 'dark', timezoneId: 'Asia/Tokyo' } as const;
 const markup = '<img src=x onerror=alert(1)></script><script>alert(2)</script>';
 const key = `order-42 ${markup} "'&#?%`;
 
@@ -94,6 +94,13 @@ test('a poison message, a failed row and a new event type are found by a hostile
   for (const name of [/^Retry row/, /^Replay the dead letter/, /^Discard all/])
     expect(await small.page.getByRole('button', { name }).isDisabled()).toBe(true);
   expect(await overflowOf(small.page)).toBe(0);
+  const problems = small.page.getByRole('region', { name: 'Problems' });
+  await problems.getByText(/blocked by UNKNOWN_EVENT_TYPE .* at shipments:0:0 \(key order-42/).waitFor();
+  expect(await small.page.locator('main h2').first().textContent()).toBe('Problems');
+  expect(await small.page.locator('header').textContent()).toMatch(/Cluster \S{22} at .*Times in Asia\/Tokyo/);
+  await problems.getByRole('link', { name: 'Show the event' }).click();
+  await small.page.getByRole('list', { name: 'Timeline' }).getByText('UNKNOWN_EVENT_TYPE, at this event').waitFor();
+  await small.page.goBack();
   await small.page.getByRole('link', { name: key }).first().click();
   await small.page.getByText('Dead-lettered').waitFor();
   expect([await overflowOf(small.page), small.faults]).toEqual([0, []]);

@@ -18,17 +18,22 @@ interface ObserverOptions {
  */
 export class Observer {
   readonly #options: ObserverOptions;
-  readonly #lifecycle: LifecycleLog;
+  readonly #lifecycle: LifecycleLog | null;
 
-  constructor(options: ObserverOptions) {
+  /** A driver logs its own joins and stops. */
+  constructor(options: ObserverOptions, hasDriver = false) {
     this.#options = options;
-    this.#lifecycle = new LifecycleLog(options.runtime);
+    this.#lifecycle = hasDriver ? null : new LifecycleLog(options.runtime);
   }
 
   event(event: ConsumerEvent): void {
-    const line = this.#lifecycle.lineOf(event);
-    if (line !== null) this.info(line);
+    const line = this.#lifecycle?.lineOf(event);
+    if (line) this.info(line);
     this.#options.hooks.onEvent(event);
+  }
+
+  stateChanged(state: 'closing' | 'closed'): void {
+    if (this.#lifecycle !== null) this.info(`The consumer is ${state}.`);
   }
 
   info(message: string, details: LogDetails = {}): void {
