@@ -29,6 +29,8 @@ const optionReaders = {
 };
 const firstRecordBackoffMs = 50;
 const longestRecordBackoffMs = 2_000;
+/** An open cursor counts as a write, and may be waiting for the result. */
+const longestHoldMs = 5_000;
 /** SQLSTATE classes for invalid data, a violated constraint and an exceeded limit. */
 const refusesValue = /^(22|23|54)/;
 const handlerFault = /^(CALL_MISUSED|CONFIG|TRANSACTION_)/;
@@ -48,6 +50,7 @@ export class AttemptCalls {
   #order: ReplayOrder | undefined;
   /** A failure on our side. A handler that catches it must neither commit nor fall back as if the provider had refused. */
   #fault: Thrown | null = null;
+  #hasReturned = false;
   #isClosed = false;
   #retryAfterMs = 0;
 
@@ -65,7 +68,12 @@ export class AttemptCalls {
 
   call(name: unknown, work: unknown, options: unknown = {}): Promise<unknown> {
     if (this.#isClosed) return Promise.reject(afterEnd());
-    const { promise, check } = watched(this.#start(name, work, options));
+    const deliver = (result: unknown): unknown => {
+      // It has lost a race, as against a timer. A call that nobody awaits was only meant to be made.
+      if (this.#hasReturned && isAwaited()) this.#history!.miss(name as string);
+      return result;
+    };
+    const { promise, check, isAwaited } = watched(this.#start(name, work, options).then(deliver));
     this.#checks.push(check);
     return promise;
   }
@@ -76,6 +84,7 @@ export class AttemptCalls {
    */
   async end(ofHandler: Thrown | null): Promise<void> {
     let failure = ofHandler;
+    this.#hasReturned = failure === null;
     // The other branches of a failed handler go on, and their next call would record its failure as caught.
     this.#isClosed = failure !== null;
     for (const check of this.#checks) {
@@ -166,9 +175,22 @@ export class AttemptCalls {
     } finally {
       this.#host.running.delete(call);
     }
-    if ('result' in outcome) return decodeResult(outcome.result);
-    call.hasFailed = true;
-    throw outcome.error;
+    if ('error' in outcome) {
+      call.hasFailed = true;
+      throw outcome.error;
+    }
+    if (this.#records?.runningWrites) await this.#afterWrites(this.#records);
+    return decodeResult(outcome.result);
+  }
+
+  /** The handler has begun to write during the call. Holding the result back until those writes end shows whether it still waits for it. */
+  async #afterWrites(records: CallRecords): Promise<void> {
+    const { runtime } = this.#group.settings;
+    const limit = Promise.withResolvers<'over'>();
+    const stop = after(longestHoldMs, this.#host.abandoned, runtime, () => limit.resolve('over'));
+    while (records.runningWrites && (await Promise.race([limit.promise, records.runningWrites])) !== 'over')
+      await new Promise<void>((resolve) => runtime.endOfTurn(resolve));
+    stop();
   }
 
   #replay(call: OneCall): Promise<Outcome> | null {

@@ -69,7 +69,7 @@ export class GroupCalls {
     const { topic, partition, offset } = host.messages[0]!;
     const event = `${eventKey === undefined ? '' : `${JSON.stringify(eventKey)} `}at offset ${offset} of ${topic}-${partition}`;
     const what = hasResult
-      ? `without reaching the call "${name}", which an earlier run had made`
+      ? `without reaching the call "${name}" or awaiting its result, although it has succeeded`
       : `although the outcome of the call "${name}" is unknown, as after a timeout or a crash`;
     log(
       `Group "${groupId}" has handled the event ${event} ${what}. Check what the provider did for the idempotency key ${idempotencyKey}.`,

@@ -94,6 +94,11 @@ export class CallHistory {
     entry.endStep = this.#step;
   }
 
+  /** The handler has returned before the result. */
+  miss(name: string): void {
+    this.#entries.get(name)!.delivered = 0;
+  }
+
   fail(name: string, error: unknown): void {
     const entry = this.#end(name);
     entry.isInDoubt ||= leavesDoubt(error);

@@ -180,6 +180,22 @@ describe('a record', () => {
   });
 });
 
+it.each([
+  ['loses a race', 1, (charging, write) => Promise.race([charging, 'timed out']).then(write).then(write)],
+  ['loses a race, and nothing is written', 1, (charging) => Promise.race([charging, 'timed out'])],
+  ['runs beside a write', 0, (charging, write) => Promise.all([charging, write()])],
+  ['is only started', 0, (charging, write) => charging.catch(() => {}) && write()],
+])('a call that %s has %i reports', async (_, count, use) => {
+  const { deliver, reports, failures } = await serve((_, { call, client }) =>
+    use(
+      call('charge', () => 1),
+      () => invoice(client, 'a'),
+    ),
+  );
+  await deliver();
+  expect([reports().length, (await records()).length, failures]).toEqual([count, count, []]);
+});
+
 it('one consumer runs one of the copies that arrive together', async () => {
   const handle = vi.fn((_, { call }) => call('mail', () => 1));
   const { deliver } = await serve(handle, { concurrency: 4 });

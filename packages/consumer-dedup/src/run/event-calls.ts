@@ -41,6 +41,10 @@ export class EventCalls implements CallRecords {
     return true;
   }
 
+  get runningWrites(): Promise<void> | null {
+    return this.#transaction.suspension.runningWrites;
+  }
+
   admit(name: string): void {
     this.#forecast.noteCall();
     this.#transaction.suspension.admit(name);

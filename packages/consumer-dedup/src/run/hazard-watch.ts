@@ -65,6 +65,7 @@ export class HazardWatch {
 
   readonly callRecords: CallRecords = {
     found: null,
+    runningWrites: null,
     admit: this.#refuseCall,
     during: this.#refuseCall,
     write: this.#refuseCall,

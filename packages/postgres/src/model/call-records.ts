@@ -26,6 +26,8 @@ export type FoundCalls = ReadonlyMap<string, CallRecord>;
 export interface CallRecords {
   /** `null` unless they were looked up before the handler. */
   readonly found: FoundCalls | null;
+  /** Resolves when the statements that the handler has sent so far have ended; `null` unless it is writing, and no call holds that up. */
+  readonly runningWrites: Promise<void> | null;
   /** Throws `CALL_MISUSED` if the handler is known to have done what its transaction cannot give up. */
   admit(name: string): void;
   /** Runs `work` once no connection is held. The handler's statements wait for it. */

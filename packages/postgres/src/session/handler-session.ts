@@ -154,6 +154,11 @@ export class HandlerSession {
     return this.#host.database === database && this.#host.holdsPoolSlot;
   }
 
+  /** Resolves when the statements so far have ended; `null` if they have. */
+  get running(): Promise<void> | null {
+    return this.busy ? this.#queue : null;
+  }
+
   get closed(): boolean {
     return this.#closed;
   }

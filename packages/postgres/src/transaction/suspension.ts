@@ -50,6 +50,11 @@ export class Suspension {
     this.#isOpen = isOpen;
   }
 
+  get runningWrites(): Promise<void> | null {
+    const { session } = this.#transaction;
+    return this.#gap === null && session.reads!.obstacle !== null ? session.running : null;
+  }
+
   admit(name: string): void {
     const { session } = this.#transaction;
     session.throwIfFailed();
