@@ -77,6 +77,13 @@ export const programs = {
     homebrew: 'pgbouncer',
     instead: 'set PGBOUNCER_URL to a running one',
   },
+  pgpool: {
+    names: ['pgpool'],
+    usedFor: 'transactions behind Pgpool-II',
+    debian: ['pgpool2'],
+    homebrew: 'pgpool-ii',
+    long: true,
+  },
   redis: {
     names: ['redis-server'],
     usedFor: 'the deduplicator’s Redis store, and the demo on real services',
