@@ -45,6 +45,7 @@ export type { SqlDatabase } from './session/connection.ts';
 export { intercept, type SessionHost, type SessionUse, sessionOf } from './session/handler-session.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';
 export { type IsolationLevel, isolationLevels } from './session/transaction-control.ts';
+export type { Opening } from './transaction/beginning.ts';
 export { ownRequest, ownTransaction } from './transaction/own-transaction.ts';
-export type { Opening, Transaction } from './transaction/transaction.ts';
+export type { Transaction } from './transaction/transaction.ts';
 export { type TransactionRules, Transactions, wantsRestart } from './transaction/transactions.ts';

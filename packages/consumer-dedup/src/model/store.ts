@@ -180,6 +180,8 @@ export interface TransactionSettings {
    */
   readonly leaseMs: number;
   readonly onRetry: (attempt: number, error: unknown) => void;
+  /** The handler locks a table before its first query, but reads from the snapshot that the claim took earlier. */
+  readonly onLateLock?: (() => void) | undefined;
 }
 
 /** An open transaction of a {@link TransactionStore}. */

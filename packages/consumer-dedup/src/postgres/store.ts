@@ -274,11 +274,11 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
     settings: TransactionSettings,
     work: (transaction: DedupTransaction<Client>) => Promise<T>,
   ): Promise<T> {
-    const { storeTimeoutMs: timeoutMs, waitMs, leaseMs, onRetry } = settings;
+    const { storeTimeoutMs: timeoutMs, waitMs, leaseMs, onRetry, onLateLock } = settings;
     for (let staleEpochs = 0; staleEpochs < maxStaleEpochs; staleEpochs++) {
       try {
         return await this.transactions.run(
-          { timeoutMs, waitMs, leaseMs, onRetry, takesPoolSlot: true },
+          { timeoutMs, waitMs, leaseMs, onRetry, onLateLock, takesPoolSlot: true },
           (transaction) =>
             work(
               new PostgresTransaction(

@@ -13,6 +13,7 @@ import { CallForecast } from './call-forecast.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { ClaimedKeys } from './claimed-keys.ts';
 import { EventCalls } from './event-calls.ts';
+import { warnOfLateLock } from './late-lock.ts';
 import type { Job, Runner } from './runner.ts';
 import { RunningKeys } from './running-keys.ts';
 
@@ -68,13 +69,15 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
       if (onRetried !== undefined) onRetried(error);
       else callHook(hooks, hooks.onTransactionRetry, () => ({ namespace, attempt, error }));
     };
+    const onLateLock = (): void => warnOfLateLock(this.#settings);
+    const settings = { namespace, waitMs, storeTimeoutMs, leaseMs, onRetry, onLateLock };
     return observed(this.#settings, this.#store.name, 'transaction', keyCount, async () => {
       let keys: ClaimedKeys<M, R, Client> | undefined;
       const checkpoint = this.checkpoints?.of(at);
       const preparing = checkpoint?.prepare(at!);
       if (preparing) await preparing;
       try {
-        await this.#store.transaction({ namespace, waitMs, storeTimeoutMs, leaseMs, onRetry }, (transaction) => {
+        await this.#store.transaction(settings, (transaction) => {
           keys = new ClaimedKeys(transaction, this.#settings, this.#aliasesOf, checkpoint?.link(transaction) ?? null);
           return work(keys);
         });

@@ -7,6 +7,8 @@ export const insufficientPrivilege = '42501';
 export const readOnlyTransaction = '25006';
 /** Connection exceptions and server shutdown: the last request may have been executed. */
 const connectionStates = /^(08|57P)/;
+/** System and internal errors, which poolers also use for their own. Only Postgres names the routine that raised one. */
+const poolerStates = /^(58|XX)/;
 const unknownStatement = '26000';
 /** Of the names of the statements that we prepare. */
 export const statementPrefix = 'sendonce_';
@@ -53,5 +55,8 @@ function hasState(error: unknown, matches: (state: string, message: string) => b
  */
 export function isRefusal(error: unknown): boolean {
   const state = sqlState(error);
-  return state !== null && !connectionStates.test(state);
+  if (state === null || connectionStates.test(state)) return false;
+  // The second is pg-native's name.
+  const { routine, sourceFunction } = error as Readonly<Record<string, unknown>>;
+  return !poolerStates.test(state) || Boolean(routine ?? sourceFunction);
 }

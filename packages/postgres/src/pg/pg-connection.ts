@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import { networkCode, type StoreError, StoreUnavailableError } from '../model/errors.ts';
-import { isLeaseLost, readOnlyTransaction, sqlState } from '../model/sql-state.ts';
+import { isLeaseLost, readOnlyTransaction, sqlState, transactionAborted } from '../model/sql-state.ts';
 import {
   onPrimary,
   type Response,
@@ -15,8 +15,9 @@ import { withTimeout } from '../model/timeout.ts';
 import type { Connection } from '../session/connection.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import { type Backend, cancelStatement } from './cancel.ts';
+import { isSyncMissing } from './missing-sync.ts';
 import { pgHandlerClient } from './pg-handler-client.ts';
-import { Pipeline, type Submittable } from './pipeline.ts';
+import { Pipeline, type QueryClass, type Wire } from './pipeline.ts';
 import { PreparedStatements, type Preparing } from './prepared-statements.ts';
 
 /** The part of `pg`'s pool client that is used; the handler gets a client of the pool's own type. */
@@ -29,7 +30,10 @@ export interface PostgresClient {
 
 /** What `pg`'s JavaScript client has beyond {@link PostgresClient}. `pg-native` and users' wrappers may lack it. */
 interface JavaScriptClient extends Backend {
-  readonly constructor: { readonly Query?: new (query: unknown, values: unknown) => Submittable };
+  readonly constructor: { readonly Query?: QueryClass };
+  readonly connection: Backend['connection'] & Wire;
+  readonly connectionParameters?: { readonly query_timeout?: unknown };
+  binary?: boolean | undefined;
   readonly pipeline?: boolean;
   readonly readyForQuery: boolean;
   getTypeParser(oid: number, format: string): unknown;
@@ -140,7 +144,14 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     if (client === null) return values === undefined ? this.#client.query(text) : this.#client.query(text, values);
     const getTypeParser = (oid: number, format: string): unknown =>
       (format === 'binary' ? undefined : resultParsers[oid]) ?? client.getTypeParser(oid, format);
-    return client.query({ text, values, types: { getTypeParser } });
+    // No option of a query overrides the client's, and pg has no binary parser for most types.
+    const { binary } = client;
+    if (binary) client.binary = false;
+    try {
+      return client.query({ text, values, types: { getTypeParser } });
+    } finally {
+      if (binary) client.binary = binary;
+    }
   }
 
   sendWithNext(statements: readonly Statement[], onResults: (results: Results) => void): boolean {
@@ -155,7 +166,11 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
 
   clientFor(session: HandlerSession): Client {
     session.link.attach(this.#client);
-    session.link.send = (query, values) => this.#track(this.#query(query, values));
+    session.link.send = (query, values) => {
+      const querying = this.#track(this.#query(query, values));
+      querying.catch((error: unknown) => this.#supplySync(query, values, error));
+      return querying;
+    };
     return pgHandlerClient(session);
   }
 
@@ -171,10 +186,18 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     }
     this.#ahead = null;
     const own = new Query(query, values);
-    new Pipeline(ahead.statements, this.#prepared).precede(own, ({ results, error }) =>
+    const mayTimeOut = Boolean(this.#javaScript!.connectionParameters?.query_timeout);
+    new Pipeline(ahead.statements, this.#prepared).precede(own, mayTimeOut, ({ results, error }) =>
       error === null ? ahead.onResults(results) : this.#onError(error),
     );
     return this.#submit(own);
+  }
+
+  #supplySync(query: unknown, values: unknown, error: unknown): void {
+    const client = this.#javaScript;
+    if (client?.constructor.Query === undefined || client.readyForQuery || this.#isReleased) return;
+    if (sqlState(error) === null && isSyncMissing(client.constructor.Query, query, values, error))
+      client.connection.sync();
   }
 
   #track<T>(request: Promise<T>): Promise<T> {
@@ -211,12 +234,19 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
         pendingSinceMs = null;
         if (isLeaseLost(error)) this.#onError(error);
       };
-      // Any response will do, even that the transaction has failed. A wrapped client may throw instead of rejecting.
-      (async () => this.#client.query(`${onPrimary} SELECT 1`))().then(() => onResponse(null), onResponse);
+      // Any response will do, even that the transaction has failed. SHOW takes no snapshot. A wrapped client may throw instead of rejecting.
+      (async () => this.#client.query(`${onPrimary} SHOW role`))().then(() => onResponse(null), onResponse);
     };
     clearInterval(this.#keepAlives);
     // Responses are read first: after a blocked event loop, timers run before I/O. The handler keeps the process alive, or nothing should.
     this.#keepAlives = setInterval(() => setImmediate(renew), leaseMs / keepAlivesPerLease).unref();
+  }
+
+  async confirmRefusal(): Promise<boolean> {
+    if (this.#isReleased) return false;
+    const { error } = await this.send([rollback], rollbackTimeoutMs);
+    this.release(error !== null);
+    return error === null;
   }
 
   async rollback(): Promise<void> {
@@ -255,9 +285,10 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     );
   };
 
-  /** For a statement that the server rejects only when it closes the connection. */
+  /** For a statement that the server rejects only when it closes the connection. Pgpool-II also rejects it in an aborted transaction. */
   readonly #onCleanupError = (error: unknown): void => {
-    if (sqlState(error) !== null) this.#onError(error);
+    const state = sqlState(error);
+    if (state !== null && state !== transactionAborted) this.#onError(error);
   };
 
   readonly #onReady = ({ status }: { readonly status: unknown }): void => {

@@ -15,7 +15,7 @@ class NativeClient implements PostgresClient {
   released: boolean | Error | undefined | null = null;
 
   async query(sql: string): Promise<unknown> {
-    if (sql.endsWith('SELECT 1')) this.keepAlives++;
+    if (sql.endsWith('SHOW role')) this.keepAlives++;
     if (this.isGone || this.#waiting.length > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     return [];
   }

@@ -15,6 +15,12 @@ interface Submittable extends QueryConfig {
   handleError(error: unknown): void;
 }
 
+/** Of `pg-cursor`. */
+interface Cursor {
+  readonly state?: unknown;
+  close?(callback?: (error?: unknown) => void): unknown;
+}
+
 /** What the handler gets: the pool's client, with every query passing through the session, and no way to give up the connection. */
 export function pgHandlerClient<Client extends object>(session: HandlerSession): Client {
   const { link } = session;
@@ -81,13 +87,24 @@ function submit(
   callback: unknown,
 ): Submittable {
   const sql = given.text ?? given.cursor?.text;
-  session
+  const submitted = session
     .runOpaque(sender, typeof sql === 'string' ? sql : '', () => toServer(given, callback))
     .catch((error: unknown) => {
       if (typeof callback === 'function') process.nextTick(callback, error);
       else process.nextTick(() => given.handleError(error));
     });
+  closeAfter(submitted, (given.cursor ?? given) as Cursor);
   return given;
+}
+
+/** Closing a cursor that waits for its turn does nothing, and it would then block the connection. */
+function closeAfter(submitted: Promise<unknown>, cursor: Cursor): void {
+  const { close } = cursor;
+  if (close === undefined || cursor.state !== 'initialized') return;
+  cursor.close = (callback) => {
+    const closing = submitted.then(() => close.call(cursor, callback));
+    return callback === undefined ? closing : void closing.catch(callback);
+  };
 }
 
 function isSubmittable(given: unknown): given is Submittable {

@@ -16,6 +16,8 @@ import { requestBytes } from './request-bytes.ts';
 export interface Wire extends EventEmitter {
   readonly stream: Socket;
   query(text: string): void;
+  flush(): void;
+  sync(): void;
 }
 
 interface Description {
@@ -27,7 +29,7 @@ interface DataRow {
 }
 
 /** `pg`'s `Query`. */
-export interface Submittable {
+interface Submittable {
   submit(wire: Wire): unknown;
   handleRowDescription(message: Description): void;
   handleDataRow(message: DataRow): void;
@@ -35,6 +37,9 @@ export interface Submittable {
   handleError(error: unknown, wire: Wire): void;
 }
 
+export type QueryClass = new (query: unknown, values: unknown) => Submittable;
+
+/** A tracer may give `pg` a shallow copy, so what `pg` calls are own properties, and `callback` is read from the copy. */
 export class Pipeline implements Submittable {
   /** `pg` sets it, and tracers wrap it. */
   callback?: (error: unknown, result?: object) => void;
@@ -59,10 +64,10 @@ export class Pipeline implements Submittable {
   /** Some add a comment. */
   set text(_: string) {}
 
-  submit(wire: Wire): void {
+  readonly submit = (wire: Wire): void => {
     if (this.#statements.every(({ values }) => values === undefined)) wire.query(this.text);
     else this.#write(wire, true);
-  }
+  };
 
   /** Only now is it known what is prepared: a query that was queued before may have discarded it. */
   #write(wire: Wire, endsRequest: boolean): void {
@@ -70,11 +75,11 @@ export class Pipeline implements Submittable {
     if (wire.stream.writable) wire.stream.write(requestBytes(this.#statements, this.#prepared, endsRequest));
   }
 
-  handleRowDescription({ fields }: Description): void {
+  readonly handleRowDescription = ({ fields }: Description): void => {
     this.#columns = fields;
-  }
+  };
 
-  handleDataRow({ fields }: DataRow): void {
+  readonly handleDataRow = ({ fields }: DataRow): void => {
     const row: Record<string, unknown> = {};
     let index = 0;
     for (const { name, dataTypeID } of this.#columns ?? this.#prepared![this.results.length]!.columns!) {
@@ -82,31 +87,31 @@ export class Pipeline implements Submittable {
       row[name] = text === null ? null : (resultParsers[dataTypeID] ?? String)(text);
     }
     this.#rows.push(row);
-  }
+  };
 
-  handleCommandComplete(): void {
+  readonly handleCommandComplete = (): void => {
     const prepared = this.#prepared?.[this.results.length];
     if (prepared !== undefined) prepared.columns ??= this.#columns ?? [];
     this.#columns = undefined;
     this.results.push(this.#rows);
     this.#rows = [];
-  }
+  };
 
-  handleEmptyQuery(): void {}
+  readonly handleEmptyQuery = (): void => {};
 
-  handleError(error: unknown): void {
+  readonly handleError = function (this: Pipeline, error: unknown): void {
     this.callback?.(error);
-  }
+  };
 
-  handleReadyForQuery(): void {
+  readonly handleReadyForQuery = function (this: Pipeline): void {
     this.callback?.(null, { command: null, rowCount: null, rows: [], fields: [] });
-  }
+  };
 
   /**
    * Makes these statements precede the application's query in its request. If one fails, the server skips the query, so that never runs
    * outside the transaction. The query must have parameters: only such a request ends with a Sync.
    */
-  precede(query: Submittable, onResponse: (response: Response) => void): void {
+  precede(query: Submittable, mayTimeOut: boolean, onResponse: (response: Response) => void): void {
     const { submit, handleRowDescription, handleDataRow, handleCommandComplete, handleError } = query;
     let isOver = false;
     let isSubmitting = false;
@@ -114,29 +119,37 @@ export class Pipeline implements Submittable {
       isOver = true;
       onResponse({ results: this.results, error });
     };
-    query.submit = (wire) => {
-      wire.stream.cork();
+    const ours = this;
+    query.submit = function (wire) {
+      // A tracer's copy has lost its other methods.
+      if (this !== query) Object.setPrototypeOf(this, Object.getPrototypeOf(query));
+      wire.stream.cork?.();
       try {
-        this.#write(wire, false);
+        ours.#write(wire, false);
+        // Otherwise our responses wait for the query's, and its timeout looks like a failed BEGIN.
+        if (mayTimeOut) wire.flush();
         isSubmitting = true;
-        return submit.call(query, wire);
+        return submit.call(this, wire);
       } finally {
         isSubmitting = false;
-        wire.stream.uncork();
+        wire.stream.uncork?.();
       }
     };
-    query.handleRowDescription = (message) =>
-      isOver ? handleRowDescription.call(query, message) : this.handleRowDescription(message);
-    query.handleDataRow = (message) => (isOver ? handleDataRow.call(query, message) : this.handleDataRow(message));
-    query.handleCommandComplete = (message, wire) => {
-      if (isOver) return handleCommandComplete.call(query, message, wire);
-      this.handleCommandComplete();
-      if (this.results.length === this.#statements.length) end(null);
+    query.handleRowDescription = function (message) {
+      return isOver ? handleRowDescription.call(this, message) : ours.handleRowDescription(message);
     };
-    query.handleError = (error, wire) => {
+    query.handleDataRow = function (message) {
+      return isOver ? handleDataRow.call(this, message) : ours.handleDataRow(message);
+    };
+    query.handleCommandComplete = function (message, wire) {
+      if (isOver) return handleCommandComplete.call(this, message, wire);
+      ours.handleCommandComplete();
+      if (ours.results.length === ours.#statements.length) end(null);
+    };
+    query.handleError = function (error, wire) {
       // While it submits, `pg` reports a value that it cannot convert. These statements still run.
       if (!isOver && !isSubmitting) end(error);
-      handleError.call(query, error, wire);
+      handleError.call(this, error, wire);
     };
   }
 }

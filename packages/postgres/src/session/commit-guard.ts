@@ -1,6 +1,6 @@
 import { type StoreError, transactionEnded } from '../model/errors.ts';
 import { sqlState, transactionAborted } from '../model/sql-state.ts';
-import type { Statement } from '../model/statement.ts';
+import { onPrimary, type Statement } from '../model/statement.ts';
 
 /**
  * The commit guard has the database enforce that only we commit a claim or an event. COMMIT runs the query of every open cursor
@@ -19,6 +19,9 @@ export const declareGuard: Statement = {
   isFrequent: true,
 };
 export const closeGuard: Statement = { sql: `CLOSE ${guardCursor}`, isFrequent: true };
+export const findGuard: Statement = {
+  sql: `${onPrimary} SELECT 1 FROM pg_catalog.pg_cursors WHERE name = '${guardCursor}'`,
+};
 /** Does nothing, and fails where the guard is gone. */
 export const touchGuard: Statement = { sql: `MOVE 0 FROM ${guardCursor}` };
 

@@ -42,7 +42,7 @@ export interface Connection<Client> {
   noteBackend?(processId: unknown): void;
   /** Sends the statements in as few requests as the driver allows. Never rejects. */
   send(statements: readonly Statement[], timeoutMs: number | null): Promise<Response>;
-  /** Has the statements precede the next ones in their request, if that is safe. Their failure becomes the {@link outage}. */
+  /** Has the statements precede the next ones in their request, if that is safe, in place of any that wait. Their failure becomes the {@link outage}. */
   sendWithNext(statements: readonly Statement[], onResults: (results: Results) => void): boolean;
   /** Keeps the database from aborting the transaction while this process is alive. */
   keepAlive(leaseMs: number, isBusy: () => boolean): void;
@@ -50,6 +50,8 @@ export interface Connection<Client> {
   verify(): Promise<void>;
   /** The driver's own kind of client, whose statements all pass through the session. The session's earlier clients move to this connection. */
   clientFor(session: HandlerSession): Client;
+  /** Rolls back and releases after a failed COMMIT. False if the session has ended, so that the error may be a pooler's or a crash's. */
+  confirmRefusal?(): Promise<boolean>;
   /** Rolls back whatever is open, and releases the connection. Never rejects. */
   rollback(): Promise<void>;
   /** With `isBroken` the connection ends, and so does a statement that the server is running for it. */

@@ -80,6 +80,8 @@ export interface SessionHost {
   resume(): Promise<unknown> | undefined;
   /** Whether the caller is the function of an external call, which this transaction's statements wait for. */
   readonly isCallerInCall: boolean;
+  /** What a request of the handler must wait for, until the transaction has its snapshot. */
+  before(statements: readonly Statement[]): Promise<void> | undefined;
   /** Called before each statement of the handler. */
   noteStatement(changes: SettingChanges): void;
   /** Runs statements on the handler's behalf, so without a timeout. Resolves to the rows of the last one. */
@@ -331,6 +333,8 @@ export class HandlerSession {
     this.throwIfFailed();
     this.#inner.noteStatement(sender);
     if (statements.some(({ sql }) => namesWatchedTable(sql))) await this.#writePending();
+    const preparing = this.#host.before(statements);
+    if (preparing !== undefined) await preparing.then(() => this.throwIfFailed());
     for (const { sql } of statements) this.#host.noteStatement(this.#changesOf(sql));
     const result = await send();
     this.#followSavepoints(statements);

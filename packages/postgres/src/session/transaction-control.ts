@@ -81,6 +81,11 @@ export function statementsOf(sql: string, backslashEscapes = false): readonly St
   return statements;
 }
 
+/** The statement's first token, in lower case. */
+export function commandOf(sql: string): string {
+  return tokenAt(sql, skipBlanks(sql, 0), false)[0];
+}
+
 /** `text` is the statement's leading tokens, separated by spaces. A malformed statement is left for the server to reject. */
 function controlOf(text: string): Control | null {
   const opening = /^(begin(?: work| transaction)?|start transaction|set(?: local| session)? transaction)( .*)?$/.exec(

@@ -1,14 +1,15 @@
 import { endedEarly, explain, leaseLost } from '../model/classification.ts';
 import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
-import { commit, memoized, onPrimary, type Results, type Row, resultsOf, type Statement } from '../model/statement.ts';
+import { commit, type Row, resultsOf, type Statement } from '../model/statement.ts';
 import { Attempt } from '../session/attempt.ts';
-import { closeGuard, declareGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
+import { closeGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, PoolSlots, SqlDatabase } from '../session/connection.ts';
 import { HandlerSession, type SessionHost, type SettingChanges } from '../session/handler-session.ts';
 import { type Explained, PendingWrites } from '../session/pending-writes.ts';
 import { ReadLog } from '../session/read-log.ts';
-import { type IsolationLevel, isolationLevels, type SavepointAction } from '../session/transaction-control.ts';
+import { type IsolationLevel, type SavepointAction, statementsOf } from '../session/transaction-control.ts';
+import { Beginning, beginStatements, type Opening } from './beginning.ts';
 import type { Handovers } from './handovers.ts';
 import { aroundOwn, restoreRole } from './roles.ts';
 import { type Reopening, Suspension } from './suspension.ts';
@@ -20,6 +21,8 @@ export interface Timeouts {
   readonly waitMs: number;
   /** A remote database aborts the transaction after this long without a sign of life from this process. */
   readonly leaseMs: number;
+  /** The application locks a table before its first query, but the opening has taken a snapshot that lasts. */
+  readonly onLateLock?: (() => void) | undefined;
 }
 
 /** One attempt at a transaction. */
@@ -34,31 +37,6 @@ interface Plan<Client> {
   readonly isolationLevel: IsolationLevel | null;
   readonly maxTransactionMs: number | null;
 }
-
-/** What is sent with BEGIN. */
-export interface Opening {
-  /** Runs before the transaction has a snapshot. */
-  readonly lock: Statement;
-  readonly statement: Statement;
-  /** Equal for openings that do the same; `null` for one that is never sent in advance. */
-  readonly id: string | null;
-}
-
-const begins = new Map<IsolationLevel | null, Statement>(
-  [null, ...isolationLevels].map((level) => [
-    level,
-    { sql: level === null ? 'BEGIN' : `BEGIN ISOLATION LEVEL ${level}`, isFrequent: true },
-  ]),
-);
-
-/** A host that disappears closes no connection, so only the database's idle timeout can release its locks. */
-const setUpFor = memoized(
-  (idleMs: number): Statement => ({
-    sql: `${onPrimary} SELECT pg_catalog.current_setting('role') AS role, pg_catalog.pg_backend_pid() AS pid,
-pg_catalog.set_config('idle_in_transaction_session_timeout', '${idleMs}', true)`,
-    isFrequent: true,
-  }),
-);
 
 /** The application's deferred triggers run under its role, and take their locks before our rows get their IDs. */
 const runDeferred: Statement = { sql: 'SET CONSTRAINTS ALL IMMEDIATE', isFrequent: true };
@@ -79,7 +57,7 @@ export class Transaction<Client> implements SessionHost {
   reopening: Reopening | null = null;
   readonly #plan: Plan<Client>;
   #connection: Connection<Client> | null = null;
-  #role = 'none';
+  #beginning: Beginning | undefined;
   /** Of the call of the application's code that is running. */
   #loan: { readonly session: HandlerSession; readonly client: Client } | null = null;
   /** What the application's statements so far may have changed; `null` before its first. */
@@ -145,29 +123,18 @@ export class Transaction<Client> implements SessionHost {
     const connection = handed?.connection ?? (await database.connect(timeouts.timeoutMs, timeouts.waitMs));
     this.#connection = connection;
     connection.keepAlive(timeouts.leaseMs, () => this.#loan?.session.busy === true);
-    const onResults = (results: Results): readonly Row[] => {
-      const { role, pid } = results[opening === null ? 1 : 2]?.[0] ?? {};
-      this.#role = role as string;
-      connection.noteBackend?.(pid);
-      return results.at(-2)!;
-    };
-    let rows: readonly Row[] = [];
-    if (handed !== null) rows = onResults(handed.results);
-    else if (opening !== null || !connection.sendWithNext(this.#beginning(null), onResults))
-      rows = onResults(
-        resultsOf(await connection.send(this.#beginning(opening), timeouts.timeoutMs + timeouts.waitMs)),
-      );
+    this.#beginning = new Beginning(connection, this.#plan);
+    const rows = await this.#beginning.begin(opening, handed?.results);
     if (maxTransactionMs !== null) this.#startLimit(maxTransactionMs);
     return rows;
   }
 
-  #beginning(opening: Opening | null): Statement[] {
-    const { database, isolationLevel, timeouts } = this.#plan;
-    const begin = begins.get(isolationLevel)!;
-    const setUp = setUpFor(database.isRemote ? timeouts.leaseMs : 0);
-    return opening === null
-      ? [begin, setUp, declareGuard]
-      : [begin, opening.lock, setUp, opening.statement, declareGuard];
+  get #role(): string {
+    return this.#beginning!.role;
+  }
+
+  before(statements: readonly Statement[]): Promise<void> | undefined {
+    return this.#beginning?.before(statements);
   }
 
   #idOf({ id }: Opening): string {
@@ -270,6 +237,7 @@ export class Transaction<Client> implements SessionHost {
   /** Runs a statement of ours. Rejects with the driver's error. */
   async query(statement: Statement): Promise<readonly Row[]> {
     if (this.fault !== null) throw this.fault;
+    await this.#beginning?.beforeOwn();
     const [before, after] = this.#changes === null ? [[], []] : aroundOwn(this.#role, this.#changes);
     const response = await this.#opened().send([...before, statement, ...after], this.#plan.timeouts.timeoutMs);
     return resultsOf(response)[before.length]!;
@@ -316,13 +284,15 @@ export class Transaction<Client> implements SessionHost {
 
   async #commit(connection: Connection<Client>): Promise<void> {
     if (this.fault !== null) throw this.fault;
+    const guarding = this.#beginning!.beforeOwn();
+    if (guarding !== undefined) await guarding;
     const own = this.#closings.concat(this.writes.take(true));
     const changes = own.length > 0 || this.#changes?.mayOutlast ? this.#changes : null;
     const statements = changes === null ? [] : [runDeferred].concat(restoreRole(this.#role, changes));
     const firstOwn = statements.length;
     const committed = statements.push(...own, closeGuard, commit);
     const next = this.#next !== null && this.#suspension === null && connection.mayBeKept ? this.#next : null;
-    if (next !== null) statements.push(...this.#beginning(next));
+    if (next !== null) statements.push(...beginStatements(this.#plan, next));
     const { results, error } = await connection.send(statements, this.#plan.timeouts.timeoutMs);
     if (results.length >= committed) {
       // If only the next transaction has failed, its message will find out why.
@@ -331,7 +301,7 @@ export class Transaction<Client> implements SessionHost {
       else this.#plan.handovers.offer(this.#idOf(next), { connection, results: results.slice(committed) });
       return;
     }
-    if (!isRefusal(error)) {
+    if (!isRefusal(error) || (!isLeaseLost(error) && (await connection.confirmRefusal?.()) === false)) {
       connection.release(true);
       throw new StoreUnavailableError(
         'the response to COMMIT was lost; process the message again: if it was committed, it is then reported as a duplicate',
@@ -388,6 +358,7 @@ export class Transaction<Client> implements SessionHost {
   }
 
   async exec(sql: string): Promise<readonly Row[]> {
+    await this.#beginning?.before(statementsOf(sql), true);
     return resultsOf(await this.#opened().send([{ sql }], null)).at(-1)!;
   }
 

@@ -45,7 +45,7 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
       for (const { sql } of statements) {
         const error = errorOf(sql);
         if (error !== null) return { results, error };
-        results.push([{ sql, role, transaction_isolation: 'repeatable read' }]);
+        results.push([sql.startsWith('SHOW') ? { transaction_isolation: 'repeatable read' } : { sql, role }]);
       }
       return { results, error: null };
     },

@@ -1,0 +1,104 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect as connectTo, createServer } from 'node:net';
+import { startPgpool, startPostgres } from '@sendonce/test-services/databases';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { Pool } from 'pg';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import type { SqlClient } from '../src/index.ts';
+import { start } from './databases.testkit.ts';
+import { cursors, expectLikePg, statements } from './like-pg.testkit.ts';
+
+function poolAt(connectionString: string, config = {}): Pool {
+  const pool = new Pool({ connectionString, ...config }).on('error', () => {});
+  onTestFinished(() => pool.end());
+  return pool;
+}
+
+async function newServer(level = 'read committed') {
+  const server = await startPostgres({ settings: { default_transaction_isolation: level } });
+  onTestFinished(() => server.close());
+  const direct = poolAt(server.url);
+  await direct.query('CREATE TABLE invoices (n int PRIMARY KEY)');
+  return { server, direct, invoices: async () => (await direct.query('TABLE invoices')).rows.map(({ n }) => n) };
+}
+
+async function behindPgpool(url: string, config = {}): Promise<Pool> {
+  const pgpool = await startPgpool(url);
+  onTestFinished(() => pgpool.close());
+  return poolAt(pgpool.url, config);
+}
+
+const insert = (client: SqlClient, n: unknown) => client.query('INSERT INTO invoices VALUES ($1)', [String(n)]);
+
+async function startInvoicing(pool: Pool) {
+  const kafka = createMemoryCluster({ topics: { orders: { partitions: 1 }, dead: {} } });
+  const { sendonce } = await start(pool, { kafka });
+  await sendonce.consume({
+    groupId: 'g',
+    topics: ['orders'],
+    attempts: 1,
+    deadLetterTopic: 'dead',
+    handle: ({ value }, { client }) => insert(client, value),
+  });
+  return { sendonce, deadLetters: () => kafka.records('dead').map(({ value }) => String(value)) };
+}
+
+describe.each(['read committed', 'repeatable read'])('at %s, statements behave as with plain pg', (level) => {
+  it('behind PgBouncer', async () => {
+    const { server, direct } = await newServer(level);
+    const ours = poolAt(await server.startPgBouncer(), { max: 1 });
+    await expectLikePg({ ...statements, ...cursors }, { ours, other: direct });
+  });
+
+  it('behind Pgpool-II', async () => {
+    const { server, direct } = await newServer(level);
+    await expectLikePg(statements, {
+      ours: await behindPgpool(server.url, { max: 1, query_timeout: 20_000 }),
+      other: direct,
+    });
+  });
+});
+
+it('behind Pgpool-II, an SQL error is no outage', async () => {
+  const { server, direct, invoices } = await newServer();
+  const { sendonce, deadLetters } = await startInvoicing(await behindPgpool(server.url));
+  await sendonce.publish([...'112'].map((value) => ({ topic: 'orders', key: 'k', value })));
+  await sendonce.idle();
+  await sendonce.transaction(async ({ client }) => {
+    await client.query('BEGIN');
+    await insert(client, 1).catch(() => client.query('ROLLBACK'));
+    await insert(client, 3);
+  });
+  expect([await invoices(), deadLetters()]).toEqual([[1, 2, 3], ['1']]);
+  await direct.query('CREATE TABLE lines (n int REFERENCES invoices INITIALLY DEFERRED)');
+  await expect(
+    sendonce.transaction(({ client }) => client.query('INSERT INTO lines VALUES (9)')),
+  ).rejects.toMatchObject({
+    code: 'TRANSACTION_ENDED',
+    cause: { code: '23503' },
+  });
+});
+
+it('D6: if Pgpool-II loses the response to COMMIT, the outcome is unknown', async () => {
+  const { server, invoices } = await newServer();
+  const proxy = createServer({ noDelay: true }, (pooler) => {
+    const backend = connectTo({ host: '127.0.0.1', port: Number(new URL(server.url).port), noDelay: true });
+    const cut = () => [pooler, backend].map((socket) => socket.destroy());
+    let hasWritten = false;
+    pooler.on('error', cut).pipe(backend.on('error', cut));
+    pooler.on('data', (bytes) => {
+      hasWritten ||= bytes.includes('INTO invoices');
+    });
+    backend.on('data', (bytes) => (hasWritten && bytes.includes('COMMIT\0') ? cut() : pooler.write(bytes)));
+  }).listen(0, '127.0.0.1');
+  onTestFinished(() => void proxy.close());
+  await once(proxy, 'listening');
+  const url = Object.assign(new URL(server.url), { port: (proxy.address() as AddressInfo).port }).href;
+  const { sendonce, deadLetters } = await startInvoicing(await behindPgpool(url));
+  const running = sendonce.transaction(({ client, publish }) =>
+    insert(client, 1).then(() => publish({ topic: 'orders', value: '2' })),
+  );
+  await expect(running).rejects.toMatchObject({ code: 'COMMIT_UNKNOWN' });
+  await sendonce.idle();
+  expect([await invoices(), deadLetters()]).toEqual([[1, 2], []]);
+});
