@@ -10,6 +10,8 @@ export interface IdleParts {
   readonly consumers: () => readonly Consumer[];
   /** Current problems, which explain a timeout. */
   readonly reasons: () => readonly string[];
+  /** Aborted when nobody waits for the result any more. */
+  readonly signal: AbortSignal;
 }
 
 /** What is left to do, or else the end offsets at which nothing was. */
@@ -33,7 +35,7 @@ export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<vo
     previous = 'ends' in reading ? reading.ends : null;
     busy = 'busy' in reading ? reading.busy : 'new records keep arriving';
     if (previous === null) await pause(pollMs);
-  } while (deadline.leftMs > 0);
+  } while (deadline.leftMs > 0 && !parts.signal.aborted);
   throw notIdle([`After ${timeoutMs} ms, ${busy}.`, ...parts.reasons()].join(' '));
 }
 

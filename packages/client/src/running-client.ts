@@ -63,7 +63,7 @@ export class RunningClient implements Client {
     this.outbox = postgres?.outbox ?? null;
     this.relay = relay;
     this.#keyStore = redisProbe !== null ? 'redis' : postgres !== null ? 'postgres' : 'none';
-    this.#findings = new Findings(log);
+    this.#findings = new Findings(log, settings.rerunHandlers);
     this.#stopWatchingPool = settings.postgres && beforePoolEnds(settings.postgres, () => this.#handOver());
     this.#publisher = new Publisher(producer, postgres, settings.producer?.idempotencyKey, this.#findings);
     const publishing =
@@ -87,7 +87,14 @@ export class RunningClient implements Client {
     // `list.map(client.consume)` passes an index.
     const adapt = (typeof adapter === 'function' ? adapter : (same: object) => same) as ConsumeParts['adapt'];
     const store = isPlain(given) ? null : this.#deps.store;
-    const parts = { ...this.#deps, store, publisher: this.#publisher, ensureTopics: this.#ensureRetryTopics, adapt };
+    const parts = {
+      ...this.#deps,
+      store,
+      publisher: this.#publisher,
+      findings: this.#findings,
+      ensureTopics: this.#ensureRetryTopics,
+      adapt,
+    };
     const running = await this.#retryTopicReaders.admit(options, () =>
       this.#withTransport((transport) => startConsumer(options, { ...parts, transport })),
     );
@@ -137,7 +144,10 @@ export class RunningClient implements Client {
       this.#consumers.map(({ consumer }) => consumer).filter((each) => !each.health().state.startsWith('clos'));
     const { producer, outbox } = this;
     const untraced = this.#deps.settings.telemetry?.untraced ?? outsideCallers;
-    await untraced(() => untilIdle({ producer, outbox, consumers, reasons: () => this.health().reasons }, timeoutMs));
+    const reasons = (): readonly string[] => this.health().reasons;
+    await this.#findings.checkAfter((signal) =>
+      untraced(() => untilIdle({ producer, outbox, consumers, reasons, signal }, timeoutMs)),
+    );
   };
 
   readonly health = (): ClientHealth =>

@@ -110,4 +110,20 @@ export function itJoins(newDatabase, open) {
       expect.stringMatching(/insert into \S*legs"?, at .*test.joined[\w.-]+:\d+.*joined\(\)/i),
     ]);
   });
+
+  it('reads, calls and writes, also in an inner transaction; the function of a call is outside', async () => {
+    const { handle, add, has, transaction, legs, said } = await startService(newDatabase, open);
+    const charge = async (id, attempt, tx) => {
+      if (await has(id, '-paid2')) return;
+      await currentContext().call('charge', async () => void (await add(id, `-call${attempt}`)));
+      await add(id, `-paid${attempt}`, tx);
+    };
+    const handler = async (id, { attempt }) => {
+      await (id === 'b' ? transaction((tx) => charge(id, attempt, tx)) : charge(id, attempt));
+      if (attempt === 1) throw new Error('interrupted');
+    };
+    await handle('abc', handler, { concurrency: 1, deadLetterTopic: 'billing.dlq' });
+    expect(await legs()).toEqual([...'abc'].flatMap((id) => [`${id}-call1`, `${id}-paid2`]));
+    expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
+  });
 }

@@ -48,4 +48,4 @@ export { type IsolationLevel, isolationLevels } from './session/transaction-cont
 export type { Opening } from './transaction/beginning.ts';
 export { ownRequest, ownTransaction } from './transaction/own-transaction.ts';
 export type { Transaction } from './transaction/transaction.ts';
-export { type TransactionRules, Transactions, wantsRestart } from './transaction/transactions.ts';
+export { RerunRequested, type TransactionRules, Transactions, wantsRestart } from './transaction/transactions.ts';

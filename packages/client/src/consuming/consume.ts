@@ -24,10 +24,12 @@ import type { TopicPlan } from '../kafka/topics.ts';
 import type { KeyStore } from '../model/context.ts';
 import { mergedHooks } from '../model/hooks.ts';
 import type { Log } from '../model/log.ts';
+import type { Findings } from '../publishing/findings.ts';
 import type { Publisher } from '../publishing/publisher.ts';
 import type { Settings } from '../settings/options.ts';
 import { handlerRunner } from './handler-runner.ts';
 import type { ConsumeOptions } from './options.ts';
+import { withReruns } from './reruns.ts';
 import { retryTopicsOf, topicsFor, warnOfUnreadRetryTopic } from './retry-topics.ts';
 
 export interface ConsumeParts {
@@ -35,6 +37,7 @@ export interface ConsumeParts {
   readonly transport: ProtocolTransport;
   readonly producer: Producer;
   readonly publisher: Publisher;
+  readonly findings: Findings;
   readonly store: DedupStore | null;
   readonly log: Log;
   ensureTopics(names: readonly string[], plan: TopicPlan): Promise<void>;
@@ -81,9 +84,12 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     const names = retryTopics.map(({ topic }) => topic);
     if (names.length > 0) await parts.ensureTopics(names, (admin) => topicsFor(retryTopics, options, admin));
     if ((rest.waitForBrokersMs ?? waitForBrokersMs) === undefined) ignoreOutageAtStart(transport);
+    const run = handlerRunner(publisher, calls, store !== null);
     const consumer = await startHosted(
       parts.adapt({
         ...rest,
+        // A shared transaction is not run again.
+        ...(settings.rerunHandlers && Number(rest.messagesPerTransaction) > 1 && { messagesPerTransaction: 1 }),
         logger: rest.logger ?? logger,
         waitForBrokersMs: rest.waitForBrokersMs ?? waitForBrokersMs,
         hooks: telemetry === undefined ? hooks : combineConsumerHooks(telemetry.consumerHooks, hooks),
@@ -91,7 +97,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
         dedup,
         onFailure,
       }),
-      handlerRunner(publisher, calls, store !== null),
+      settings.rerunHandlers ? withReruns(run, options.groupId, parts.findings) : run,
     );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);

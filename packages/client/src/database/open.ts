@@ -16,6 +16,7 @@ export interface DatabaseSettings {
   readonly redis: RedisClient | undefined;
   readonly schema: string | undefined;
   readonly migrate: boolean;
+  readonly rerunHandlers?: boolean;
   readonly maxTransactionMs: number | undefined;
   readonly outbox: Omit<OutboxOptions, 'pool' | 'db'> | undefined;
   readonly store: { readonly table?: string | undefined } | undefined;
@@ -38,7 +39,16 @@ export interface Databases {
 
 /** Starts nothing in the background. `outboxDefaults` are overridden by the user's options; hooks are merged. */
 export async function openDatabases(
-  { postgres, redis, schema, migrate, maxTransactionMs, outbox: outboxOptions, store: storeOptions }: DatabaseSettings,
+  {
+    postgres,
+    redis,
+    schema,
+    migrate,
+    rerunHandlers = false,
+    maxTransactionMs,
+    outbox: outboxOptions,
+    store: storeOptions,
+  }: DatabaseSettings,
   outboxDefaults: Pick<OutboxOptions, 'hooks' | 'idempotencyKey' | 'maxRecordBytes'>,
   log: Log,
 ): Promise<Databases> {
@@ -73,6 +83,7 @@ export async function openDatabases(
     if (!inRedis) await store.ensureSchema();
   }
   const { transactions } = store as unknown as { readonly transactions: Transactions<unknown> };
+  transactions.handlersTakeTurns = rerunHandlers;
   const watch = new PostgresWatch(transactions, log);
   return {
     postgres: {

@@ -1,3 +1,4 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Finding } from '@sendonce/postgres';
 import type { Log } from '../model/log.ts';
 
@@ -28,22 +29,62 @@ const warnings: Readonly<Record<Finding['kind'], { code: string; problem: string
 
 /** Table names may be generated. */
 const maxWarnings = 100;
+const maxProblemsShown = 5;
 
-/** Warns of work that is not in its handler's transaction, once for each cause. */
+/** Warns of work that is not in its handler's transaction, once for each cause. With `rerunHandlers` it also fails `idle()`. */
 export class Findings {
   readonly #log: Log;
+  readonly #isStrict: boolean;
   readonly #warned = new Set<string>();
+  /** Since `idle()` last rejected, by cause or message. */
+  readonly #problems = new Map<string, string>();
+  #deadlock = Promise.withResolvers<void>();
 
-  constructor(log: Log) {
+  constructor(log: Log, isStrict: boolean) {
     this.#log = log;
+    this.#isStrict = isStrict;
   }
 
   readonly report = ({ kind, what, site }: Finding): void => {
     const key = `${kind} ${kind === 'late' ? site() : what}`;
-    if (this.#warned.has(key) || this.#warned.size >= maxWarnings) return;
-    this.#warned.add(key);
+    const isNew = !this.#warned.has(key) && this.#warned.size < maxWarnings;
+    if (!isNew && !this.#isStrict) return;
     const { code, problem, advice } = warnings[kind];
     const at = site();
-    this.#log(`A handler ${problem}: ${what}${at === null ? '' : `, at ${at}`}. ${advice}`, { code });
+    const message = `A handler or sendonce.transaction ${problem}: ${what}${at === null ? '' : `, at ${at}`}. ${advice}`;
+    this.#warned.add(key);
+    if (isNew) this.#log(message, { code });
+    if (this.#isStrict) this.#problems.set(key, message);
+    if (kind === 'own-lock' || kind === 'own-connection') this.#deadlock.resolve();
   };
+
+  /** Only a message's last run counts, since that is the one that commits. */
+  noteRerun(subject: string, difference: string | null): void {
+    if (difference === null) this.#problems.delete(subject);
+    else this.#problems.set(subject, `${subject} ${difference}`);
+  }
+
+  /**
+   * Waits for `idle`, but not for a handler that waits for itself.
+   * @throws {SendonceError} `UNSAFE_HANDLER`
+   */
+  async checkAfter(idle: (signal: AbortSignal) => Promise<void>): Promise<void> {
+    const waiting = new AbortController();
+    if (!this.#isStrict) return idle(waiting.signal);
+    await Promise.race([idle(waiting.signal), this.#deadlock.promise]).finally(() => {
+      waiting.abort();
+      this.#throwProblems();
+    });
+  }
+
+  #throwProblems(): void {
+    if (this.#problems.size === 0) return;
+    const lines = [...this.#problems.values()].slice(0, maxProblemsShown);
+    if (this.#problems.size > lines.length) lines.push(`And ${this.#problems.size - lines.length} more.`);
+    this.#problems.clear();
+    this.#deadlock = Promise.withResolvers();
+    const advice =
+      'A handler is not safe to run again. Keep its state in its transaction, and derive keys and call names from the message.';
+    throw new SendonceError([advice, ...lines].join('\n'), { code: 'UNSAFE_HANDLER' });
+  }
 }

@@ -1,7 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
-import { deriveIdempotencyKey, type OutboxClient } from '@sendonce/outbox';
+import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
+import { deriveIdempotencyKey, type OutboxClient, type OutboxRecord } from '@sendonce/outbox';
 import { Attempt } from '@sendonce/postgres';
 import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
@@ -76,6 +77,7 @@ export class Publisher {
       return;
     }
     const { outbox } = this.#postgres;
+    Attempt.joinable()?.actions?.push(...records.map(describe));
     if (transaction !== undefined) await outbox.add(transaction, records, { message });
     else await this.transaction(({ client: own }) => outbox.add(own, records, { message }));
   }
@@ -137,6 +139,17 @@ export class Publisher {
 /** An undefined variable must not silently turn into a transaction of its own. */
 function transactionOf(options: CancelOptions, client: OutboxClient | undefined): OutboxClient | undefined {
   return 'transaction' in options ? (options.transaction ?? ({} as OutboxClient)) : client;
+}
+
+/** What must be the same when a handler runs again. The value may have a new timestamp. */
+function describe({ topic, key, headers }: OutboxRecord): string {
+  const idempotencyKey = headerPairs(headers).find(([name]) => name === 'idempotency-key')?.[1];
+  const keys = Object.entries({ key, 'idempotency key': idempotencyKey }).flatMap(([name, bytes]) =>
+    bytes
+      ? ` with ${name} ${JSON.stringify(typeof bytes === 'string' ? bytes : Buffer.from(bytes).toString('latin1'))}`
+      : [],
+  );
+  return `published to "${topic}"${keys.join(' and')}`;
 }
 
 function needsPostgres(what: string): ConfigError {

@@ -77,6 +77,12 @@ export interface ClientOptions<
    */
   readonly maxTransactionMs?: number | undefined;
   /**
+   * For tests: each handler's first run is rolled back, and it runs again. `idle()` rejects if the runs differ in their events or calls, or if a
+   * write escaped the transaction. Handlers run one at a time.
+   * @defaultValue `false`
+   */
+  readonly rerunHandlers?: boolean | undefined;
+  /**
    * How long `consume` and `ensureTopics` wait for unreachable brokers before they reject; without `postgres`, also `createClient`.
    * @defaultValue with `postgres` they resolve, and finish when Kafka returns; otherwise 30 s
    */
@@ -119,6 +125,7 @@ export interface Settings {
   readonly redis: RedisClient | undefined;
   readonly schema: string | undefined;
   readonly migrate: boolean;
+  readonly rerunHandlers: boolean;
   readonly maxTransactionMs: number | undefined;
   /** `undefined`: calls finish in the background. */
   readonly waitForBrokersMs: number | undefined;
@@ -169,6 +176,7 @@ export function resolveOptions(options: ClientOptions<Postgres | DataSource | un
     kafka: readKafka,
     schema: optional(readSchema),
     migrate: withDefault(true, flag),
+    rerunHandlers: withDefault(false, flag),
     maxTransactionMs: optional(duration(undefined, { minMs: 1 })),
     waitForBrokersMs: optional(duration()),
     logger,
@@ -183,6 +191,10 @@ export function resolveOptions(options: ClientOptions<Postgres | DataSource | un
     store: partOptions('pool', 'db', 'client'),
   });
   const { postgres, redis, schema, maxTransactionMs, outbox, relay, store } = settings;
+  if (settings.rerunHandlers && (postgres === undefined || redis !== undefined))
+    throw new ConfigError('rerunHandlers needs a transaction to roll back. Pass postgres, and no redis.', [
+      'rerunHandlers',
+    ]);
   const needPostgres = { schema, maxTransactionMs, outbox, relay, store: redis === undefined ? store : undefined };
   const [unused] = Object.entries(needPostgres).find(([, given]) => given) ?? [];
   if (postgres === undefined && unused !== undefined)

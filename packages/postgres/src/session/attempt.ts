@@ -66,6 +66,8 @@ export class Attempt {
   /** Set by the client. It stays set, for work that outlives the attempt. */
   report: ((finding: Finding) => void) | null = null;
   hasEscaped = false;
+  /** With `rerunHandlers`: its events and calls, in words. */
+  actions: string[] | null = null;
   /** The running attempt whose code has started this one. */
   readonly #outer: Attempt | null = Attempt.find(({ isRunning }) => isRunning);
   #hasReturned = false;

@@ -25,14 +25,22 @@ const ofRequest: Run = { timeoutMs: 30_000, waitMs: 30_000, leaseMs: 30_000, tak
 const retryBackoffMs = 5;
 const retryBackoffMaxMs = 500;
 
+/** Has a transaction rolled back and run again, without counting as a failure. */
+export class RerunRequested extends Error {
+  override readonly message = 'rerunHandlers has rolled back this run';
+}
+
 /** Whether the error calls for a new transaction. */
 export function wantsRestart(error: unknown): boolean {
-  return error instanceof IsolationLevelRequired || wantsRetry(error);
+  return error instanceof RerunRequested || error instanceof IsolationLevelRequired || wantsRetry(error);
 }
 
 /** Runs the application's code in transactions, and again after a deadlock or serialization failure. */
 export class Transactions<Client> {
   readonly database: SqlDatabase<Client>;
+  /** Whether handlers run one at a time, so that none commits between two runs of another. */
+  handlersTakeTurns = false;
+  #lastTurn: Promise<unknown> = Promise.resolve();
   readonly #rules: TransactionRules;
   readonly #handovers = new Handovers<Client>();
   readonly #open = new Set<Transaction<Client>>();
@@ -57,7 +65,14 @@ export class Transactions<Client> {
   }
 
   /** `work` must begin the transaction. */
-  async run<T>(timeouts: Run, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
+  run<T>(timeouts: Run, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
+    if (!this.handlersTakeTurns || !timeouts.takesPoolSlot) return this.#run(timeouts, work);
+    const running = this.#lastTurn.then(() => this.#run(timeouts, work));
+    this.#lastTurn = running.catch(() => {});
+    return running;
+  }
+
+  async #run<T>(timeouts: Run, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
     const { database } = this;
     const { maxAttempts, maxTransactionMs } = this.#rules;
     let { isolationLevel } = this.#rules;
@@ -71,6 +86,10 @@ export class Transactions<Client> {
       try {
         return await transaction.run(work);
       } catch (error) {
+        if (error instanceof RerunRequested) {
+          attempt--;
+          continue;
+        }
         const isRaised =
           error instanceof IsolationLevelRequired && isStricter(error.level, isolationLevel ?? 'read committed');
         if (!isRaised && (!wantsRetry(error) || attempt >= maxAttempts)) throw error;
