@@ -46,10 +46,16 @@ export interface SendonceStrategyOptions<Action extends FailureAction = Verdict>
 }
 
 /** A client and the options of its `consume`, without the topics and the handler. */
-export type SendonceStrategyClientOptions<Client extends SendonceClient> = { readonly client: Client } & Pick<
-  SendonceStrategyOptions,
-  'parser' | 'deserializer' | 'serializer' | 'producer'
-> &
+export type SendonceStrategyClientOptions<Client extends SendonceClient> = {
+  readonly client: Client;
+} & ConsumeOptionsOf<Client>;
+
+/** For a client that Nest creates after the strategy. `listen` calls the function. */
+export type LateClientOptions<Client extends SendonceClient> = {
+  readonly client: () => Client;
+} & ConsumeOptionsOf<Client>;
+
+type ConsumeOptionsOf<Client> = Pick<SendonceStrategyOptions, 'parser' | 'deserializer' | 'serializer' | 'producer'> &
   (Client extends {
     consume(options: infer Plain): unknown;
     consume(options: infer WithStore): unknown;

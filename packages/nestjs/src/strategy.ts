@@ -27,6 +27,7 @@ import { type ParsedMessage, SendonceContext } from './context.ts';
 import { asKafkajsMessage, metadataOf } from './kafkajs-message.ts';
 import type {
   AnyConsumerOptions,
+  LateClientOptions,
   SendonceClient,
   SendonceStrategyClientOptions,
   SendonceStrategyOptions,
@@ -53,8 +54,9 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
   override readonly propagatesEventHandlerErrors: boolean = true;
   /** Once the consumer starts, these include what a client adds. */
   #options: Omit<AnyConsumerOptions, 'topics'>;
-  readonly #client: SendonceClient | undefined;
-  readonly #replies: Replies | undefined;
+  readonly #client: () => SendonceClient | undefined;
+  readonly #producer: Producer | undefined;
+  #replies: Replies | undefined;
   readonly #parser: KafkaParser;
   readonly #deserializer: ConsumerDeserializer;
   /** The patterns that are regular expressions, by their key in `messageHandlers`. */
@@ -66,7 +68,9 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
   #consumer: Consumer | undefined;
 
   /** @throws {ConfigError} naming the invalid option. The consumer's options are checked by `listen`. */
-  constructor(given: SendonceStrategyOptions<FailureAction> | SendonceStrategyClientOptions<Client>) {
+  constructor(given: LateClientOptions<Client>);
+  constructor(given: SendonceStrategyOptions<FailureAction> | SendonceStrategyClientOptions<Client>);
+  constructor(given: object) {
     super();
     const {
       parser = {},
@@ -95,12 +99,13 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
       deserializer,
       'deserializer',
     );
-    this.#client = optional(withMethods<SendonceClient>('consume'))(client, 'client');
+    const readClient = withMethods<SendonceClient>('consume');
+    const known = typeof client === 'function' ? undefined : optional(readClient)(client, 'client');
+    this.#client = () => (typeof client === 'function' ? readClient(client(), 'client') : known);
     if (client === undefined) withMethods('connect', 'close')(options.transport, 'transport');
-    const sender = optional(withMethods<Producer>('send'))(producer, 'producer') ?? this.#client?.producer;
+    this.#producer = optional(withMethods<Producer>('send'))(producer, 'producer');
     const readSerializer = withDefault<Serializer>(new KafkaRequestSerializer(), withMethods('serialize'));
     this.serializer = readSerializer(serializer, 'serializer');
-    this.#replies = sender && new Replies(sender, this.serializer);
     // Nest 10 has no hooks, and no `_status$`.
     this.onProcessingStartHook ??= (_, __, done) => done();
   }
@@ -156,6 +161,9 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
   async #start(): Promise<void> {
     if (this.#isClosed)
       throw new ConfigError('SendonceStrategy is closed. Create another to listen again.', ['listen']);
+    const client = this.#client();
+    const sender = this.#producer ?? client?.producer;
+    this.#replies = sender && new Replies(sender, this.serializer);
     if (this.#requestPatterns.length > 0) this.#requests = this.#createRequests();
     const topics = Array.from(this.messageHandlers.keys(), (key) => this.#expressions.get(key) ?? key);
     if (topics.length === 0) {
@@ -174,9 +182,9 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
       if (this.#isClosed) void complete.transport.close();
       return this.#requests?.adapt(complete) ?? complete;
     };
-    this.#consumer = await (this.#client === undefined
+    this.#consumer = await (client === undefined
       ? createConsumer(adapt({ ...options, logger: options.logger ?? new Logger('SendonceConsumer') }))
-      : (this.#client.consume as Consume)(options as never, adapt));
+      : (client.consume as Consume)(options as never, adapt));
     this._status$?.next('connected');
   }
 
