@@ -65,7 +65,7 @@ export class RunningClient implements Client {
     this.#keyStore = redisProbe !== null ? 'redis' : postgres !== null ? 'postgres' : 'none';
     this.#findings = new Findings(log, settings.rerunHandlers);
     this.#stopWatchingPool = settings.postgres && beforePoolEnds(settings.postgres, () => this.#handOver());
-    this.#publisher = new Publisher(producer, postgres, settings.producer?.idempotencyKey, this.#findings);
+    this.#publisher = new Publisher(producer, postgres, settings.producer?.idempotencyKey, this.#findings, log);
     const publishing =
       postgres === null
         ? 'Events go directly to Kafka, independently of any database transaction.'

@@ -16,11 +16,12 @@ const later = (value: string, idempotencyKey = value, delayMs = hour) => ({ ...n
 async function setUp(options = {}) {
   const database = await newDatabase();
   const kafka = newCluster();
-  const { sendonce } = await start(database.pool, { kafka, ...options });
+  const { sendonce, warnings } = await start(database.pool, { kafka, ...options });
   const sent = () => kafka.records('orders').map(({ value }) => String(value));
   return {
     ...database,
     sendonce,
+    warnings,
     kafka,
     sent,
     async sentInTheEnd() {
@@ -56,7 +57,7 @@ it('publishes each event when its time has come, and holds back nothing', async 
   await sendonce.publish([
     later('soon', 'soon', 300),
     { ...later('zero', 'zero', 0), ...bytes },
-    { ...now('past'), at: 1 },
+    { ...now('past'), at: '2020-01-01T00:00:00Z' },
   ]);
   await until(() => expect(sent()).toEqual(['plain', 'past', 'zero', 'soon']));
   const [, , zero, soon] = kafka.records('orders', { format: 'bytes' });
@@ -242,7 +243,7 @@ it('needs no new grants after an upgrade, and names a missing one', async () => 
 
 it('refuses invalid delays, a client outside a transaction, and a client without Postgres', async () => {
   const { sendonce, pool, sentInTheEnd } = await setUp();
-  const invalid = [-1, Number.NaN, Number.POSITIVE_INFINITY, '5', null].flatMap((each) => [
+  const invalid = [-hour, Number.NaN, Number.POSITIVE_INFINITY, '5', null].flatMap((each) => [
     { delayMs: each },
     { at: each },
   ]);
@@ -265,4 +266,31 @@ it('refuses invalid delays, a client outside a transaction, and a client without
   await expect(plain.publish([now('a'), later('a', 'a', 0)])).rejects.toThrow('needs the option postgres');
   await expect(plain.cancel('a')).rejects.toThrow('needs the option postgres');
   expect(kafka.records('orders')).toEqual([]);
+});
+
+it('keeps the order of one time on a logical replica, whose sequence starts anew', async () => {
+  const { sendonce, pool, sentInTheEnd } = await setUp();
+  const schedule = (...values: string[]) =>
+    sendonce.publish(values.map((value) => ({ ...now(value), at: '2999-01-01T00:00Z' })));
+  await schedule('1', '2', '3');
+  await pool.query(`ALTER TABLE ${delayed} ALTER position RESTART`);
+  await sendonce.outbox!.ensureSchema();
+  await schedule('4', '5');
+  expect(await sentInTheEnd()).toEqual(['1', '2', '3', '4', '5']);
+});
+
+it('warns once if a handler schedules the topic and key that it is handling', async () => {
+  const { sendonce, warnings } = await setUp();
+  await sendonce.consume({
+    groupId: 'renewals',
+    topics: ['orders'],
+    handle: ({ value }, { publish }) => publish(JSON.parse(String(value))),
+  });
+  const warningsAfter = async (idempotencyKey: string, value: object) => {
+    await sendonce.publish({ topic: 'orders', idempotencyKey, value });
+    await sendonce.idle();
+    return warnings.filter((code) => code === 'SENDONCE_KEY_RESCHEDULED').length;
+  };
+  expect(await warningsAfter('a', [later('a-2'), { ...later('a'), topic: 'other' }])).toBe(0);
+  expect([await warningsAfter('b', later('b')), await warningsAfter('c', later('c'))]).toEqual([1, 1]);
 });

@@ -12,6 +12,7 @@ export function handlerRunner(publisher: Publisher, group: GroupCalls, isDedupli
     const attempt = claimed ?? new Attempt();
     const headers = host.messages.map((message) => message.headers.slice());
     attempt.headers = () => headers;
+    attempt.topic = host.messages[0]?.sourceTopic ?? null;
     const run = (): Promise<unknown> =>
       publisher.scoped(attempt, context, (own) =>
         withCalls(group, attempt, host, (call) => handler(given, Object.assign(own, { call }))),

@@ -9,8 +9,10 @@ import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
 import type { Cancel, CancelOptions, Publish, PublishOptions, TransactionContext } from '../model/context.ts';
 import { type OutgoingEvents, recordsOf } from '../model/event.ts';
+import type { Log } from '../model/log.ts';
 import { isValidating, validated } from '../model/validating.ts';
 import type { Findings } from './findings.ts';
+import { rescheduledKeyWarning } from './rescheduled-keys.ts';
 import { watched } from './watched.ts';
 
 /** Sends events through the outbox or, without Postgres, directly. */
@@ -19,17 +21,20 @@ export class Publisher {
   readonly #postgres: OpenPostgres | null;
   readonly #readKey: IdempotencyKeyReader | undefined;
   readonly #findings: Findings;
+  readonly #warnIfRescheduled: ReturnType<typeof rescheduledKeyWarning>;
 
   constructor(
     producer: Producer,
     postgres: OpenPostgres | null,
     readKey: IdempotencyKeyReader | undefined,
     findings: Findings,
+    log: Log,
   ) {
     this.#findings = findings;
     this.#producer = producer;
     this.#postgres = postgres;
     this.#readKey = readKey;
+    this.#warnIfRescheduled = rescheduledKeyWarning(log, readKey);
   }
 
   /** Whether the caller is a running handler or transaction. */
@@ -80,6 +85,7 @@ export class Publisher {
     Attempt.joinable()?.actions?.push(...records.map(describe));
     if (transaction !== undefined) await outbox.add(transaction, records, { message });
     else await this.transaction(({ client: own }) => outbox.add(own, records, { message }));
+    records.forEach(this.#warnIfRescheduled);
   }
 
   /** Until then the events have no place among the transaction's statements, so a rollback would not undo them. */

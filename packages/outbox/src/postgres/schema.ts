@@ -126,6 +126,21 @@ EXCEPTION WHEN insufficient_privilege OR undefined_column THEN NULL;
 END; END IF;`;
 }
 
+/** On a logical replica the sequence starts anew, which would put new delayed rows before the waiting ones of the same time. */
+function repairPositionsSql({ delayed }: TableNames): string {
+  const isBehind = `(SELECT max(position) FROM ${delayed}) > coalesce(pg_sequence_last_value(positions), 0)`;
+  return `IF pg_has_role(${relation(delayed, 'relowner')}, 'USAGE') THEN DECLARE positions regclass; BEGIN
+  -- Maintenance of this table must not hold up a start.
+  LOCK ${delayed} IN ACCESS SHARE MODE NOWAIT;
+  positions := pg_get_serial_sequence('${delayed}', 'position');
+  IF ${isBehind} THEN
+    LOCK ${delayed} IN SHARE ROW EXCLUSIVE MODE;
+    IF ${isBehind} THEN PERFORM setval(positions, max(position)) FROM ${delayed}; END IF;
+  END IF;
+EXCEPTION WHEN lock_not_available OR insufficient_privilege OR undefined_column OR read_only_sql_transaction THEN NULL;
+END; END IF;`;
+}
+
 /**
  * Repairs, applies the missing migrations, and fails if a required object is still missing, all in one statement. With nothing missing,
  * it needs only SELECT on the versions table.
@@ -155,6 +170,7 @@ IF ${relation(versions)} IS NULL THEN
   ${versionsTable(names)}
 END IF;
 ${steps.join('\n')}
+${repairPositionsSql(names)}
 missing := array_to_string(${missingPartsSql(names)}, '; ');
 IF missing <> '' THEN
   RAISE 'The outbox is incomplete. Missing: %. ${advice}.', missing USING ERRCODE = '${ownRefusal}';

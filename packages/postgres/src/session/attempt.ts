@@ -59,6 +59,8 @@ export class Attempt {
   owner: object | null = null;
   /** Set by the client: the headers of each message, as they were fetched. */
   headers: (() => unknown) | null = null;
+  /** Set by the client: the source topic of its first message. */
+  topic: string | null = null;
   /** Set by the client: what it gives the application's function, with `publish`, `cancel` and a handler's `call`. */
   context: object | null = null;
   /** Called when the application asks a watched pool for a connection. An error fails that request. */
