@@ -9,6 +9,7 @@ export interface WorkerSettings {
   readonly url: string;
   readonly brokers: readonly string[] | string;
   readonly prefix: string;
+  readonly concurrency: number;
 }
 
 /**
@@ -17,7 +18,7 @@ export interface WorkerSettings {
  */
 export type WorkerCommand = 'hold' | 'settle' | 'replay' | 'close';
 
-const { release, url, brokers, prefix } = JSON.parse(process.argv[2]!) as WorkerSettings;
+const { release, url, brokers, prefix, concurrency } = JSON.parse(process.argv[2]!) as WorkerSettings;
 const [orders, invoices] = [`${prefix}-orders`, `${prefix}-invoices`];
 const partitions = [0, 1, 2, 3];
 const pool = new pg.Pool({ connectionString: url });
@@ -46,6 +47,7 @@ const billing = await sendonce.consume({
   ...group,
   groupId: `${prefix}-billing`,
   topics: [orders],
+  concurrency,
   async handle({ key }, { call, client, publish }) {
     const id = String(key);
     const { receipt } = await call('charge', ({ idempotencyKey }) => charge(id, idempotencyKey));

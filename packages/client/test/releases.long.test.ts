@@ -41,8 +41,8 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   const held: unknown[] = [];
   const select = async (sql: string) => Object.values((await pool.query(sql)).rows[0])[0];
 
-  function start(release: keyof typeof workers) {
-    const settings: WorkerSettings = { release, url, brokers: kafka.bootstrap, prefix };
+  function start(release: keyof typeof workers, concurrency = 1) {
+    const settings: WorkerSettings = { release, url, brokers: kafka.bootstrap, prefix, concurrency };
     const child = fork(workers[release], [JSON.stringify(settings)], { execArgv: ['--conditions=@sendonce/source'] });
     onTestFinished(() => void child.kill('SIGKILL'));
     const exited = once(child, 'exit');
@@ -98,7 +98,7 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   await first.works();
   expect(await versionsIn('sendonce'), 'the tables are those of the earlier release').toEqual([4, 7]);
 
-  const upgraded = start('current');
+  const upgraded = start('current', 4);
   await upgraded.works();
   await first.works();
   await (await createClient({ kafka: newCluster(), postgres: pool, schema: 'fresh' })).close();
@@ -111,7 +111,8 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   await first.run('close');
   await upgraded.works();
 
-  const rolledBack = start(earlier);
+  // With concurrency, that release stores no offsets.
+  const rolledBack = start(earlier, 4);
   await rolledBack.works();
   await upgraded.crash();
   await rolledBack.works();

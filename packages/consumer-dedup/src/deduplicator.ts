@@ -22,12 +22,14 @@ import type {
 } from './model/handler.ts';
 import { warn } from './model/logger.ts';
 import type { ConsumedMessage, OffsetCheckpoint, TopicPartition } from './model/message.ts';
+import type { ConcurrentCheckpoint } from './model/offsets.ts';
 import { fail, strayCharacterWarning } from './model/option-values.ts';
 import type { Outcome } from './model/outcome.ts';
 import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './model/store.ts';
 import { type DeduplicatorOptions, resolveOptions, type Settings } from './options.ts';
 import { batchResults } from './run/batch-results.ts';
 import { Checkpoint } from './run/checkpoints.ts';
+import { PendingKeys } from './run/concurrent-checkpoints.ts';
 import { Processor } from './run/processor.ts';
 import { SharedTransactionRun } from './run/shared-transaction-run.ts';
 import type { StoreLifecycle } from './run/store-lifecycle.ts';
@@ -128,6 +130,8 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
    * `isSuperseded` is true, such as a later owner's. Present with `commitOffsets` on Postgres and a retention of an hour or more.
    */
   createCheckpoint?(isSuperseded: (stored: StoredOffset) => boolean): OffsetCheckpoint;
+  /** Instead, for a partition whose messages run concurrently, to pass as `at.concurrent`. Present with `commitOffsets` on Postgres. */
+  createConcurrentCheckpoint?(): ConcurrentCheckpoint;
   /**
    * For consumer libraries: starts to watch for other groups that use this namespace. `@sendonce/consumer` and the KafkaJS adapters call it.
    * `null` with `allowSharedNamespace`.
@@ -157,6 +161,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   readonly checksOffsets = true;
   readonly shareTransaction?: NonNullable<Deduplicator<S, M>['shareTransaction']>;
   readonly createCheckpoint?: NonNullable<Deduplicator<S, M>['createCheckpoint']>;
+  readonly createConcurrentCheckpoint?: () => ConcurrentCheckpoint;
   readonly #store: DedupStore;
   readonly #settings: Settings;
   readonly #processor: Processor;
@@ -173,7 +178,8 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     if (runner instanceof TransactionStoreRunner) {
       this.shareTransaction = (messages, at, work) =>
         lifecycle.track(new SharedTransactionRun(this.#processor, messages, at).run(runner, work as never));
-      const { checkpoints } = runner;
+      const { checkpoints, concurrent } = runner;
+      if (concurrent !== null) this.createConcurrentCheckpoint = () => new PendingKeys(concurrent);
       if (checkpoints !== null) this.createCheckpoint = (isSuperseded) => new Checkpoint(checkpoints, isSuperseded);
     }
     const stray = strayCharacterWarning('namespace', settings.namespace);

@@ -32,6 +32,7 @@ export type {
   ValueSchema,
 } from './model/decoder.ts';
 export type {
+  ConcurrentDedupCheckpoint,
   DedupCheckpoint,
   DedupGroupWatch,
   DedupOutcome,

@@ -97,8 +97,8 @@ export interface ConsumerOptions<
   /**
    * A deduplicator from `@sendonce/consumer-dedup`, which processes each business event once
    * despite duplicate records and redelivery. With Postgres, the handler writes through
-   * `context.client`, in the deduplicator's transaction. With `commitOffsets` that transaction also
-   * stores the offset from which the partition resumes; this excludes `concurrency`. Cannot be
+   * `context.client`, in the deduplicator's transaction. With `commitOffsets` the database also
+   * stores the offset from which the partition resumes. Cannot be
    * combined with `transactions`. The consumer does not close it.
    * @defaultValue no deduplication
    */
@@ -451,10 +451,10 @@ function checkConflicts(options: GivenOptions): void {
       'Kafka would commit the offset before the database commits the effect, so a crash in between would lose the effect. Use only dedup if the handler writes to a database, and only transactions if it writes to Kafka.',
     ],
     [
-      Boolean(dedup?.commitsOffsets) && isConcurrent,
+      Boolean(dedup?.commitsOffsets) && isConcurrent && dedup?.createConcurrentCheckpoint === undefined,
       'dedup',
       'concurrency',
-      'with commitOffsets, the database would store an offset while earlier messages are still in progress. Use handleBatch, or remove concurrency or commitOffsets.',
+      'with commitOffsets, this deduplicator would store an offset while earlier messages are still in progress. Use handleBatch, or remove concurrency or commitOffsets.',
     ],
     [
       isSharing && handleBatch !== undefined,

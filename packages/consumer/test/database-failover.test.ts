@@ -203,3 +203,99 @@ describe('between checkpoints', () => {
     expect(ledger.eventsOf('store-behind')).toEqual([]);
   });
 });
+
+describe('with concurrency', () => {
+  const often = { concurrency: 4 };
+  const rarely = { ...often, commitIntervalMs: 600_000 };
+  const many = (prefix: string, length: number) => Array.from({ length }, (_, index) => `${prefix}${index}/1`);
+  const untilApplied = (ledger: Ledger, ...values: string[]) =>
+    vi.waitFor(async () => expect(await ledger.applied()).toEqual(values), 15_000);
+
+  test.each([
+    ['before its checkpoint', rarely, []],
+    ['after its checkpoint', often, []],
+    ['and forgotten among many keys', often, many('other', 300)],
+  ])('H2: a message does not overtake one of its key that was lost %s', async (_, way, others) => {
+    const ledger = new Ledger();
+    const { handle, failOver } = await beforeFailover(ledger, way, ['k/1'], ['k/2', ...others]);
+    for (const [index, value] of way === often ? ['x', 'y'].entries() : []) {
+      await handle(value);
+      await until(() => ledger.committed === others.length + index + 3);
+    }
+    await failOver();
+    await handle('k/3');
+    const inOrder = "SELECT payment FROM applied WHERE topic = $1 AND payment LIKE 'k/%' ORDER BY xmin::text::int8";
+    expect((await pool.query(inOrder, [ledger.topic])).rows.map(({ payment }) => payment)).toEqual([
+      'k/1',
+      'k/2',
+      'k/3',
+    ]);
+    expect(ledger.eventsOf('store-behind')).toHaveLength(1);
+  });
+
+  test.each([[often], [{}]])('H1: a commit after the failover hides no loss from the next owner (%j)', async (next) => {
+    const ledger = new Ledger();
+    const { consumer, handle, failOver } = await beforeFailover(ledger, rarely, ['a'], ['b']);
+    await failOver();
+    await handle('c');
+    await consumer.close();
+    await ledger.work(next);
+    expect(await ledger.applied()).toEqual(['a', 'b', 'c']);
+  });
+
+  test('H1: a duplicate of a lost event is handled', async () => {
+    const ledger = new Ledger();
+    const { consumer, handle, failOver } = await beforeFailover(ledger, rarely, ['a'], []);
+    const elsewhere = { topic: ledger.topic, partition: 1, offset: 0, value: 'b', headers: { 'idempotency-key': 'b' } };
+    await ledger.dedup.process(elsewhere, () => {});
+    await handle('b');
+    expect(await ledger.applied()).toEqual(['a']);
+    await failOver();
+    await consumer.close();
+    await ledger.work(often);
+    expect(await ledger.applied()).toEqual(['a', 'b']);
+  });
+
+  test('a handler that fails for a lost effect ahead of the offset does not have its message skipped', async () => {
+    const ledger = new Ledger();
+    const slow = Promise.withResolvers<void>();
+    const decode = async (value: Buffer | null) => (String(value) === 'a' ? slow.promise.then(() => value) : value);
+    const handle: Options['handle'] = async (message, claim) => {
+      if (String(message.value) === 'k/2' && !(await ledger.applied()).includes('k/1')) throw new Error('no account');
+      await applyPayment(message, claim);
+    };
+    const { failOver } = await beforeFailover(ledger, { ...often, decode, handle }, [], []);
+    await ledger.send('a', 'k/1');
+    await untilApplied(ledger, 'k/1');
+    await failOver();
+    await ledger.send('k/2');
+    await until(() => ledger.eventsOf('store-behind').length > 0);
+    slow.resolve();
+    await untilApplied(ledger, 'a', 'k/1', 'k/2');
+  });
+
+  test('H1: the loss of an effect that a seek had brought back is noticed', async () => {
+    const ledger = new Ledger();
+    await ledger.send('a', 'b');
+    await ledger.reset(1n);
+    await ledger.work(often);
+    const { consumer, handle, failOver } = await beforeFailover(ledger, often, [], []);
+    await consumer.seek({ ...ledger.topicPartition, to: 0n });
+    await handle('c');
+    await until(() => ledger.committed === 3);
+    await failOver();
+    await ledger.send('d');
+    await untilApplied(ledger, 'a', 'b', 'c', 'd');
+  });
+
+  test('transactions do not touch the offset row', async () => {
+    const ledger = new Ledger();
+    const { handle } = await beforeFailover(ledger, often, ['a'], []);
+    await until(() => ledger.committed === 1);
+    const locking = await pool.connect();
+    await locking.query('BEGIN; LOCK sendonce_dedup_offsets');
+    await handle(...many('k', 20)).finally(() => locking.release(true));
+    await until(() => ledger.committed === 21);
+    expect([await ledger.stored(), ledger.eventsOf('store-behind')]).toEqual([21n, []]);
+  });
+});

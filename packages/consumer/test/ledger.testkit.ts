@@ -50,11 +50,13 @@ export class Ledger {
   readonly dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: 'ledger', commitOffsets: true });
   readonly #events: ConsumerEvent[] = [];
 
+  /** The value `k/1` has the record key `k`. */
   async send(...values: string[]): Promise<void> {
     await using producer = await createProducer({ transport: this.cluster.transport() });
     for (const value of values)
       await producer.send({
         topic: this.topic,
+        key: /^(\w+)\//.exec(value)?.[1] ?? null,
         value,
         headers: value === 'no key' ? {} : { 'idempotency-key': value },
       });

@@ -193,8 +193,10 @@ test('H1: a stored offset beyond the end of the log, as after that was cut, pass
   expect([await ledger.applied(), await ledger.stored()]).toEqual([['a', 'b'], 2n]);
 });
 
-test('H2: stored offsets are refused beside concurrency', async () => {
-  await expect(new Ledger().consume({ concurrency: 2 })).rejects.toThrow('Options dedup and concurrency conflict');
+test('H2: stored offsets are refused beside concurrency if each transaction would store one', async () => {
+  const ledger = new Ledger();
+  Object.assign(ledger.dedup, { createConcurrentCheckpoint: undefined });
+  await expect(ledger.consume({ concurrency: 2 })).rejects.toThrow('Options dedup and concurrency conflict');
 });
 
 test('H1: while the database is unavailable a partition does not start, and reports why', async () => {

@@ -120,7 +120,8 @@ function deduplicatorFor(
     namespace: dedup.namespace ?? groupId,
     onMissingKey: dedup.onMissingKey ?? 'use-position',
     // Stored offsets reveal effects that a database failover has lost, so that their messages are read again.
-    commitOffsets: dedup.commitOffsets ?? (store.kind === 'transaction' && Number(concurrency) === 1),
+    commitOffsets:
+      dedup.commitOffsets ?? (store.kind === 'transaction' && (Number(concurrency) === 1 || 'checkpointKeys' in store)),
     logger: dedup.logger ?? settings.logger,
     hooks: mergedHooks(settings.telemetry?.dedupHooks, ownHooks, dedup.hooks),
   });

@@ -48,7 +48,7 @@ export interface ConsumeOptions<
   readonly retryDelaysMs?: readonly number[] | undefined;
   /**
    * Options of the deduplicator. Unlike there, `namespace` defaults to `groupId`, `onMissingKey` to `'use-position'`, and with Postgres
-   * `commitOffsets` is on unless `concurrency` is set. A `store` such as `redisStore(…)` replaces the client's for this consumer.
+   * `commitOffsets` is on. A `store` such as `redisStore(…)` replaces the client's for this consumer.
    * With `false` it handles each message at least once, without keys or a `client`.
    * @defaultValue `{}`
    */

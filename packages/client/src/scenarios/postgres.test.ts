@@ -165,7 +165,7 @@ describe('the whole path', () => {
     expect([kafka.records('invoices').length, sendonce.relay.health().published]).toEqual([1, 3]);
   });
 
-  it('works with concurrency, which excludes stored offsets', async () => {
+  it('works with concurrency', async () => {
     const { sendonce } = await start({ postgres });
     await sendonce.consume({ ...billing, concurrency: 4 });
     await sendonce.publish(['a', 'b'].map((id) => order(id)));

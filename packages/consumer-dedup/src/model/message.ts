@@ -1,4 +1,5 @@
 import { DedupConfigError } from './errors.ts';
+import type { ConcurrentCheckpoint } from './offsets.ts';
 
 export type HeaderValue = Uint8Array | string | null | undefined;
 
@@ -91,6 +92,8 @@ export interface TopicPartition {
   readonly assignment?: object | undefined;
   /** From `createCheckpoint`: the transaction may leave its offset to this. Needs `reader` and `expectedOffset`. */
   readonly checkpoint?: OffsetCheckpoint | undefined;
+  /** For `process`, from `createConcurrentCheckpoint`: the transaction stores no offset, and may run beside others of its partition. */
+  readonly concurrent?: ConcurrentCheckpoint | undefined;
 }
 
 /** Holds the offset that a partition's transactions have reached and not stored. They must run one at a time. */

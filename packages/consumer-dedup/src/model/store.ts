@@ -1,4 +1,7 @@
 import type { MessageSource } from './message.ts';
+import type { NextOffset, StoredOffset } from './offsets.ts';
+
+export type { NextOffset, StoredOffset };
 
 /** A request to claim one key for a message. */
 export interface ClaimRequest {
@@ -138,28 +141,6 @@ export interface LeaseStore {
   release(namespace: string, leases: readonly Lease[]): Promise<readonly boolean[]>;
 }
 
-/** The offset from which a partition resumes. */
-export interface StoredOffset {
-  readonly topic: string;
-  /** `null` if the writer did not know it. */
-  readonly topicId: string | null;
-  readonly partition: number;
-  readonly nextOffset: bigint;
-  /** The reader that stored it; `null` if none was given. */
-  readonly reader: string | null;
-}
-
-/** An offset to be stored. */
-export interface NextOffset extends StoredOffset {
-  /**
-   * The first offset that this transaction processes and that is not a duplicate; `null` if there
-   * is none.
-   */
-  readonly processedFrom: bigint | null;
-  /** What the stored offset is known to have reached: above 0 and below `nextOffset`. See {@link TransactionStore.checksOffsets}. */
-  readonly expectedOffset?: bigint | undefined;
-}
-
 /** A key as one transaction committed it. The time distinguishes it from the same key that was claimed again after a failover. */
 export interface CommittedKey {
   readonly key: Buffer;
@@ -232,6 +213,8 @@ export interface DedupTransaction<Client> {
   /** Has `claim` look for this key too, and set `hasExpectedKey`. */
   expectKey?(key: CommittedKey): void;
   readonly hasExpectedKey?: boolean | undefined;
+  /** For {@link TransactionStore.checkpointKeys}: a partition's stored offset, or 0. Takes no lock. */
+  readOffset?(topic: string, partition: number): Promise<bigint>;
   /** Runs `work` in a savepoint: if it throws, only its own changes are rolled back. */
   savepoint<T>(work: () => Promise<T>): Promise<T>;
   /** Whether the error calls for a new transaction: a serialization failure or a deadlock. */
@@ -281,6 +264,16 @@ export interface TransactionStore<Client> {
     namespace: string,
     partitions: readonly { readonly offset: NextOffset; readonly key: CommittedKey }[],
     decide: (stored: readonly (StoredOffset | null)[]) => readonly NextOffset[],
+  ): Promise<void>;
+  /**
+   * Lets a partition's transactions run concurrently. In one durable transaction, reads the topics' offsets, finds which of `keys` are
+   * missing although they cannot have expired, and stores what `decide` returns, as `storeOffsets` does. Needs `checksOffsets`.
+   */
+  checkpointKeys?(
+    namespace: string,
+    topics: readonly string[],
+    keys: readonly CommittedKey[],
+    decide: (stored: readonly StoredOffset[], missing: ReadonlySet<CommittedKey>) => readonly NextOffset[],
   ): Promise<void>;
   /** Runs one retention step, if one is due. Safe to call from every consumer at any time. */
   maintain(): Promise<MaintenanceStep>;

@@ -1,4 +1,5 @@
 import { ArrayParameter, columnsOf, type Query, type Row } from '@sendonce/postgres';
+import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { CommittedKey, NextOffset, StoredOffset } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 
@@ -46,6 +47,26 @@ LEFT JOIN (SELECT * FROM ${offsets} WHERE namespace = $1::text) AS stored USING 
   return rows.map((row) => (row.has_key === true && row.next_offset !== null ? offsetOf(row) : null));
 }
 
+/** Leaves out those that may have expired. OFFSET keeps the planner from hashing a whole table. */
+export async function readMissingKeys(
+  query: Query,
+  names: TableNames,
+  namespace: string,
+  keys: readonly CommittedKey[],
+  retentionMs: number,
+): Promise<Set<CommittedKey>> {
+  const isAbsent = names.keys.map(
+    (table) => `NOT EXISTS (SELECT FROM ${table} WHERE key = given.key AND namespace = $1 OFFSET 0)`,
+  );
+  const rows = await query(
+    `SELECT n::int4, (date_part('epoch', now()) * 1000)::int8::text AS now_ms
+FROM unnest($2::bytea[]) WITH ORDINALITY AS given (key, n) WHERE ${isAbsent.join(' AND ')}`,
+    [namespace, columnsOf(keys)('bytea', ({ key }) => key)],
+  );
+  const keptFromMs = Number(rows[0]?.now_ms) - retentionMs;
+  return new Set(rows.map(({ n }) => keys[Number(n) - 1]!).filter(({ processedAtMs }) => processedAtMs > keptFromMs));
+}
+
 /** Takes the rows in a fixed order, so that two checkpoints cannot deadlock. */
 export async function writeOffsets(
   query: Query,
@@ -59,6 +80,14 @@ FROM unnest($2::text[], $3::int4[], $4::int8[], $5::text[], $6::int8[], $7::text
   AS given (topic, partition, next, topic_id, processed_from, reader, expected) ORDER BY topic, partition`,
     [namespace, ...offsetColumns(offsets)],
   );
+}
+
+/** For the result of the statement `storeOffsets`. @throws {StoreBehindError} */
+export function checkStored(offsets: readonly NextOffset[], rows: readonly Row[]): void {
+  for (const next of offsets) {
+    const row = rows.find(({ topic, partition }) => topic === next.topic && partition === String(next.partition));
+    if (row !== undefined) checkExpectedOffset(next, BigInt(row.found as string));
+  }
 }
 
 export function offsetColumns(offsets: readonly NextOffset[]): ArrayParameter[] {

@@ -52,6 +52,8 @@ export interface Statements {
    */
   readonly storeOffsets: string;
   readonly storeOffset: string;
+  /** 1 namespace, 2 topic, 3 partition. */
+  readonly readOffset: string;
 }
 
 /** Every argument has its exact type, or another role's overload could be a better match. */
@@ -96,6 +98,7 @@ WHERE stored.next_offset ${less} excluded.next_offset OR stored.topic_id ${diffe
   WHERE given.topic ${equals} excluded.topic AND given.partition ${equals} excluded.partition AND given.processed_from ${less} stored.next_offset
 )
 RETURNING topic, partition::pg_catalog.text AS partition, (CASE WHEN stored.xmax ${equals} 0 THEN 0 ELSE next_offset END)::pg_catalog.text AS found`,
+    readOffset: `SELECT next_offset::pg_catalog.text AS found FROM ${offsets} WHERE namespace ${equals} $1 AND topic ${equals} $2 AND partition ${equals} $3`,
     storeOffset: `SELECT ${names.storeOffset}(${typed(storeOffsetTypes)})`,
   };
 }

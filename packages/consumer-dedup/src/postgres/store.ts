@@ -31,7 +31,15 @@ import { explain, rethrowExplained } from './errors.ts';
 import { type Inspection, inspect, installSql, refuseLosses, trustSql } from './inspection.ts';
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
-import { commitDurably, readIfKeysExist, readOffsets, writeOffsets } from './offsets.ts';
+import {
+  checkStored,
+  commitDurably,
+  offsetColumns,
+  readIfKeysExist,
+  readMissingKeys,
+  readOffsets,
+  writeOffsets,
+} from './offsets.ts';
 import { applyRetention, readClocks, requestRetention } from './retention.ts';
 import { migration1RanLast, requiredVersion, schemaVersion, upgradeSql } from './schema.ts';
 import { checkSetup, selectSetup } from './setup.ts';
@@ -327,6 +335,27 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
     }).catch((error: unknown) => {
       if (error instanceof StoreSetupError) this.#found = null;
       throw error;
+    });
+  }
+
+  checkpointKeys(
+    ...[namespace, topics, keys, decide]: Parameters<NonNullable<TransactionStore<Client>['checkpointKeys']>>
+  ): Promise<void> {
+    const names = this.#names;
+    // A generation that was empty when it was last analyzed would be scanned once for each key.
+    return this.#own(`SET LOCAL enable_seqscan = off; SET LOCAL jit = off; ${commitDurably}`, async (query) => {
+      const missing = await readMissingKeys(
+        query,
+        names,
+        namespace,
+        keys,
+        this.#retentionMs ?? Number.POSITIVE_INFINITY,
+      );
+      const offsets = decide(await readOffsets(query, names, namespace, topics), missing);
+      // This statement needs no optional migration. A fixed order keeps two checkpoints from deadlocking.
+      const sorted = offsets.toSorted((a, b) => a.topic.localeCompare(b.topic, 'en') || a.partition - b.partition);
+      if (sorted.length > 0)
+        checkStored(sorted, await query(statementsFor(names, 0).storeOffsets, [namespace, ...offsetColumns(sorted)]));
     });
   }
 

@@ -23,7 +23,7 @@ import type {
 import type { ClaimResult, StoredKey } from './claim-function.ts';
 import { explain, rethrowExplained } from './errors.ts';
 import type { Inspection } from './inspection.ts';
-import { offsetColumns } from './offsets.ts';
+import { checkStored, offsetColumns } from './offsets.ts';
 import { storeBehind } from './sql-state.ts';
 import type { Statements } from './statements.ts';
 
@@ -181,6 +181,11 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     for (const statement of this.#statements.update('note')) await this.#query(statement, parameters);
   }
 
+  async readOffset(topic: string, partition: number): Promise<bigint> {
+    const [row] = await this.#query(this.#statements.readOffset, [topic, partition]);
+    return BigInt((row?.found as string | undefined) ?? 0);
+  }
+
   async storeOffsets(offsets: readonly NextOffset[], mayDefer = false): Promise<void> {
     if (!this.#hasScalarFunctions || !mayDefer) return this.#storeAtOnce(offsets);
     for (const offset of offsets) this.#storeWithCommit(offset);
@@ -200,10 +205,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   /** For tables before migration 5, and for a wrapper of the store that does not pass `mayDefer` on. */
   async #storeAtOnce(offsets: readonly NextOffset[]): Promise<void> {
     const rows = await this.#query(this.#statements.storeOffsets, offsetColumns(offsets));
-    for (const next of offsets) {
-      const row = rows.find(({ topic, partition }) => topic === next.topic && partition === String(next.partition));
-      if (row !== undefined) checkExpectedOffset(next, BigInt(row.found as string));
-    }
+    checkStored(offsets, rows);
   }
 
   #query(sql: string, values: readonly Value[]): Promise<readonly Row[]> {

@@ -1,6 +1,7 @@
 import type { OffsetCheckpoint, TopicPartition } from '../model/message.ts';
 import type { CommittedKey, DedupTransaction, NextOffset, StoredOffset, TransactionStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
+import { batched } from './batched.ts';
 
 /** Until the checkpoint, only its key keeps a message from being handled again after a crash. */
 const shortestRetentionMs = 3_600_000;
@@ -22,9 +23,7 @@ export class Checkpoints {
   readonly #store: TransactionStore<unknown>;
   readonly #namespace: string;
   readonly #track: (work: Promise<void>) => Promise<void>;
-  #next: { readonly requested: Set<Checkpoint>; readonly stored: Promise<void> } | null = null;
-  /** They run one at a time, so that an old one cannot undo what follows a newer one. */
-  #lastEnded: Promise<unknown> = Promise.resolve();
+  readonly #request = batched<Checkpoint>((requested) => this.#storeAll(requested));
 
   static areSupported(store: TransactionStore<unknown>, { commitOffsets, retentionMs }: Settings): boolean {
     return commitOffsets && retentionMs >= shortestRetentionMs && store.checkpoint !== undefined;
@@ -42,19 +41,11 @@ export class Checkpoints {
   }
 
   store(checkpoint: Checkpoint): Promise<void> {
-    if (this.#next === null) {
-      const requested = new Set<Checkpoint>();
-      const stored = this.#track(this.#lastEnded.then(() => this.#storeAll(requested)));
-      this.#next = { requested, stored };
-      this.#lastEnded = stored.catch(() => {});
-    }
-    this.#next.requested.add(checkpoint);
-    return this.#next.stored;
+    return this.#track(this.#request(checkpoint));
   }
 
-  async #storeAll(requested: ReadonlySet<Checkpoint>): Promise<void> {
-    this.#next = null;
-    const due = [...requested].flatMap((checkpoint) => checkpoint.due() ?? []);
+  async #storeAll(requested: readonly Checkpoint[]): Promise<void> {
+    const due = requested.flatMap((checkpoint) => checkpoint.due() ?? []);
     if (due.length === 0) return;
     let accepted: readonly DueCheckpoint[] = [];
     await this.#store.checkpoint!(this.#namespace, due, (rows) => {

@@ -100,7 +100,8 @@ export class Processor {
       isolate,
       isBatch,
       invoke: (fresh, context) => call.invoke(fresh.map(restored), context),
-      offsetsAfter: (found) => (commitOffsets ? nextOffsets(sources, spread(reads, groups, found), at) : []),
+      offsetsAfter: (found) =>
+        commitOffsets && !at?.concurrent ? nextOffsets(sources, spread(reads, groups, found), at) : [],
       // The claim of a watched message has a note, which is not known in advance.
       readNext: () => (isBatch || watch !== undefined ? null : this.reader.readAhead(messages[0]!, at)),
     };

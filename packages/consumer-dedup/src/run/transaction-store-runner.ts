@@ -12,6 +12,7 @@ import { type Found, failed, inMessageOrder } from './batch-plan.ts';
 import { CallForecast } from './call-forecast.ts';
 import { Checkpoints } from './checkpoints.ts';
 import { ClaimedKeys } from './claimed-keys.ts';
+import { ConcurrentCheckpoints } from './concurrent-checkpoints.ts';
 import { EventCalls } from './event-calls.ts';
 import { warnOfLateLock } from './late-lock.ts';
 import type { Job, Runner } from './runner.ts';
@@ -23,6 +24,7 @@ export class RollBack extends Error {}
 /** Claim, handler and commit in one transaction (rule D3). */
 export class TransactionStoreRunner<Client> implements Runner<TransactionContext<Client>> {
   readonly checkpoints: Checkpoints | null;
+  readonly concurrent: ConcurrentCheckpoints | null;
   readonly #store: TransactionStore<Client>;
   readonly #settings: Settings;
   readonly #aliasesOf: AliasesOf<Keyed>;
@@ -38,6 +40,10 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
     this.checkpoints = Checkpoints.areSupported(store, settings)
       ? new Checkpoints(store, settings.namespace, track)
       : null;
+    this.concurrent =
+      settings.commitOffsets && store.checkpointKeys
+        ? new ConcurrentCheckpoints(store, settings.namespace, aliasesOf, track)
+        : null;
     this.#aliasesOf = aliasesOf;
     this.#forecast = new CallForecast(settings.namespace);
     this.#store = store;
@@ -46,7 +52,7 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
 
   async run<M, R>(job: Job<M, R, TransactionContext<Client>>): Promise<Found<M, R>> {
     const { groups, at } = job;
-    const run = () => this.transaction<M, R>(groups.length, at, (keys) => this.#process(job, keys));
+    const run = () => this.transaction<M, R>(groups.length, at, (keys) => this.#inKeyOrder(job, keys));
     try {
       return await (at?.assignment ? this.#running.run(groups[0]!.key, this.#settings.waitMs, run) : run());
     } catch (error) {
@@ -82,6 +88,7 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
           return work(keys);
         });
         keys!.link?.committed();
+        this.concurrent?.of(at)?.note(keys!.found);
       } catch (error) {
         if (!(error instanceof RollBack)) throw error;
       }
@@ -128,6 +135,16 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
       keys.found.set(group, failed(group, 'handler', again.cause));
     }
     await keys.storeOffsets(job.offsetsAfter(keys.found));
+  }
+
+  #inKeyOrder<M, R>(job: Job<M, R, TransactionContext<Client>>, keys: ClaimedKeys<M, R, Client>): Promise<void> {
+    const order = this.concurrent?.of(job.at)?.order;
+    if (order === undefined) return this.#process(job, keys);
+    const group = job.groups[0]!;
+    return order.guard(keys.transaction, group, job.at!, async () => {
+      await this.#process(job, keys);
+      return keys.found.get(group)?.outcome.status === 'processed';
+    });
   }
 
   /** No group's effect was committed, or it is not known whether all were. */

@@ -45,15 +45,16 @@ export class DedupCalls {
   #positionOf({ partition: assigned, messages, following }: Delivery): ReadPosition {
     const options = this.#options;
     const { topic, partition, topicId, commits, fetching } = assigned;
-    const { reading, checkpoint } = commits;
+    const { reading, checkpoint, concurrent } = commits;
     // If the offset stops at an earlier message, a later epoch of the same log verifies it too.
     const reader =
       reading === null
         ? undefined
         : readerOf(reading, options.groupId, fetching.epochs.before(Number(messages.at(-1)!.offset) + 1));
-    const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);
+    const expectedOffset = reading === null ? undefined : BigInt(concurrent?.expectedOffset ?? reading.storedTo);
     const at: Mutable<ReadPosition> = { topic, partition, topicId, originalTopic: undefined, reader, expectedOffset };
-    if (checkpoint !== null) at.checkpoint = checkpoint;
+    if (concurrent !== null) at.concurrent = concurrent.keys;
+    else if (checkpoint !== null) at.checkpoint = checkpoint;
     if (options.runHandler !== undefined && options.handle !== undefined) at.assignment = assigned;
     if (this.#takesHints) {
       at.isCopied = true;

@@ -26,8 +26,15 @@ export class OffsetGuard {
     process: () => Promise<readonly DedupOutcome[]>,
   ): Promise<readonly DedupOutcome[]> {
     const { topicId, pass } = partition;
-    const { reading } = partition.commits;
+    const { reading, concurrent } = partition.commits;
     if (reading === null) return process();
+    if (concurrent !== null) {
+      const outcomes = await process();
+      if (outcomes[0]!.status === 'processed' && partition.commits.reading === reading)
+        concurrent.noteProcessed(Number(messages[0]!.offset));
+      await this.#checkIfFailed(partition, outcomes);
+      return outcomes;
+    }
     // Below the offset from which the row was moved back, an offset alone does not show a loss.
     if (!this.#isCheckedByDedup || (reading.movedBack !== null && reading.storedTo <= reading.movedBack.to)) {
       try {
@@ -50,11 +57,13 @@ export class OffsetGuard {
       const first = Number(messages[0]!.offset);
       if (first < current.storedTo) recordMoveBack(current, first, current.storedTo, this.#runtime);
       current.storedTo = Math.min(current.storedTo, first);
-    } else if (!outcomes.every(isDone)) {
-      // A handler may also fail because an earlier effect is lost. That is no reason to dead-letter its message.
-      await this.#watch.check([partition]).catch(() => {});
-    }
+    } else if (!outcomes.every(isDone)) await this.#checkIfFailed(partition, outcomes);
     return outcomes;
+  }
+
+  /** A handler may also fail because an earlier effect is lost. That is no reason to dead-letter its message. */
+  async #checkIfFailed(partition: Partition, outcomes: readonly DedupOutcome[]): Promise<void> {
+    if (!outcomes.every(isDone) && !outcomes.some(isOutage)) await this.#watch.check([partition]).catch(() => {});
   }
 }
 

@@ -59,6 +59,21 @@ export interface ReadPosition extends TopicPartition {
   readonly assignment?: object | undefined;
   /** For a deduplicator that declares `createCheckpoint`: the partition's. */
   readonly checkpoint?: DedupCheckpoint | undefined;
+  /** Instead, with `concurrency`: the transaction must store no offset. */
+  readonly concurrent?: ConcurrentDedupCheckpoint | undefined;
+}
+
+/** Remembers the keys that a partition's concurrent transactions have committed or found. */
+export interface ConcurrentDedupCheckpoint {
+  /** Stores `offset` if the database has all of them, and `mayReplace` accepts its row. `lostFrom` is the first offset whose key is lost. */
+  store(
+    offset:
+      | (EffectOffset & { readonly processedFrom: bigint | null; readonly expectedOffset?: bigint | undefined })
+      | null,
+    mayReplace: (stored: EffectOffset | null) => boolean,
+  ): Promise<{ readonly isStored: boolean; readonly lostFrom: bigint | null }>;
+  /** The partition is read again from `offset`. */
+  restart(offset: bigint): void;
 }
 
 /** Holds the offset that a partition's transactions have reached and not stored. */
@@ -157,6 +172,8 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
   offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
   /** Called once for each assigned partition. The checkpoint must not replace an offset for which `isSuperseded` is true. */
   createCheckpoint?(isSuperseded: (stored: EffectOffset) => boolean): DedupCheckpoint;
+  /** Called instead with `concurrency`, which needs it if offsets are stored. */
+  createConcurrentCheckpoint?(): ConcurrentDedupCheckpoint;
   /** Starts to watch for other groups that use its namespace; `null` if that is allowed. */
   watchGroup?(groupId: string, topics: readonly string[]): DedupGroupWatch | null;
 }

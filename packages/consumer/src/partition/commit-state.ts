@@ -1,4 +1,4 @@
-import type { DedupCheckpoint } from '../model/deduplicator.ts';
+import type { ConcurrentDedupCheckpoint, DedupCheckpoint } from '../model/deduplicator.ts';
 import type { Blockage } from './blockage.ts';
 import type { HandlingState } from './handling-state.ts';
 import type { Reading } from './reading.ts';
@@ -8,6 +8,19 @@ interface Owner {
   readonly isActive: boolean;
   readonly handling: HandlingState;
   wake(): void;
+}
+
+/** The checkpoint of a partition with `concurrency`. */
+export interface ConcurrentProgress extends DedupCheckpoint {
+  readonly keys: ConcurrentDedupCheckpoint;
+  /** What the stored offset is known to have reached. */
+  readonly expectedOffset: number;
+  /** The first offset whose key a checkpoint did not find. */
+  readonly lostFrom: number | null;
+  /** For a message that was no duplicate. */
+  noteProcessed(offset: number): void;
+  /** Adds the messages that have been handled to the reading, and to the next `store`. */
+  count(): void;
 }
 
 /** What has been committed for a partition, whether another commit is due, and what that passes on to the next owner. */
@@ -21,6 +34,7 @@ export class CommitState {
   #isInTransactions: boolean | null = null;
   #reading: Reading | null = null;
   #checkpoint: DedupCheckpoint | null = null;
+  #concurrent: ConcurrentProgress | null = null;
   #initialCount: number | null = null;
   #blockage: Blockage | null = null;
   /** The position at which it was noted. */
@@ -48,7 +62,11 @@ export class CommitState {
 
   /** Set if the deduplicator's transactions may leave their offsets to it. It lasts through seeks. */
   get checkpoint(): DedupCheckpoint | null {
-    return this.#checkpoint;
+    return this.#concurrent ?? this.#checkpoint;
+  }
+
+  get concurrent(): ConcurrentProgress | null {
+    return this.#concurrent;
   }
 
   /** How many partitions its topic had when the group started on it. Every commit passes it on. */
@@ -149,6 +167,10 @@ export class CommitState {
 
   useCheckpoint(checkpoint: DedupCheckpoint | null): void {
     this.#checkpoint = checkpoint;
+  }
+
+  useConcurrent(progress: ConcurrentProgress): void {
+    this.#concurrent = progress;
   }
 
   noteInitialCount(count: number | null): void {

@@ -167,6 +167,7 @@ export class Committer {
   }
 
   #storeAndSend(partitions: readonly Partition[]): Promise<GroupAction> {
+    for (const { commits } of partitions) commits.concurrent?.count();
     // Taken first, so that the checkpoints cover them.
     const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition)]));
     if (partitions.every(({ commits }) => commits.checkpoint === null)) return this.#send(partitions, offsets, 'none');

@@ -46,7 +46,7 @@ export async function startFromStore(
 
 /** Reads a running partition again from `offset`, because the database now has only `stored`. */
 export function rewind(
-  lookup: Pick<Lookup, 'dedup' | 'errors' | 'groupId' | 'observer' | 'runtime'>,
+  lookup: Pick<Lookup, 'concurrency' | 'dedup' | 'errors' | 'groupId' | 'observer' | 'runtime'>,
   partition: Partition,
   offset: number,
   stored: EffectOffset | undefined,

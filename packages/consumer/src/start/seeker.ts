@@ -10,7 +10,10 @@ import { positionsAt } from '../partition/start-offsets.ts';
 import { maySkip, startAt } from './start-at.ts';
 
 interface Dependencies
-  extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'transport' | 'isolation' | 'dedup' | 'delays' | 'from'> {
+  extends Pick<
+    ResolvedOptions,
+    'groupId' | 'runtime' | 'transport' | 'isolation' | 'dedup' | 'delays' | 'from' | 'concurrency'
+  > {
   readonly assigned: AssignedPartitions;
   readonly cluster: ClusterView;
   readonly errors: OngoingErrors;

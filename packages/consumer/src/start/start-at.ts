@@ -10,13 +10,22 @@ import type { Driver } from '../partition/driver.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { type InheritedState, newReading } from '../partition/reading.ts';
+import { ConcurrentOffsets } from './concurrent-offsets.ts';
 import { isOfLaterOwner } from './stored-start.ts';
 
 /** One round of start offset lookups. */
 export interface Lookup
   extends Pick<
     ResolvedOptions,
-    'groupId' | 'runtime' | 'transport' | 'isolation' | 'dedup' | 'delays' | 'from' | 'onRemovedMessages'
+    | 'groupId'
+    | 'runtime'
+    | 'transport'
+    | 'isolation'
+    | 'dedup'
+    | 'delays'
+    | 'concurrency'
+    | 'from'
+    | 'onRemovedMessages'
   > {
   readonly cluster: ClusterView;
   readonly coordinator: Coordinator;
@@ -32,16 +41,25 @@ export interface Lookup
 
 /** Also resolves the partition's ongoing error, which concerned the old position. */
 export function startAt(
-  { dedup, groupId, runtime, errors }: Pick<Lookup, 'dedup' | 'groupId' | 'runtime' | 'errors'>,
+  {
+    concurrency,
+    dedup,
+    groupId,
+    runtime,
+    errors,
+  }: Pick<Lookup, 'concurrency' | 'dedup' | 'groupId' | 'runtime' | 'errors'>,
   partition: Partition,
   position: Position,
   stored: InheritedState | null = partition.commits.reading,
 ): void {
   const { commits } = partition;
   if (dedup?.commitsOffsets) {
+    const isContinued = commits.concurrent !== null && stored === commits.reading;
+    if (isContinued) commits.concurrent?.count();
     commits.beginReading(newReading(position.offset, stored, runtime, partition.topicTag ?? ''));
     const isSuperseded = (row: EffectOffset): boolean => isOfLaterOwner(row, commits.reading!, groupId);
-    commits.useCheckpoint(commits.checkpoint ?? dedup.createCheckpoint?.(isSuperseded) ?? null);
+    if (concurrency === 1) commits.useCheckpoint(commits.checkpoint ?? dedup.createCheckpoint?.(isSuperseded) ?? null);
+    else if (!isContinued) commits.useConcurrent(new ConcurrentOffsets(partition, { dedup, groupId, runtime }));
   }
   partition.startAt(position);
   errors.ended(sourceOf(partition));

@@ -15,7 +15,8 @@ const timeoutMs = 30_000;
 /** A change that is this old has reached the replicas. If a row is missing later, the tables were replaced on purpose. */
 const replicatedAfterMs = 3_600_000;
 
-interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup'> {
+interface Dependencies
+  extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'concurrency'> {
   readonly cluster: ClusterView;
   readonly errors: OngoingErrors;
   readonly observer: Observer;
@@ -67,8 +68,10 @@ export class StoreWatch {
     const { cluster, dedup, groupId, runtime } = this.#deps;
     // Copied first: a transaction that commits during the query may be missing from its result.
     const before = partitions.flatMap((partition) => {
-      const { reading } = partition.commits;
-      if (reading === null || reading.storedTo === 0 || partition.state !== 'running') return [];
+      const { reading, concurrent } = partition.commits;
+      concurrent?.count();
+      if (reading === null || (reading.storedTo === 0 && concurrent === null) || partition.state !== 'running')
+        return [];
       return [{ partition, reading: { ...reading }, handledTo: partition.handling.handledTo, pass: partition.pass }];
     });
     if (before.length === 0) return;
@@ -81,7 +84,10 @@ export class StoreWatch {
     for (const { partition, reading, handledTo, pass } of before) {
       if (pass.isCancelled) continue;
       const stored = rows.get(partition.name)?.find((row) => isSameTopic(row, partition));
-      const offset = rewindOffset(stored, reading, handledTo, groupId);
+      const behind = rewindOffset(stored, reading, handledTo, groupId);
+      // The offset does not show the loss of a message that ran ahead of an unfinished one.
+      const lostKey = partition.commits.concurrent?.lostFrom ?? null;
+      const offset = lostKey === null ? behind : Math.min(lostKey, behind ?? handledTo);
       if (offset !== null) rewind(this.#deps, partition, offset, stored);
       else forgetReplicated(partition, runtime.wallClockMs());
     }

@@ -31,9 +31,19 @@ export interface PostgresService {
   start(): Promise<void>;
   /** PgBouncer in transaction mode in front of it; ends with the server's service. Returns its URL. */
   startPgBouncer(): Promise<string>;
+  /** An asynchronous streaming standby; ends with the server's service. Needs an own server outside Docker. */
+  startStandby(): Promise<PostgresStandby>;
   /** Ends everything and removes the data. */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
+}
+
+export interface PostgresStandby {
+  readonly url: string;
+  /** Stops it, so that it misses what follows. */
+  stop(): Promise<void>;
+  /** Crashes the primary, and starts the stopped standby at its address. It is read-only until `pg_promote()`. */
+  replacePrimary(): Promise<void>;
 }
 
 const dockerImage = 'postgres:17';
@@ -59,6 +69,7 @@ function external(url: string): PostgresService {
     url,
     stop: notOurs,
     start: notOurs,
+    startStandby: notOurs,
     startPgBouncer: async () => {
       const bouncerUrl = process.env.PGBOUNCER_URL;
       if (!bouncerUrl)
@@ -94,8 +105,9 @@ async function startOwn({
   const postgres = new ServiceProcess(command);
   await postgres.start();
   const bouncers: ServiceProcess[] = [];
+  const servers = [postgres];
   const close = async (): Promise<void> => {
-    await Promise.all([...bouncers.map((one) => one.end('SIGKILL')), postgres.end('SIGQUIT')]);
+    await Promise.all([...bouncers.map((one) => one.end('SIGKILL')), ...servers.map((one) => one.end('SIGQUIT'))]);
     await guardian.release();
   };
   return {
@@ -107,6 +119,38 @@ async function startOwn({
       const started = await startBouncer({ ...base, account, name: `pgbouncer-${bouncers.length}` }, port);
       bouncers.push(started.process);
       return started.url;
+    },
+    async startStandby() {
+      if (program === null) throw new Error('A standby needs a local PostgreSQL.');
+      const data = join(folder, 'standby');
+      const source = ['-h', '127.0.0.1', '-p', String(port), '-U', 'postgres'];
+      execFileSync(
+        join(dirname(realpathSync(program)), 'pg_basebackup'),
+        [...source, '-D', data, '-R', '-c', 'fast', '--no-sync'],
+        { cwd: folder, ...account },
+      );
+      const startAt = async (at: number, more = {}): Promise<ServiceProcess> => {
+        const args = localArguments(data, at, { ...all, ...more });
+        const server = new ServiceProcess({
+          ...command,
+          name: `standby-${at}`,
+          args,
+          isReady: () => postgresIsReady(at),
+        });
+        servers.push(server);
+        await server.start();
+        return server;
+      };
+      const [ownPort] = (await pickPorts(1)) as [number];
+      const standby = await startAt(ownPort);
+      return {
+        url: `postgres://postgres@127.0.0.1:${ownPort}/postgres`,
+        stop: () => standby.end('SIGINT'),
+        async replacePrimary() {
+          await postgres.end('SIGQUIT');
+          await startAt(port, { primary_conninfo: '' });
+        },
+      };
     },
     close,
     [Symbol.asyncDispose]: close,

@@ -103,6 +103,14 @@ export class SimulatedDatabase {
       offsets: (_, topics) =>
         this.#query(process, null, () => [...this.#offsets.values()].filter(({ topic }) => topics.includes(topic))),
       transaction: (settings, work) => this.#run(process, (open) => work(this.#transaction(open, settings))),
+      checkpointKeys: (_, _topics, keys, decide) =>
+        this.#run(process, async (open) => {
+          const isMissing = ({ key }: CommittedKey): boolean => !this.#keys.has(key.toString('latin1'));
+          const missing = await this.#query(process, open, () => new Set(keys.filter(isMissing)));
+          const rows = await this.#query(process, open, () => [...this.#offsets.values()]);
+          await this.#transaction(open, { waitMs: checkpointWaitMs }).storeOffsets(decide(rows, missing));
+          this.checkpoints++;
+        }),
       checkpoint: (_, partitions, decide) =>
         this.#run(process, async (open) => {
           const rows = await this.#query(process, open, () =>
@@ -164,6 +172,8 @@ export class SimulatedDatabase {
         this.#withLocks(open, settings, offsets.map(rowOf), () => {
           for (const offset of offsets) this.#storeOffset(open, offset);
         }),
+      readOffset: (topic, partition) =>
+        this.#query(open.process, open, () => this.#offsets.get(rowOf({ topic, partition }))?.nextOffset ?? 0n),
       forget: (keys) =>
         this.#query(open.process, open, () => {
           for (const key of keys) open.keys.delete(key.toString('latin1'));

@@ -220,8 +220,8 @@ function planOperations(seed: number, rng: Rng): ConsumingPlan {
     sendGapMs: Math.round((4 * durationMs) / messagesMax),
     lifetimeMs: rng.scale(3_000, 30_000),
     memberActions: redeploys ? [...base.memberActions, 'redeploy', 'redeploy'] : base.memberActions,
-    // Neither goes with `concurrency`.
-    style: effects !== 'none' && base.style === 'by key' ? 'in batches' : base.style,
+    // Transactions do not go with `concurrency`.
+    style: effects === 'transactions' && base.style === 'by key' ? 'in batches' : base.style,
     handlingMaxMs: Math.min(base.handlingMaxMs, 500),
     heartbeatIntervalMs: Math.max(base.heartbeatIntervalMs, 800),
     faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, rng.scale(2_000, 12_000)])) },

@@ -36,7 +36,12 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'the client stores no offsets by default',
     finding: /^lost (booking|payout)/,
-    patches: [{ file: 'client/src/consuming/consume.ts', find: 'Number(concurrency) === 1', replace: 'false' }],
+    patches: [{ file: 'client/src/consuming/consume.ts', find: 'dedup.commitOffsets ??', replace: 'false &&' }],
+  },
+  {
+    name: 'concurrency turns stored offsets off',
+    finding: /^lost (booking|payout)/,
+    patches: [{ file: 'client/src/consuming/consume.ts', find: "'checkpointKeys' in store", replace: 'false' }],
   },
   {
     name: 'publish sends directly to Kafka, whatever becomes of the transaction',

@@ -41,13 +41,10 @@ export class Group {
     const { runtime, rng, coverage } = this.#world;
     const { plan, topic, database, provider } = this.#options;
     const groupId = database.schema;
-    const picked = rng.pick([
-      'single',
-      provider ? 'single' : 'batches',
-      ...(plan.mode === 'offsets' ? [] : ['concurrent']),
-    ]);
+    const picked = rng.pick(['single', provider ? 'single' : 'batches', 'concurrent']);
     const style = picked === 'single' && plan.mode !== 'leases' && nth % 2 === 0 ? 'shared' : picked;
     coverage.add(`instances: ${style}`);
+    if (style === 'concurrent' && plan.mode === 'offsets') coverage.add('instances: concurrent, with stored offsets');
     const options = {
       groupId,
       groupProtocol: plan.groupProtocol,

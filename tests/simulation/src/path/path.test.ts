@@ -14,6 +14,7 @@ test('each event has one effect along the whole path, through retry topics and d
       ...['recorded', 'failed', 'timed out', 'killed'].map((each) => `calls: ${each}`),
       ...['cancelled', 'postponed', 'too late'].map((each) => `reminders: ${each}`),
       'handler calls in retry topics',
+      'instances: concurrent, with stored offsets',
       'bank: duplicate',
     ]),
   );

@@ -1,0 +1,91 @@
+import { checkExpectedOffset } from '../model/expected-offset.ts';
+import type { TopicPartition } from '../model/message.ts';
+import type { CommittedKey, DedupTransaction, StoredRecord } from '../model/store.ts';
+import type { KeyGroup } from './batch-plan.ts';
+
+/** With more record keys than this, one transaction after each checkpoint becomes the new witness. */
+const recordKeysMax = 256;
+
+/**
+ * Keeps a message from overtaking one with its record key that a failover has lost, until a checkpoint finds the loss.
+ *
+ * Each claim looks for the key of that predecessor. Old predecessors are forgotten in favour of a witness: a transaction that saw a stored
+ * offset above them, so that a database with the witness has them too. Only a transaction that finds no key reads the offset.
+ */
+export class KeyOrder {
+  readonly #latest = new Map<string, CommittedKey & { readonly offset: bigint }>();
+  /** The stored offsets that running transactions have verified. */
+  readonly #verified = new WeakMap<object, bigint>();
+  #witness: CommittedKey | null = null;
+  /** A witness must have seen this offset. */
+  #forgottenTo = 0n;
+  #storedTo = 0n;
+  #wantsWitness = false;
+  /** Remembered, since a retried transaction does not offer it. */
+  #findsKeys = false;
+
+  /** Surrounds a claim and its handler, which resolve to whether the message was new. @throws {StoreBehindError} */
+  async guard(
+    transaction: DedupTransaction<unknown>,
+    group: KeyGroup<unknown>,
+    at: TopicPartition,
+    process: () => Promise<boolean>,
+  ): Promise<void> {
+    this.#findsKeys ||= transaction.findsKeys === true && transaction.readOffset !== undefined;
+    if (!this.#findsKeys) return void (await process());
+    const offset = group.source.offset!;
+    const recordKey = recordKeyOf(group);
+    const latest = recordKey === null ? undefined : this.#latest.get(recordKey);
+    const predecessor = latest !== undefined && latest.offset < offset ? latest : null;
+    const expected = predecessor ?? (this.#wantsWitness ? null : this.#witness);
+    if (expected === null) this.#wantsWitness = false;
+    else transaction.expectKey?.(expected);
+    const afterPredecessor = Number(predecessor?.offset ?? -1) + 1;
+    const storedTo = Math.min(Number(this.#storedTo), Number(offset));
+    this.#verified.delete(group);
+    if (!(await process()) || transaction.hasExpectedKey) return;
+    // A missing key may only have expired.
+    const expectedOffset = BigInt(Math.max(Number(at.expectedOffset ?? 0), storedTo, afterPredecessor));
+    if (expectedOffset > 0n)
+      checkExpectedOffset({ ...at, expectedOffset }, await transaction.readOffset!(at.topic, at.partition));
+    this.#verified.set(group, expectedOffset);
+  }
+
+  committed(group: KeyGroup<unknown>, { processedAtMs, source }: StoredRecord, isDuplicate: boolean): void {
+    const { key, source: own } = group;
+    // An event that was sent twice had its turn as another record.
+    if (!this.#findsKeys || source.offset !== own.offset) return;
+    const recordKey = recordKeyOf(group);
+    if (recordKey !== null) this.#latest.set(recordKey, { key, processedAtMs, offset: own.offset! });
+    // A duplicate cannot become the witness, so a long run of them would never be forgotten.
+    if (isDuplicate && this.#latest.size > recordKeysMax) this.#witness = null;
+    const storedTo = this.#verified.get(group);
+    if (storedTo === undefined || storedTo < this.#forgottenTo) return;
+    this.#witness = { key, processedAtMs };
+    this.#forgetBelow(storedTo);
+  }
+
+  stored(nextOffset: bigint): void {
+    this.#storedTo = nextOffset;
+    if (nextOffset < this.#forgottenTo) this.#forgottenTo = nextOffset;
+    if (this.#witness === null && this.#latest.size > recordKeysMax) this.#forgetBelow(nextOffset);
+    this.#wantsWitness = this.#latest.size > recordKeysMax;
+  }
+
+  /** Keeps the predecessors, for transactions that are still waiting for a connection. */
+  restart(): void {
+    this.#storedTo = 0n;
+    this.#forgottenTo = 0n;
+    this.#witness = null;
+  }
+
+  #forgetBelow(nextOffset: bigint): void {
+    this.#forgottenTo = nextOffset;
+    for (const [recordKey, { offset }] of this.#latest) if (offset < nextOffset) this.#latest.delete(recordKey);
+  }
+}
+
+function recordKeyOf({ message }: KeyGroup<unknown>): string | null {
+  const { key } = message as { readonly key?: unknown };
+  return Buffer.isBuffer(key) ? key.toString('latin1') : typeof key === 'string' ? key : null;
+}
