@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createClient, defineTopic } from '@sendonce/client';
@@ -234,7 +235,15 @@ test('a delayed event and the calls of a failed handler are found, with results 
   const hidden = await json<Timeline>('find order-1');
   expect(hidden.events[0]!.groups.map(({ calls }) => calls)).toEqual([
     undefined,
-    [{ name: 'charge', time: expect.any(String) }],
+    [
+      {
+        name: 'charge',
+        time: expect.any(String),
+        outcome: 'succeeded',
+        isUnsettled: false,
+        storedKey: expect.stringMatching(/^orders\/\//),
+      },
+    ],
   ]);
   expect(JSON.stringify(hidden)).not.toContain('private');
   expect((await sendonce('find order-1 --values', environment)).out).toMatch(
@@ -420,3 +429,37 @@ test('status judges topics by their records, and groups by what they subscribe t
     { name: 'mixed.dlq' },
   ]);
 });
+
+test.each([{}, { key: { jsonPointer: '/id' } }])(
+  'unsettled calls and those of dead letters are shown with dedup %j',
+  async (dedup) => {
+    const { kafka, pool, environment, json } = await start();
+    await using client = await createClient({ kafka, postgres: pool, logger });
+    await client.consume({
+      ...group,
+      dedup,
+      async handle({ key }, { call }) {
+        const charge = async ({ signal }: { signal: AbortSignal }): Promise<string> => {
+          if (String(key) !== 'slow') return 'private';
+          if (!signal.aborted) await once(signal, 'abort');
+          throw signal.reason;
+        };
+        await call('charge', charge, { timeoutMs: String(key) === 'slow' ? 200 : 30_000 }).catch(() => {});
+        if (String(key) === 'bad') refuse();
+      },
+    });
+    for (const key of ['good', 'slow', 'bad'])
+      await client.producer.send({ topic: 'orders', partition: 0, key, value: `{"id":"id-${key}"}` });
+    await client.idle();
+    expect(await json('status')).toMatchObject({
+      unsettledCalls: [{ namespace: 'billing', name: 'charge', outcome: 'unknown' }],
+      problems: [{ part: 'calls', position: { offset: '1' } }, { part: 'dead-letters' }],
+    });
+    const out = async (args: string): Promise<string> => (await sendonce(args, environment)).out;
+    expect(await out('find good')).not.toContain('charge');
+    await expect
+      .poll(() => out('find orders:0:1'), pollOptions)
+      .toMatch(/handled at .*\n +call "charge" .*may have had an effect; unsettled/);
+    expect(await out('find bad')).toMatch(/call "charge" .*\(succeeded\)/);
+  },
+);

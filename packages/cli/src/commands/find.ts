@@ -1,5 +1,5 @@
 import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
-import { textOf } from '../model/key-text.ts';
+import { callLine, shellWord, textOf } from '../model/key-text.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
@@ -76,7 +76,7 @@ function eventLines(event: FoundEvent, hasSeveralDatabases: boolean): string[] {
           ],
         ]),
     ...groups.flatMap((outcome) =>
-      [...outcomeLines(outcome, event), ...callLines(outcome)].map((line, index) => [
+      [...outcomeLines(outcome, event), ...(outcome.calls ?? []).map(callLine)].map((line, index) => [
         index === 0 ? `group ${textOf(outcome.group)}` : '',
         line,
       ]),
@@ -95,14 +95,8 @@ function whereText({ state, topic, row, position, replayOf, scheduledIn }: Found
   return `in the outbox of ${row.database} as row ${row.id} for ${topic}: ${what}`;
 }
 
-function callLines({ calls = [] }: Outcome): string[] {
-  return calls.map(
-    ({ name, time, result }) =>
-      `call "${textOf(name)}" recorded at ${time}${result ? `: ${textOf(result, 1_500)}` : ''}`,
-  );
-}
-
-function outcomeLines({ state, time, position, attempts, code, reason, remedy }: Outcome, event: FoundEvent): string[] {
+function outcomeLines(outcome: Outcome, event: FoundEvent): string[] {
+  const { group, state, time, position, attempts, code, reason, remedy, resolvedAt, replayedTo } = outcome;
   const at = position === null ? 'an unknown position' : positionText(position);
   if (state === 'handled') return [`handled at ${time}`];
   if (state === 'duplicate') return [`suppressed as a duplicate of ${at}, handled at ${time}`];
@@ -111,10 +105,14 @@ function outcomeLines({ state, time, position, attempts, code, reason, remedy }:
   const why = [code, reason].filter(Boolean).join(': ') || 'no reason was recorded';
   if (state === 'retrying') return [`retrying in ${at} since ${time}`, why];
   const moved = `dead-lettered to ${at} at ${time}${tries}`;
-  if (state !== 'dead-lettered') return [`${moved}, then ${state}`, why];
+  if (state !== 'dead-lettered')
+    return [
+      `${moved}, then ${state}${replayedTo ? ` to ${replayedTo}` : ''}${resolvedAt ? ` at ${resolvedAt}` : ''}`,
+      why,
+    ];
   return [
     moved,
     why,
-    `-> sendonce dead-letters replay ${position!.topic} --origin ${positionText(event.position!)}, or discard`,
+    `-> sendonce dead-letters replay ${position!.topic} --origin ${positionText(event.position!)}${group ? ` --group ${shellWord(group)}` : ''}, or discard`,
   ];
 }

@@ -1,5 +1,5 @@
 import type { Pool } from 'pg';
-import type { CallRow, KeyRow, Position } from '../model/sightings.ts';
+import type { KeyRow, Position } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 
 /** A scan delays the expiry of keys, which truncates a table. */
@@ -63,30 +63,7 @@ async function readRows(
   }));
 }
 
-/** The recorded calls of the events with these keys, oldest first. Uses the primary key. */
-export async function callsWithKeys(
-  database: InspectedDatabase,
-  keys: readonly Buffer[],
-  showsResults: boolean,
-): Promise<CallRow[]> {
-  const { pool } = database;
-  const table = (await database.tables()).keys;
-  if (!(await hasTable(pool, `${table}_v7_calls`))) return [];
-  const { rows } = await pool.query(
-    `SELECT namespace, key, name, recorded_at${showsResults ? ', result' : ''} FROM ${quoted(`${table}_v7_calls`)}
-    WHERE key = ANY ($1::bytea[]) ORDER BY recorded_at, name`,
-    [keys],
-  );
-  if (rows.length === 0) return [];
-  const groupsOf = await announcedGroups(pool, table);
-  return rows.map(({ recorded_at, ...row }) => ({
-    ...row,
-    groups: groupsOf(row.namespace),
-    time: recorded_at.toISOString(),
-  }));
-}
-
-async function announcedGroups(pool: Pool, keysTable: string): Promise<(namespace: string) => string[]> {
+export async function announcedGroups(pool: Pool, keysTable: string): Promise<(namespace: string) => string[]> {
   const table = `${keysTable}_v4_groups`;
   if (!(await hasTable(pool, table))) return () => [];
   const { rows } = await pool.query(

@@ -73,7 +73,7 @@ export function checkTopics(topics: readonly TopicFacts[], expected: TopicExpect
       (topic) => checkShortRetention(topic, isDeadLetter(topic)),
       sound('Events are kept for at least 1d, and dead letters for 3d.'),
     ),
-    // A dead letter has had no effect, so it needs no key.
+    // A dead letter's handler has not committed, so it has no key that could expire.
     ...checkRetention(
       own.filter((topic) => !isDeadLetter(topic)),
       expected.keyRetentionMs,

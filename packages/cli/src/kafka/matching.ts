@@ -1,11 +1,11 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
-import { jsonBytes, moveOf, timeOf } from '@sendonce/consumer/program';
+import { addresseeOf, jsonBytes, moveOf, timeOf } from '@sendonce/consumer/program';
 import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
 import { parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
 import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import type { SeenMove, SeenRecord } from '../model/sightings.ts';
 import type { WantedKey } from '../model/wanted-key.ts';
-import type { Survey } from './survey.ts';
+import type { SurveyedTopic } from './survey.ts';
 
 /** Those that a move or a replay adds. */
 const ownHeader = /^(parked-|delayed-|sendonce-|returned-times$)/;
@@ -27,11 +27,26 @@ export function mentionsKey({ value }: DecodedRecord, { spellings }: WantedKey):
   });
 }
 
+const maxFields = 50;
+
+/** Its key, header values and first JSON fields, as copies. */
+export function fieldsOf({ key, headers, value }: DecodedRecord): Buffer[] {
+  const json = (value?.toString('utf8', 0, 65_536) ?? '').matchAll(/"\s*:\s*(?:"([^"\\]{1,200})"|(-?\d{1,40}))/g);
+  const own = headers.filter(([name]) => !ownHeader.test(name)).map(([, bytes]) => bytes);
+  return [key, ...own, ...Array.from(json, ([, text, number]) => text ?? number)]
+    .slice(0, maxFields)
+    .flatMap((field) => (field?.length ? [Buffer.from(field)] : []));
+}
+
 export const businessKeyOf = ({ headers }: Pick<DecodedRecord, 'headers'>): Buffer | null =>
   headers.find(([name, bytes]) => name.toLowerCase() === idempotencyKeyHeader && bytes?.length)?.[1] ?? null;
 
 /** What is kept of a message: a move if its topic's role and its headers both say so. */
-export function sightingOf(message: ConsumerMessage, { topics }: Survey, showsValues = false): SeenRecord | SeenMove {
+export function sightingOf(
+  message: ConsumerMessage,
+  { role, topicId }: Pick<SurveyedTopic, 'role' | 'topicId'>,
+  showsValues = false,
+): SeenRecord | SeenMove {
   const { topic, partition, offset, timestamp, key, value, headers } = message;
   const businessKey = businessKeyOf(message);
   const { entries, digest } = parsePositions(headers.get(positionsHeader)?.toString() ?? '');
@@ -39,7 +54,6 @@ export function sightingOf(message: ConsumerMessage, { topics }: Survey, showsVa
     const entry = entries.findLast((each) => each.topic === name);
     return entry === undefined ? null : { ...entry, offset: String(entry.offset) };
   };
-  const { role, topicId } = topics.get(topic)!;
   const record: SeenRecord = {
     position: { topic, partition, offset: String(offset) },
     topicId,
@@ -47,6 +61,7 @@ export function sightingOf(message: ConsumerMessage, { topics }: Survey, showsVa
     key: key && Buffer.from(key),
     businessKey: businessKey && Buffer.from(businessKey),
     ...(showsValues && { value: jsonBytes(value) }),
+    replayFor: addresseeOf(message),
     // A replay names the first position last, and adds a digest.
     replayOf: digest !== undefined && entries.at(-1)?.topic === topic ? firstIn(topic) : null,
   };

@@ -18,7 +18,7 @@ import {
 } from '../model/sightings.ts';
 import type { WantedKey } from '../model/wanted-key.ts';
 import { type Cluster, nameOf } from './cluster.ts';
-import { businessKeyOf, hasKey, mentionsKey, sightingOf } from './matching.ts';
+import { businessKeyOf, fieldsOf, hasKey, mentionsKey, sightingOf } from './matching.ts';
 import { type Offsets, offsetsAt, timestamps } from './offsets.ts';
 import { concurrentReads, type LedRange, pagesOf } from './records.ts';
 import type { Survey } from './survey.ts';
@@ -184,7 +184,7 @@ export class Search {
     if (record !== undefined && (moved === null || isMoveOf(moved, record))) found.add(record);
     const first = moved?.first ?? record?.replayOf ?? origin;
     const take = (message: ConsumerMessage): void => {
-      const each = this.#sightingOf(message);
+      const each = sightingOf(message, this.#survey.topics.get(message.topic)!);
       const isRelated =
         'move' in each
           ? isSamePosition(each.move.origin, origin) || isSamePosition(each.first, first)
@@ -203,7 +203,8 @@ export class Search {
   }
 
   #sightingOf(message: ConsumerMessage): SeenRecord | SeenMove {
-    return sightingOf(message, this.#survey, this.#options.showsValues);
+    const topic = this.#survey.topics.get(message.topic)!;
+    return { ...sightingOf(message, topic, this.#options.showsValues), fields: fieldsOf(message) };
   }
 
   #add(found: Found, message: ConsumerMessage): void {

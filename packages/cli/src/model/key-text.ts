@@ -1,8 +1,19 @@
 import type { JsonBytes } from '@sendonce/consumer/program';
 import { inOneLine } from '@sendonce/kafka-protocol/common';
+import { callText } from './call-text.ts';
+import type { RecordedCall } from './sightings.ts';
 
 /** For a terminal, in a form that `find` accepts. */
 export function textOf(bytes: JsonBytes, max = 250): string {
   if (bytes === null) return '-';
   return inOneLine(typeof bytes === 'string' ? bytes : `0x${Buffer.from(bytes.base64, 'base64').toString('hex')}`, max);
+}
+
+/** For a command that the operator may paste. */
+export const shellWord = (text: string): string =>
+  /^[\w.-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
+export function callLine(call: RecordedCall): string {
+  const { name, time, result, storedKey } = call;
+  return `call "${textOf(name)}" recorded at ${time}${result ? `: ${textOf(result, 1_200)}` : ''} for ${textOf(storedKey)} (${callText(call)})`;
 }

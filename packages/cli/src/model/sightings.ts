@@ -1,5 +1,5 @@
 /** What a search finds in each server, before it is put together. */
-import type { JsonBytes, Move } from '@sendonce/consumer/program';
+import type { JsonBytes, Move, Resolutions } from '@sendonce/consumer/program';
 
 export interface Position {
   readonly topic: string;
@@ -20,6 +20,10 @@ export interface SeenRecord {
   readonly value?: JsonBytes;
   /** Where a replayed record was first. */
   readonly replayOf: (Position & { readonly topicId: string | undefined }) | null;
+  /** The only group that a replay is for. */
+  readonly replayFor?: string | null;
+  /** What a consumer with its own `key` option may take for its key. */
+  readonly fields?: readonly Buffer[];
   /** Set if it was not read, and only a moved copy or a key row shows that it existed. Its position may now hold another. */
   readonly impliedBy?: 'move' | 'row';
 }
@@ -30,6 +34,8 @@ export interface SeenMove extends SeenRecord {
   readonly move: Move;
   /** The first position of its origin, before any replay. */
   readonly first: SeenRecord['replayOf'];
+  /** `null` for an open dead letter. Absent if it was not read. */
+  readonly resolution?: ReturnType<Resolutions['of']>;
 }
 
 export const isSamePosition = (one: Position | null, other: Position): boolean =>
@@ -81,12 +87,21 @@ export interface DelayedRow extends Pick<OutboxRow, 'database' | 'topic' | 'key'
   readonly dueAt: string;
 }
 
-/** The result of an external call, which is kept until its handler commits. */
-export interface CallRow extends Pick<KeyRow, 'namespace' | 'groups' | 'key' | 'time'> {
+/** An external call. Its record is kept until a handler commits with its result. */
+export interface RecordedCall {
   readonly name: string;
+  readonly time: string;
+  readonly outcome: 'succeeded' | 'unknown' | 'failed';
+  /** It may have had an effect, and its handler has committed without its result. */
+  readonly isUnsettled: boolean;
+  /** Its event's key in the table. */
+  readonly storedKey: JsonBytes;
   /** JSON, or `null` if the call returned nothing. Only if values were asked for. */
   readonly result?: string | null;
 }
+
+/** It has a position once its handler has committed. */
+export interface CallRow extends KeyRow, Omit<RecordedCall, 'storedKey'> {}
 
 /** Short, since too little only makes a state unknown. */
 const clockSkewMs = 1_000;
@@ -97,3 +112,13 @@ export const isOlderThan = (row: KeyRow, timestamp: number): boolean => Date.par
 /** Oldest first; the sort is stable. */
 export const byTime = (a: { readonly time: string | null }, b: { readonly time: string | null }): number =>
   Number((a.time ?? '') > (b.time ?? '')) - Number((a.time ?? '') < (b.time ?? ''));
+
+/** The record that a move was made from, as far as the move shows it. */
+export function originOf({ kind, move, first, resolution, replayFor, ...copy }: SeenMove): SeenRecord {
+  return {
+    ...copy,
+    ...{ position: move.origin, topicId: first?.topicId, time: move.originTime ?? copy.time },
+    impliedBy: 'move',
+    replayOf: isSamePosition(first, move.origin) ? null : first,
+  };
+}

@@ -7,7 +7,7 @@ import { figure, timelineLink, visible } from './text.tsx';
 
 const firstLimit = 5;
 const limitStep = 50;
-const labels = { outbox: 'Outbox', group: 'Group', 'dead-letters': 'Topic' };
+const labels = { outbox: 'Outbox', group: 'Group', calls: 'Calls of', 'dead-letters': 'Topic' };
 
 interface ProblemsProps {
   readonly status: Status;

@@ -1,5 +1,7 @@
 import type { JsonBytes } from '@sendonce/consumer/program';
 import type { VNode } from 'preact';
+import { callText } from '../model/call-text.ts';
+import type { RecordedCall } from '../model/sightings.ts';
 import { durationText } from '../model/text.ts';
 
 /** Such as those that reverse the direction of what follows. */
@@ -45,4 +47,17 @@ export function Key({ bytes }: { readonly bytes: JsonBytes }): VNode {
 
 export function Value({ bytes }: { readonly bytes: JsonBytes }): VNode {
   return <pre>{visible(bytes, 5_000)}</pre>;
+}
+
+export function Calls({ calls = [] }: { readonly calls: readonly RecordedCall[] | undefined }): VNode {
+  return (
+    <>
+      {calls.map((call, index) => (
+        <div key={index} title={`For ${visible(call.storedKey)}`}>
+          Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />. It {callText(call)}.
+          {call.result && <Value bytes={call.result} />}
+        </div>
+      ))}
+    </>
+  );
 }

@@ -5,7 +5,7 @@ import type { FoundEvent } from '../timeline/events.ts';
 import type { Outcome } from '../timeline/outcome.ts';
 import { DeadLetterButtons, RowButtons } from './changes.tsx';
 import { Badge, type Tone } from './notices.tsx';
-import { errorText, Key, Time, timelineLink, Value, visible } from './text.tsx';
+import { Calls, errorText, Key, Time, timelineLink, Value, visible } from './text.tsx';
 
 const looks: Record<FoundEvent['state'] | Outcome['state'], readonly [label: string, tone: Tone]> = {
   scheduled: ['Scheduled', 'plain'],
@@ -29,6 +29,7 @@ function State({ state }: { readonly state: keyof typeof looks }): VNode {
 }
 
 function worstToneOf({ state, groups }: FoundEvent): Tone {
+  if (groups.some(({ calls }) => calls?.some(({ isUnsettled }) => isUnsettled))) return 'bad';
   const tones = [state, ...groups.map((each) => each.state)].map((each) => looks[each][1]);
   return (['bad', 'warn', 'good'] as const).find((tone) => tones.includes(tone)) ?? 'plain';
 }
@@ -81,12 +82,7 @@ function Entry({ event }: { readonly event: FoundEvent }): VNode {
               {outcome.blockedAt && !isSamePosition(position, outcome.blockedAt) && (
                 <a href={timelineLink(positionText(outcome.blockedAt))}>Show the event that it waits for</a>
               )}
-              {outcome.calls?.map((call) => (
-                <div key={call.name}>
-                  Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />.
-                  {call.result && <Value bytes={call.result} />}
-                </div>
-              ))}
+              <Calls calls={outcome.calls} />
               {outcome.state === 'dead-lettered' && (
                 <DeadLetterButtons
                   topic={outcome.position!.topic}
@@ -124,6 +120,11 @@ function Details({ outcome }: { readonly outcome: Outcome }): VNode {
       <p class="muted">
         Moved to {at} at <Time iso={time} />
         {attempts !== null && `, after ${counted(attempts, 'attempt')}`}
+        {outcome.resolvedAt && (
+          <>
+            , and {state} at <Time iso={outcome.resolvedAt} />
+          </>
+        )}
       </p>
     </>
   );

@@ -112,7 +112,7 @@ export function addUi(program: Command, surroundings: Surroundings): void {
 
 /** Adds the commands that end with a report. */
 export function addCommands(program: Command, execute: Execute): void {
-  withSources(program.command('status'))
+  withKeys(withSources(program.command('status')))
     .description('show the whole path: outbox, relay, groups and their lag in time, retries and dead letters')
     .option('--group <ids>', 'default: every group', readList)
     .action((flags, command) => execute(command, (session) => status(flags, kafkaFlagsOf(command), session)));

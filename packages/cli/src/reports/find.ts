@@ -1,21 +1,16 @@
 import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
-import { callsWithKeys, rowsAt, rowsWithKeys } from '../databases/keys.ts';
+import { callsWithKeys } from '../databases/calls.ts';
+import { rowsAt, rowsWithKeys } from '../databases/keys.ts';
 import { searchDelayed, searchOutbox } from '../databases/outbox.ts';
 import { nameOf } from '../kafka/cluster.ts';
 import { Search, type SearchResult } from '../kafka/search.ts';
 import { survey as surveyOf } from '../kafka/survey.ts';
 import { byTime, type CallRow, positionText, type SeenRecord } from '../model/sightings.ts';
 import { type WantedKey, wantedKeyOf } from '../model/wanted-key.ts';
-import {
-  defaultKeysOf,
-  eventOfDelayed,
-  eventOfRecord,
-  eventOfRow,
-  type FoundEvent,
-  withImplied,
-} from '../timeline/events.ts';
-import { hasCommitted } from '../timeline/outcome.ts';
+import { defaultKeysOf, possibleKeysOf } from '../timeline/calls.ts';
+import { eventOfDelayed, eventOfRecord, eventOfRow, type FoundEvent, withImplied } from '../timeline/events.ts';
 import { withNextEvents } from './next-events.ts';
+import { withResolutions } from './resolved-moves.ts';
 import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 
 export const defaultLimit = 50;
@@ -97,7 +92,8 @@ async function searchKafka(
   );
   const keyRows = await gaps.readEach(databases, (database) => rowsWithKeys(database, asBusinessKey));
   const search = new Search(cluster, survey, { ...options, limit: limit + 1, keyRows }, session, gaps.add);
-  const { records: read, moves, searched, matchedBy, starts } = await search.run();
+  const { records: read, moves: copies, searched, matchedBy, starts } = await search.run();
+  const moves = await withResolutions(cluster, copies, gaps);
 
   session.onProgress('Reading keys');
   const wantedRows = keyRows.filter(({ position }) => topics?.includes(position?.topic ?? '') ?? true);
@@ -125,9 +121,12 @@ async function searchKafka(
     positions.push(...moves.filter(({ move }) => origins.has(positionText(move.origin))).map((each) => each.position));
     rows.push(...(await gaps.readEach(databases, (database) => rowsAt(database, positions))));
   }
-  if (!eventsSoFar().every(({ groups }) => groups.every(hasCommitted)))
+  const callKeys = [...shown.flatMap(possibleKeysOf), ...rows.map(({ key }) => key)];
+  if (shown.length > 0)
     calls.push(
-      ...(await gaps.readEachOptional('calls', databases, (database) => callsWithKeys(database, keys, showsValues))),
+      ...(await gaps.readEachOptional('calls', databases, (database) =>
+        callsWithKeys(database, callKeys, showsValues),
+      )),
     );
   return {
     events: await withNextEvents(cluster, survey, eventsSoFar()),

@@ -9,6 +9,7 @@ import { concurrentReads, firstMessageOf, type LedRange } from '../kafka/records
 import type { Survey, SurveyedTopic } from '../kafka/survey.ts';
 import type { TopicRole } from '../kafka/topic-roles.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
+import type { CallRow, RecordedCall } from '../model/sightings.ts';
 import { type ListedDeadLetter, rangesAfter, readDeadLetters } from './dead-letters.ts';
 import {
   type BlockedPartition,
@@ -23,6 +24,8 @@ import type { Gaps } from './sources.ts';
 export interface OutboxStatus extends OutboxState {
   readonly database: string;
 }
+
+export type UnsettledCall = RecordedCall & Pick<CallRow, 'namespace' | 'position'>;
 
 export interface TopicStatus {
   readonly topic: string;

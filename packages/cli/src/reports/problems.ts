@@ -4,11 +4,11 @@ import { textOf } from '../model/key-text.ts';
 import { type Position, positionText } from '../model/sightings.ts';
 import { counted, durationText, listed } from '../model/text.ts';
 import type { Head } from './held-partitions.ts';
-import type { DeadLetterStatus, GroupStatus, OutboxStatus } from './parts.ts';
+import type { DeadLetterStatus, GroupStatus, OutboxStatus, UnsettledCall } from './parts.ts';
 
 export interface Problem {
-  readonly part: 'outbox' | 'group' | 'dead-letters';
-  /** The database, group or topic. */
+  readonly part: 'outbox' | 'group' | 'calls' | 'dead-letters';
+  /** The database, group, namespace or topic. */
   readonly name: string;
   readonly reason: string;
   readonly remedy: string;
@@ -82,6 +82,23 @@ function losses({ missed }: GroupStatus): Finding[] {
   const total = missed.reduce((sum, { count }) => sum + count, 0);
   const reason = `Kafka deleted up to ${counted(total, 'message')} before the group committed them, from ${listed(missed.map(({ from }) => positionText(from)))}.`;
   return [{ reason, remedy: 'Publish them again from their source, and raise the topic’s retention.' }];
+}
+
+export function callProblems(calls: readonly UnsettledCall[]): Problem[] {
+  return Array.from(
+    Map.groupBy(calls, ({ namespace }) => namespace),
+    ([name, own]) => {
+      const names = own.map((call) => `"${textOf(call.name, 60)}" for ${textOf(call.storedKey)}`);
+      const { position } = own[0]!;
+      return {
+        part: 'calls',
+        name,
+        reason: `Its handler has committed without the result of ${counted(own.length, 'call')} that may have had an effect: ${listed(names)}.`,
+        remedy: 'Check with the provider, then delete the records: see "Unsettled calls" in the runbook.',
+        ...(position && { position }),
+      };
+    },
+  );
 }
 
 export function deadLetterProblems({ topic: name, count, isExact }: DeadLetterStatus): Problem[] {

@@ -1,3 +1,5 @@
+import { jsonBytes } from '@sendonce/consumer/program';
+import { unsettledCalls } from '../databases/calls.ts';
 import { readOutbox } from '../databases/outbox.ts';
 import type { ClusterIdentity } from '../kafka/cluster.ts';
 import { concurrentReads } from '../kafka/records.ts';
@@ -12,8 +14,9 @@ import {
   type OutboxStatus,
   type TopicStatus,
   topicStatusOf,
+  type UnsettledCall,
 } from './parts.ts';
-import { deadLetterProblems, groupProblems, outboxProblems, type Problem } from './problems.ts';
+import { callProblems, deadLetterProblems, groupProblems, outboxProblems, type Problem } from './problems.ts';
 import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 
 /** What `status --json` prints. */
@@ -24,6 +27,8 @@ export interface Status {
   readonly topics: readonly TopicStatus[];
   readonly groups: readonly GroupStatus[];
   readonly deadLetters: readonly DeadLetterStatus[];
+  /** The oldest thousand. */
+  readonly unsettledCalls: readonly UnsettledCall[];
   readonly problems: readonly Problem[];
   readonly unknown: readonly UnknownPart[];
 }
@@ -35,20 +40,34 @@ export interface StatusOptions extends SurveyOptions {
 
 export async function statusOf(sources: Sources, options: StatusOptions = {}): Promise<Status> {
   const gaps = new Gaps();
-  const [outboxes, kafka] = await Promise.all([
+  const [outboxes, calls, kafka] = await Promise.all([
     gaps.readEach(sources.databases, async (database) => {
       const outbox = await readOutbox(database);
       return outbox === null ? [] : [{ database: database.name, ...outbox }];
     }),
+    gaps.readEachOptional('calls', sources.databases, unsettledCalls),
     gaps.read('Kafka', readKafka(sources, options, gaps)),
   ]);
   const { cluster = null, topics = [], groups = [], deadLetters = [] } = kafka ?? {};
+  const unsettled = calls
+    .filter(({ namespace, groups }) => options.groups?.some((id) => id === namespace || groups.includes(id)) ?? true)
+    .map(({ key, groups, ...call }) => ({ ...call, storedKey: jsonBytes(key) }));
   const problems = [
     ...outboxes.flatMap(outboxProblems),
     ...groups.flatMap(groupProblems),
+    ...callProblems(unsettled),
     ...deadLetters.flatMap(deadLetterProblems),
   ];
-  return { cluster, outboxes, topics, groups, deadLetters, problems, unknown: gaps.parts };
+  return {
+    cluster,
+    outboxes,
+    topics,
+    groups,
+    deadLetters,
+    unsettledCalls: unsettled.slice(0, 1_000),
+    problems,
+    unknown: gaps.parts,
+  };
 }
 
 async function readKafka(

@@ -1,5 +1,4 @@
 import { type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
-import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
 import { nameOf } from '../kafka/cluster.ts';
 import type { Offsets } from '../kafka/offsets.ts';
 import type { Survey } from '../kafka/survey.ts';
@@ -11,10 +10,12 @@ import {
   isSamePosition,
   type KeyRow,
   type OutboxRow,
+  originOf,
   type Position,
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
+import { callsFor, defaultKeysOf } from './calls.ts';
 import { hasCommitted, type Outcome, outcomeOf } from './outcome.ts';
 
 /** One delayed event, one row of an outbox, or one record in Kafka. */
@@ -68,26 +69,12 @@ export function withImplied(
   const all = [...records];
   // Shortened headers have no timestamp, and match any.
   for (const each of moves.toSorted((a, b) => Number(!a.move.originTime) - Number(!b.move.originTime))) {
-    const { kind, move, first, ...copy } = each;
-    if ([...all, ...moves].some((record) => isMoveOf(each, record))) continue;
-    all.push({
-      ...copy,
-      ...{ position: move.origin, topicId: first?.topicId, time: move.originTime ?? copy.time },
-      impliedBy: 'move',
-      replayOf: isSamePosition(first, move.origin) ? null : first,
-    });
+    if (![...all, ...moves].some((record) => isMoveOf(each, record))) all.push(originOf(each));
   }
   for (const { position, time } of rows)
     if (position !== null && ![...all, ...moves].some((each) => isSamePosition(each.position, position)))
       all.push({ position, topicId: undefined, time, key: null, businessKey: null, replayOf: null, impliedBy: 'row' });
   return all.sort(byTime);
-}
-
-/** The keys that a deduplicator gives a record, unless it has a `key` or `tenant` option. */
-export function defaultKeysOf({ position, topicId, businessKey, replayOf }: SeenRecord): Buffer[] {
-  if (businessKey !== null) return storedKeysOf(position.topic, businessKey);
-  const first = replayOf ?? { ...position, topicId };
-  return storedKeysOf(position.topic, { ...first, offset: BigInt(first.offset) });
 }
 
 export interface Sightings {
@@ -123,6 +110,8 @@ function groupsOf({ namespace, groups }: KeyRow | CallRow, position: Position, s
   return groups.length > 0 ? groups : [namespace];
 }
 
+const isFor = ({ replayFor }: SeenRecord, group: string | null): boolean => (replayFor ?? group) === group;
+
 function outcomesOf(
   record: SeenRecord,
   { survey, records, moves, rows: allRows, calls, isComplete }: Sightings,
@@ -130,7 +119,9 @@ function outcomesOf(
   const { position } = record;
   const rows = allRows.map((row) => ({ ...row, groups: groupsOf(row, position, survey) }));
   const ownMoves = moves.filter((move) => isMoveOf(move, record)).sort(byTime);
-  const readers = survey.groups.filter(({ topics }) => topics.includes(position.topic)).map(({ id }) => id);
+  const readers = survey.groups
+    .filter(({ id, topics }) => topics.includes(position.topic) && isFor(record, id))
+    .map(({ id }) => id);
   const handlers = rows.filter((row) => isSamePosition(row.position, position)).flatMap(({ groups }) => groups);
   const replays = records.filter(
     (other) =>
@@ -140,22 +131,22 @@ function outcomesOf(
   return [...new Set([...readers, ...ownMoves.map(({ move }) => move.group), ...handlers])].map((id) => {
     const group = survey.groups.find((each) => each.id === id);
     const outcome = outcomeOf({
-      ...{ record, keys, replays, group: id, members: group?.members ?? null },
+      ...{
+        record,
+        keys,
+        replays: replays.filter((replay) => isFor(replay, id)),
+        group: id,
+        members: group?.members ?? null,
+      },
       moves: ownMoves.filter(({ move }) => move.group === id),
       rows: rows.filter(({ groups }) => id !== null && groups.includes(id)),
       areReplaysKnown: isComplete && record.impliedBy === undefined,
       blockage: group?.blockages.get(nameOf(position)),
       committedAt: (each) => withinLog(group?.commits, each, survey),
-      isResolved: (each) =>
-        (withinLog(survey.topics.get(each.topic)?.resolved, each, survey) ?? 0n) > BigInt(each.offset),
     });
-    const own = calls
-      .filter(
-        (call) =>
-          id !== null && groupsOf(call, position, survey).includes(id) && keys.some((key) => key.equals(call.key)),
-      )
-      .map(({ namespace, groups, key, ...call }) => call);
-    return own.length > 0 && !hasCommitted(outcome) ? { ...outcome, calls: own } : outcome;
+    const ofGroup = calls.filter((call) => id !== null && groupsOf(call, position, survey).includes(id));
+    const own = callsFor(record, ofGroup, hasCommitted(outcome));
+    return own.length > 0 ? { ...outcome, calls: own } : outcome;
   });
 }
 

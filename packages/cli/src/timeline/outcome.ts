@@ -1,12 +1,12 @@
 import type { Blockage } from '@sendonce/consumer/program';
 import { blockageRemedy, blockageText } from '../model/blockage-text.ts';
 import {
-  type CallRow,
   isOlderThan,
   isSamePosition,
   type KeyRow,
   type Position,
   positionText,
+  type RecordedCall,
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
@@ -46,8 +46,11 @@ export interface Outcome {
   /** Only while it is waiting in a group that has members and stands at an event with a type. */
   readonly next?: NextEvent;
   readonly remedy?: string;
-  /** Only if the handler has made external calls and not committed. It will not repeat these. */
-  readonly calls?: readonly Pick<CallRow, 'name' | 'time' | 'result'>[];
+  /** When a dead letter was replayed or discarded, and where the replay went, if that was recorded. */
+  readonly resolvedAt?: string;
+  readonly replayedTo?: string;
+  /** Only if the handler has made external calls and not committed, or has left them unsettled. */
+  readonly calls?: readonly RecordedCall[];
 }
 
 /** What is known about one record and one group. */
@@ -70,7 +73,6 @@ export interface Evidence {
   readonly blockage: Blockage | undefined;
   /** The group's commit in the partition of a position. */
   committedAt(position: Position): bigint | undefined;
-  isResolved(deadLetter: Position): boolean;
 }
 
 export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled' || state === 'duplicate';
@@ -78,6 +80,7 @@ export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled'
 const noKey =
   'The group has passed it, but no key was found. If its keys are in another database, add that with --postgres. Otherwise they are in Redis, have expired, or it keeps none, or it skipped the record.';
 const noResolution = 'It was dead-lettered, and then replayed or discarded. Nothing records which.';
+const unread = 'It was dead-lettered. Whether it was replayed or discarded since cannot be read.';
 const gone = 'The record was deleted or cannot be read, and nothing shows what the group did with it.';
 
 const sharedText = ({ namespace, groups, time }: KeyRow): string =>
@@ -104,14 +107,18 @@ export function outcomeOf(evidence: Evidence): Outcome {
     atOwn.find(hasKey) ?? atOwn.find((row) => mayHaveOwnKey && !isOlderThan(row, Date.parse(record.time ?? '')));
   if (handled?.groups.length === 1) return outcome('handled', { time: handled.time });
 
-  // A filtered replay or discard leaves a copy at the end of the topic. The first has the time of the failure.
   const deadLetters = moves.filter(({ kind }) => kind === 'dead-letter');
-  if (deadLetters.length > 0) {
-    const pending = deadLetters.find(({ position }) => !evidence.isResolved(position));
-    const isReplayed = evidence.replays.length > 0;
-    if (!pending && !isReplayed && !evidence.areReplaysKnown) return outcome('unknown', { reason: noResolution });
-    const state = pending ? 'dead-lettered' : isReplayed ? 'replayed' : 'discarded';
-    return { ...moved(state, pending ?? deadLetters.at(-1)!), time: deadLetters[0]!.time };
+  const open = deadLetters.find(({ resolution }) => resolution === null);
+  if (open) return moved('dead-lettered', open);
+  const last = deadLetters.at(-1);
+  if (last) {
+    if (deadLetters.some(({ resolution }) => resolution === undefined)) return outcome('unknown', { reason: unread });
+    const { action, atMs, to } = last.resolution!;
+    if (action !== 'unknown')
+      return { ...moved(action, last), resolvedAt: new Date(atMs!).toISOString(), ...(to && { replayedTo: to.topic }) };
+    if (evidence.replays.length > 0 || moves.at(-1)!.replayFor) return moved('replayed', last);
+    if (evidence.areReplaysKnown) return moved('discarded', last);
+    return outcome('unknown', { reason: noResolution });
   }
   const retry = retries.findLast(({ position }) => !isPassed(position));
   if (retry) return moved('retrying', retry);

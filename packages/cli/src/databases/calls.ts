@@ -1,0 +1,50 @@
+import { callSummaries } from '@sendonce/consumer-dedup/internal';
+import type { CallRow } from '../model/sightings.ts';
+import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
+import { announcedGroups } from './keys.ts';
+
+/** The recorded calls of the events with these keys, oldest first. Uses the primary key. */
+export function callsWithKeys(
+  database: InspectedDatabase,
+  keys: readonly Buffer[],
+  showsResults = false,
+): Promise<CallRow[]> {
+  return readCalls(database, 'c.key = ANY ($1::bytea[])', [keys], showsResults);
+}
+
+/** The calls that may have had an effect, and whose handlers have committed without their results. Oldest first. */
+export async function unsettledCalls(database: InspectedDatabase): Promise<CallRow[]> {
+  return (await readCalls(database, 'k.found', [], false)).filter(({ isUnsettled }) => isUnsettled);
+}
+
+async function readCalls(
+  database: InspectedDatabase,
+  condition: string,
+  values: unknown[],
+  showsResults: boolean,
+): Promise<CallRow[]> {
+  const { pool } = database;
+  const table = (await database.tables()).keys;
+  if (!(await hasTable(pool, `${table}_v7_calls`))) return [];
+  // One statement, or a handler that commits between two would look unsettled.
+  const { rows } = await pool.query(
+    `SELECT c.namespace, c.key, c.name, c.result, (extract(epoch FROM c.recorded_at) * 1000)::float8 AS "recordedAtMs", k.*
+    FROM ${quoted(`${table}_v7_calls`)} c LEFT JOIN LATERAL (
+      SELECT true AS found, topic, partition, "offset"::text FROM ${quoted(`${table}_keys`)}
+      WHERE key = c.key AND namespace = c.namespace LIMIT 1) k ON true
+    WHERE ${condition} ORDER BY c.recorded_at, c.name`,
+    values,
+  );
+  if (rows.length === 0) return [];
+  const groupsOf = await announcedGroups(pool, table);
+  const events = Map.groupBy(rows, ({ namespace, key }) => `${key.toString('hex')} ${namespace}`);
+  return [...events.values()].flatMap((own) => {
+    const { namespace, key, found, topic, partition, offset } = own[0];
+    return callSummaries(own).map(({ name, outcome, atMs, result }) => ({
+      ...{ namespace, groups: groupsOf(namespace), key, name, outcome, time: new Date(atMs).toISOString() },
+      position: topic === null || partition === null || offset === null ? null : { topic, partition, offset },
+      isUnsettled: found === true && outcome !== 'failed',
+      ...(showsResults && { result }),
+    }));
+  });
+}

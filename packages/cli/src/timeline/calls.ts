@@ -1,0 +1,30 @@
+import { jsonBytes } from '@sendonce/consumer/program';
+import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
+import { type CallRow, isSamePosition, type RecordedCall, type SeenRecord } from '../model/sightings.ts';
+
+/** The keys that a deduplicator gives a record, unless it has a `key` or `tenant` option. */
+export function defaultKeysOf({ position, topicId, businessKey, replayOf }: SeenRecord): Buffer[] {
+  if (businessKey !== null) return storedKeysOf(position.topic, businessKey);
+  const first = replayOf ?? { ...position, topicId };
+  return storedKeysOf(position.topic, { ...first, offset: BigInt(first.offset) });
+}
+
+/** Call records have no position, so they are looked up by every key that a consumer may have read from the record. */
+export function possibleKeysOf(record: SeenRecord): Buffer[] {
+  const { position, fields = [] } = record;
+  return [...defaultKeysOf(record), ...fields.flatMap((field) => storedKeysOf(position.topic, field))];
+}
+
+/** Those of one group's calls that were made for a record. Once a handler has committed, its key row says which record that was. */
+export function callsFor(record: SeenRecord, calls: readonly CallRow[], hasCommitted: boolean): RecordedCall[] {
+  if (calls.length === 0) return [];
+  const among = (keys: readonly Buffer[]): CallRow[] =>
+    calls.filter((call) => keys.some((key) => key.equals(call.key)));
+  const byDefault = among(defaultKeysOf(record));
+  const byOwnKey = hasCommitted
+    ? calls.filter(({ position }) => isSamePosition(position, record.position))
+    : among(possibleKeysOf(record)).filter(({ position }) => position === null);
+  return (byDefault.length > 0 ? byDefault : byOwnKey)
+    .filter(({ isUnsettled }) => isUnsettled || !hasCommitted)
+    .map(({ namespace, groups, position, key, ...call }) => ({ ...call, storedKey: jsonBytes(key) }));
+}
