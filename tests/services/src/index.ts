@@ -11,12 +11,13 @@ export {
 } from './fault-proxy/faults.ts';
 export { type FaultProxy, startFaultProxy } from './fault-proxy/proxy.ts';
 export { provideGo } from './go.ts';
+export { quickJvmArgs } from './jvm.ts';
 export { type KafkaBehindProxy, startKafkaBehindProxy } from './kafka/behind-proxy.ts';
 export type { BrokerState } from './kafka/broker-process.ts';
 export type { SecuredListeners } from './kafka/broker-properties.ts';
 export type { KafkaCluster, KafkaOptions, SecuredBootstrap } from './kafka/cluster.ts';
 export { describedProducers } from './kafka/described-producers.ts';
-export { kafkaJars } from './kafka/jars.ts';
+export { kafkaJars, mavenJars } from './kafka/jars.ts';
 export { kafkaToolArgs } from './kafka/programs.ts';
 export { rawRequest } from './kafka/raw-request.ts';
 export { startKafka } from './kafka/start-kafka.ts';

@@ -11,12 +11,7 @@ const loggingBackEnd: Record<KafkaVersion, string> = {
   '3.9.1': 'org.slf4j:slf4j-reload4j:1.7.36',
 };
 
-function projectFile(version: KafkaVersion): string {
-  const dependencies = [
-    `org.apache.kafka:kafka_2.13:${version}`,
-    `org.apache.kafka:kafka-tools:${version}`,
-    loggingBackEnd[version],
-  ];
+function projectFile(dependencies: readonly string[]): string {
   const elements = dependencies.map((coordinates) => {
     const [group, artifact, number] = coordinates.split(':');
     return `<dependency><groupId>${group}</groupId><artifactId>${artifact}</artifactId><version>${number}</version></dependency>`;
@@ -27,12 +22,20 @@ function projectFile(version: KafkaVersion): string {
 }
 
 /**
- * The folder with Kafka's jars and their dependencies. The first call fetches them from Maven Central; later ones, in
- * whatever process, find them.
+ * The folder with these artifacts (`group:artifact:version`) and their dependencies. The first call for a name fetches them from Maven
+ * Central; later ones, in whatever process, find them.
  */
-export function kafkaJars(version: KafkaVersion): Promise<string> {
-  return fetchOnce(join('kafka', version), async (folder) => {
-    writeFileSync(join(folder, 'pom.xml'), projectFile(version));
+export function mavenJars(name: string, artifacts: readonly string[]): Promise<string> {
+  return fetchOnce(name, async (folder) => {
+    writeFileSync(join(folder, 'pom.xml'), projectFile(artifacts));
     await run('mvn', ['-q', '-B', 'dependency:copy-dependencies', '-DoutputDirectory=.'], folder);
   });
+}
+
+export function kafkaJars(version: KafkaVersion): Promise<string> {
+  return mavenJars(join('kafka', version), [
+    `org.apache.kafka:kafka_2.13:${version}`,
+    `org.apache.kafka:kafka-tools:${version}`,
+    loggingBackEnd[version],
+  ]);
 }
