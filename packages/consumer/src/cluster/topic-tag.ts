@@ -20,3 +20,7 @@ export function topicTagOf(clusterId: string | undefined, topic: string, topicId
 export function areIncarnationsOfOneTopic(one: string, other: string): boolean {
   return one !== other && one.slice(0, scopeLength) === other.slice(0, scopeLength);
 }
+
+export function haveOneTopicId(one: string, other: string): boolean {
+  return one.slice(scopeLength) === other.slice(scopeLength);
+}

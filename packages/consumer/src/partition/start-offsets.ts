@@ -2,7 +2,7 @@ import { listOffsets, offsetFetch, protocolErrorCodes, protocolErrorName } from 
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { areIncarnationsOfOneTopic } from '../cluster/topic-tag.ts';
+import { areIncarnationsOfOneTopic, haveOneTopicId } from '../cluster/topic-tag.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
@@ -80,11 +80,11 @@ export async function committedOffsets(
       });
     }
   }
-  if (cluster !== undefined) await dropOfDeletedTopics(found, cluster);
+  if (cluster !== undefined) await dropOfOtherTopics(found, cluster);
   return found;
 }
 
-async function dropOfDeletedTopics(offsets: Map<string, GroupOffset>, cluster: ClusterView): Promise<void> {
+async function dropOfOtherTopics(offsets: Map<string, GroupOffset>, cluster: ClusterView): Promise<void> {
   const tagOf = (topic: string) => cluster.incarnationOf(topic)?.tag ?? null;
   const doubtful = [...offsets.values()].filter(
     ({ topic, topicTag }) => topicTag !== null && topicTag !== tagOf(topic) && cluster.isSubscribed(topic),
@@ -93,9 +93,14 @@ async function dropOfDeletedTopics(offsets: Map<string, GroupOffset>, cluster: C
   if (doubtful.length > 0) await cluster.refreshAfterNow();
   for (const offset of doubtful) {
     const tag = tagOf(offset.topic);
-    if (tag === null || !areIncarnationsOfOneTopic(offset.topicTag!, tag)) continue;
-    offsets.delete(nameOf(offset));
-    cluster.noteRecreated(offset.topic);
+    if (tag === null || haveOneTopicId(offset.topicTag!, tag)) continue;
+    if (areIncarnationsOfOneTopic(offset.topicTag!, tag)) {
+      offsets.delete(nameOf(offset));
+      cluster.noteRecreated(offset.topic);
+    } else {
+      // A mirror translates the offset, but not the offsets in its metadata.
+      offsets.set(nameOf(offset), { ...offset, reading: null });
+    }
   }
 }
 

@@ -398,6 +398,24 @@ test('an offset that was copied from another cluster with its metadata, as by Mi
   });
 });
 
+test('the stored offset in mirrored commit metadata is not taken for a database failover', async () => {
+  const group = new Scenario();
+  await group.play(async () => {
+    const options = { handle: group.handle, dedup: storingOffsets() };
+    await group.fill(numbers(5));
+    const first = await group.consume(options);
+    await group.until(() => group.committed() === 5);
+    await first.close();
+    const metadata = await group.committedMetadata();
+    group.cluster.replace();
+    await group.fill([...numbers(5), ...fresh]);
+    await group.commit(5, metadata);
+    await group.consume({ ...options, dedup: storingOffsets() });
+    await group.pause(settleMs);
+    expect(group.handled).toEqual([...numbers(5), ...fresh]);
+  });
+});
+
 test.each<['classic' | 'consumer', TopicIds]>([
   ...groupProtocols.map((each): [typeof each, TopicIds] => [each, 'in Fetch']),
   ['classic', 'nowhere'],
