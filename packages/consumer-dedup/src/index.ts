@@ -22,6 +22,7 @@ export type { FingerprintSource } from './key/fingerprint.ts';
 export {
   IDEMPOTENCY_KEY_HEADER,
   idempotencyKeyHeader,
+  type KeyPart,
   type KeySource,
   type KeyValue,
   MAX_PLAIN_KEY_BYTES,

@@ -57,7 +57,7 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
    */
   readonly retentionMs?: number | undefined;
   /**
-   * What to do with a message without a key. `'use-position'` uses its topic, partition and offset,
+   * What to do with a message without a key. `'use-position'` uses its `idempotency-key` header, or else its topic, partition and offset,
    * which detects a redelivered record but not an event that was sent twice.
    * @defaultValue `'fail'`
    */
@@ -112,12 +112,23 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
   readonly logger?: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
 }
 
+/** The key of an internal option, with which the client makes more messages unprocessable. */
+export const refusals: unique symbol = Symbol.for('sendonce.refusals');
+
+interface Refusals {
+  /** A repeat under another record key. */
+  readonly sharedKeys: boolean;
+  /** A tombstone in which the option `key` finds none. */
+  readonly keylessTombstones: boolean;
+}
+
 type Options = DeduplicatorOptions<DedupStore>;
 type Combined = 'store' | 'scope' | 'tenant' | 'originalTopics' | 'onInProgress' | 'logger';
 
 /** The options with their defaults. `onInProgress: 'report'` is a `waitMs` of 0. */
 export type Settings = { readonly [Name in Exclude<keyof Options, Combined>]: NonNullable<Options[Name]> } & {
   readonly scope: KeyScopeOptions;
+  readonly refusals?: Refusals | undefined;
   readonly logger: Options['logger'];
 };
 
@@ -206,6 +217,7 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
     allowSharedNamespace: flag('allowSharedNamespace', options.allowSharedNamespace),
     hooks,
     logger,
+    refusals: Reflect.get(options, refusals) as Refusals | undefined,
   };
 }
 

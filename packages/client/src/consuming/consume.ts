@@ -15,6 +15,7 @@ import {
   type DedupStore,
   StoreUnavailableError,
 } from '@sendonce/consumer-dedup';
+import { refusals } from '@sendonce/consumer-dedup/internal';
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
@@ -109,13 +110,17 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
 }
 
 function deduplicatorFor(
-  { groupId, concurrency = 1, dedup = {} }: ConsumeOptions,
+  { groupId, concurrency = 1, dedup = {}, deadLetterTopic }: ConsumeOptions,
   store: DedupStore,
   { settings, log }: ConsumeParts,
 ): Deduplicator<DedupStore, ConsumerMessage> {
   const ownHooks = dedup.onMissingKey === undefined ? positionWarning(groupId, log) : undefined;
   return createDeduplicator({
     ...dedup,
+    // Without a dead-letter topic, a sender that resends under random record keys would block its partition.
+    ...{
+      [refusals]: { sharedKeys: deadLetterTopic !== undefined, keylessTombstones: dedup.onMissingKey === undefined },
+    },
     store,
     namespace: dedup.namespace ?? groupId,
     onMissingKey: dedup.onMissingKey ?? 'use-position',

@@ -1,8 +1,8 @@
-import { checkFields, fail } from '@sendonce/kafka-protocol/option-reader';
+import { checkFields, fail, isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { OutboxRecord } from '@sendonce/outbox';
 import { Attempt } from '@sendonce/postgres';
-import type { RecordBytes } from '@sendonce/producer-core';
+import type { RecordBytes, RecordHeaders } from '@sendonce/producer-core';
 import type { HandledHeaders } from '@sendonce/producer-core/transport';
 import { checkRecord, withFixedKey, withIdempotencyKey, withoutCopiedHeaders } from '@sendonce/producer-core/transport';
 import { jsonOf } from './json.ts';
@@ -35,7 +35,7 @@ export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
     checkFields('An event', event, fields);
     const { idempotencyKey, value, delayMs, at, ...rest } = event;
     const delay = delayMs === undefined && at === undefined ? null : { delayMs, at };
-    const given = { ...rest, value: bytesOf(value) };
+    const given = { ...rest, value: bytesOf(value), ...(rest.headers && { headers: definedHeaders(rest.headers) }) };
     checkRecord(given);
     const record = withoutCopiedHeaders(
       given,
@@ -48,6 +48,13 @@ export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
     // Fixed, so that the outbox does not take it for a copy if it is that of the message being handled.
     return withFixedKey({ ...withIdempotencyKey({ ...record, headers }, () => idempotencyKey), ...delay });
   });
+}
+
+/** Libraries such as the CloudEvents SDK leave unset headers `undefined`. */
+export function definedHeaders(headers: RecordHeaders): RecordHeaders {
+  if (Array.isArray(headers)) return headers.filter((pair) => pair?.length !== 2 || pair[1] !== undefined);
+  if (!isPlainObject(headers)) return headers;
+  return Object.fromEntries(Object.entries(headers).filter(([, value]) => value !== undefined)) as RecordHeaders;
 }
 
 function bytesOf(value: unknown): RecordBytes {

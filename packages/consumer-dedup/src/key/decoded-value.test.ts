@@ -41,3 +41,60 @@ test('the key and payload of a JSON value come from its text, whatever it is dec
   );
   expect(outcomes).toMatchObject([{ status: 'duplicate' }, { status: 'conflict' }]);
 });
+
+const zeros = Object.fromEntries(Array.from({ length: 30 }, (_, index) => [`field${index}`, 0]));
+
+test.for<[string, string, unknown, unknown, number?]>([
+  ['new empty fields', 'duplicate', { a: 0 }, { b: '', a: 0, c: [], d: false, e: 0n, f: Buffer.of(), g: {} }],
+  [
+    'a new empty field in each item',
+    'duplicate',
+    [{ a: 0 }, { a: 1 }],
+    [
+      { a: 0, b: '' },
+      { a: 1, b: '' },
+    ],
+  ],
+  ['a new empty field among many', 'duplicate', zeros, { first: '', ...zeros }],
+  ['many new empty fields', 'duplicate', { a: '' }, { a: '', ...zeros }],
+  ['a new field with a value', 'conflict', { a: 1 }, { a: 1, b: 1 }],
+  ['a field that became empty', 'conflict', { a: 1 }, { a: 0 }],
+  ['another empty field', 'conflict', { a: 0 }, { b: 0 }],
+  ['0 for null, under the same schema,', 'conflict', { a: null }, { a: 0 }, 1],
+])('a resend from a schema registry with %s is a %s', async ([, status, first, second, schema = 2]) => {
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key: () => 'k' });
+  await dedup.process({ topic: 't', value: Buffer.of(0, 0, 0, 0, 1, 1), decodedValue: first }, () => {});
+  const resend = { topic: 't', value: Buffer.of(0, 0, 0, 0, schema, 2), decodedValue: second };
+  expect((await dedup.process(resend, () => {})).status).toBe(status);
+});
+
+test.for<[string, string]>([
+  ['\0\0\0\0\x02{"a":9007199254740992,"b":null}', 'duplicate'],
+  ['\0\0\0\0\x02{"a":9007199254740993,"b":null}', 'conflict'],
+  ['{"a":9007199254740992,"b":null}', 'conflict'],
+])('the JSON resend %j is a %s', async ([value, status]) => {
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key: () => 'k' });
+  await dedup.process({ topic: 't', value: '\0\0\0\0\x01{"a":9007199254740992}' }, () => {});
+  expect((await dedup.process({ topic: 't', value }, () => {})).status).toBe(status);
+});
+
+test.for<[object, string]>([
+  [{ low: 1, high: 2 ** 21, unsigned: false }, '9007199254740993'],
+  [{ low: -1, high: -1, unsigned: false }, '-1'],
+  [{ low: -1, high: -1, unsigned: true }, '18446744073709551615'],
+])('the Long %j is the key %s', async ([id, key]) => {
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key: { jsonPointer: '/id' } });
+  const outcome = await dedup.process({ topic: 't', value: Buffer.of(1), decodedValue: { id } }, () => {});
+  expect(String(outcome.key)).toBe(key);
+});
+
+test('the parts of a key do not run into each other', async () => {
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key: [{ header: 'a' }, 'record-key'] });
+  const messages = [
+    ['1 2', '3'],
+    ['1', '2 3'],
+    ['1%202', '3'],
+  ].map(([a, key]) => ({ topic: 't', key, headers: { a } }));
+  const outcomes = await dedup.processBatch(messages, () => {});
+  expect(outcomes.map(({ key }) => String(key))).toEqual(['1%202 3', '1 2%203', '1%25202 3']);
+});

@@ -3,6 +3,8 @@ import type { ConsumedMessage } from '../model/message.ts';
 import { fail, notAsync } from '../model/option-values.ts';
 import type { StoredRecord } from '../model/store.ts';
 import { decodedAsJson, jsonDocument, normalizeJson } from './json-text.ts';
+import { olderFormsOf } from './older-forms.ts';
+import { traitIn, traitsDiffer, withoutTraits } from './record-traits.ts';
 
 // A key without a digest of its normalized JSON matches only the same bytes, or a resend whose compact or sorted form
 // equals them.
@@ -49,6 +51,12 @@ export interface Payload {
   readonly message: ConsumedMessage;
   readonly fingerprint: Buffer | null;
   readonly note: string | null;
+  /** The message as its key and fingerprint were read from it, if that is another object. */
+  readonly compared?: ConsumedMessage | undefined;
+}
+
+function comparedText({ value, decodedValue }: ConsumedMessage): string | null {
+  return value === null || value === undefined ? null : (jsonDocument(value) ?? decodedAsJson(decodedValue));
 }
 
 /**
@@ -56,29 +64,31 @@ export interface Payload {
  * digest if it was decoded.
  */
 export function withJsonDigest(note: string | null, message: ConsumedMessage, fingerprint: Buffer): string | null {
-  const { value, decodedValue } = message;
-  const text = value === null || value === undefined ? null : (jsonDocument(value) ?? decodedAsJson(decodedValue));
+  const text = comparedText(message);
   if (text === null) return note;
   const digest = jsonDigest(normalizeJson(text));
   if (digest === digestOf(fingerprint)) return note;
   return note === null ? `json:${digest}` : joinNotes(note, `json:${digest}`);
 }
 
-/** A hook's note with the digest that {@link withJsonDigest} gives without one, if both fit. */
+/** A hook's note with the digests of its message, as far as they fit. */
 export function joinNotes(note: string, digest: string | null): string {
-  return digest === null || note.length + digest.length >= maxNoteLength ? note : `${note} ${digest}`;
+  if (digest === null) return note;
+  const fitting = [digest, withoutTraits(digest).trim()].find(({ length }) => note.length + length < maxNoteLength);
+  return fitting ? `${note} ${fitting}` : note;
 }
 
 /** The note as its hook gave it. */
-export function withoutJsonDigest(note: string | null): string | null {
-  return note?.replace(jsonTag, '') || null;
+export function withoutDigests(note: string | null): string | null {
+  return withoutTraits(note ?? '').replace(jsonTag, '') || null;
 }
 
-/** Whether a record may be of this payload: the same bytes, the same JSON, or nothing to compare. */
+/** Whether a record may be of this payload: the same bytes, the same JSON but for a newer schema's empty fields, or nothing to compare. */
 export function isSamePayload(
-  { message, fingerprint, note }: Payload,
+  { message, compared = message, fingerprint, note }: Payload,
   record: Pick<StoredRecord, 'fingerprint' | 'note'>,
 ): boolean {
+  if (traitsDiffer('type', note, record.note)) return false;
   if (!fingerprintsDiffer(record.fingerprint, fingerprint)) return true;
   const own = jsonTag.exec(note ?? '')?.[1];
   const stored = jsonTag.exec(record.note ?? '')?.[1] ?? digestOf(record.fingerprint!);
@@ -86,7 +96,11 @@ export function isSamePayload(
   if (stored === own) return true;
   // Earlier releases stored no digest. Their payload was most likely compact, in the order of this one.
   const text = jsonDocument(message.value ?? '');
-  return text !== null && stored === jsonDigest(normalizeJson(text, 'as-written'));
+  if (text !== null && stored === jsonDigest(normalizeJson(text, 'as-written'))) return true;
+  const schema = traitIn(note, 'schema');
+  if (schema === null || schema === traitIn(record.note, 'schema')) return false;
+  for (const form of olderFormsOf(comparedText(compared) ?? 'null')) if (stored === jsonDigest(form)) return true;
+  return false;
 }
 
 function jsonDigest(text: string): string {

@@ -20,10 +20,13 @@ export type KeyValue = string | Uint8Array | number | bigint;
 
 /**
  * Where to read the business key (rule D1): a header (case-insensitive), a JSON pointer into the
- * value, the record key, or a function. `undefined`, `null` and a blank key all mean that the
- * message has none.
+ * value, the record key, a function, or a list of these. `undefined`, `null` and a blank key or part all
+ * mean that the message has none.
  */
-export type KeySource<M extends ConsumedMessage = ConsumedMessage> =
+export type KeySource<M extends ConsumedMessage = ConsumedMessage> = KeyPart<M> | readonly KeyPart<M>[];
+
+/** One source of a key. */
+export type KeyPart<M extends ConsumedMessage = ConsumedMessage> =
   | { readonly header: string }
   | { readonly jsonPointer: string }
   | 'record-key'
@@ -67,6 +70,7 @@ function createSourceReader(
   option: string,
 ): (message: ConsumedMessage, onFormer: OnFormer | undefined) => unknown {
   if (typeof source === 'function') return (message) => notAsync(option, source(message));
+  if (Array.isArray(source) && source.length > 0) return partsReader(source, option);
   if (lowerCase(source) === 'record-key') return (message) => message.key;
   if (typeof source === 'object' && source !== null) {
     if ('header' in source && typeof source.header === 'string' && source.header !== '') {
@@ -82,8 +86,20 @@ function createSourceReader(
       };
     }
   }
-  const forms = "{ header: 'name' }, { jsonPointer: '/path' }, 'record-key' or a function";
+  const forms = "{ header: 'name' }, { jsonPointer: '/path' }, 'record-key' or a function, or a list of these";
   return fail(option, `must be ${forms}, not ${JSON.stringify(source)}`);
+}
+
+/** Joins the parts with spaces. Keys are stored, so this must never change. */
+function partsReader(sources: readonly KeyPart[], option: string): (message: ConsumedMessage) => Buffer | null {
+  const readers = sources.map((source) => createSourceReader(source, option));
+  return (message) => {
+    const parts = readers.map((read) => keyBytes(read(message, undefined) ?? ''));
+    if (parts.some(isBlank)) return null;
+    if (parts.length === 1) return parts[0]!;
+    const escaped = parts.map((part) => part.toString('latin1').replace(/[ %]/g, encodeURIComponent));
+    return Buffer.from(escaped.join(' '), 'latin1');
+  };
 }
 
 /** The header with exactly this name comes first, so that keys which are stored already stay the same. */
@@ -185,6 +201,10 @@ function keyBytes(value: unknown): Buffer {
     }
     return Buffer.from(String(value));
   }
+  // The `Long` of protobufjs.
+  const { low, high, unsigned } = Object(value);
+  if (Number.isInteger(low) && Number.isInteger(high) && typeof unsigned === 'boolean')
+    return keyBytes((BigInt(unsigned ? high >>> 0 : high) << 32n) | BigInt(low >>> 0));
   throw new KeyError(
     `the key is ${value === null ? 'null' : `a ${typeof value}`}; it must be text, bytes or an integer`,
     'UNUSABLE_KEY',

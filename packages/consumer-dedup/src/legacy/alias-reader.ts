@@ -19,6 +19,17 @@ export interface FormerKey {
   readonly key: Buffer;
   /** A blank key was shared by unrelated messages. */
   readonly isBlank: boolean;
+  /** The position of a message that now falls back to the default header. */
+  readonly isFallback?: boolean;
+}
+
+/** The scoped key from which the keys of a message's calls and events derive. Others have stored those, so a fallback does not change it. */
+export function derivationKeyOf(keyed: Keyed): Buffer {
+  return keyed.formerKey?.isFallback ? scopedFormerKey(keyed) : keyed.key;
+}
+
+function scopedFormerKey({ key, businessKey, formerKey }: Keyed): Buffer {
+  return Buffer.concat([key.subarray(0, key.length - businessKey.length), formerKey!.key]);
 }
 
 /** Matches the start of a stored key with a scope, in JavaScript and in PostgreSQL. `null` where keys have no scope. */
@@ -41,14 +52,15 @@ export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, with
     };
   };
   return (keyed, withFormat1) => {
-    const { key, businessKey, formerKey } = keyed;
+    const { businessKey, formerKey } = keyed;
     const hasFormat1 = withFormat1 && scoped !== null;
     if (formerKey === null) return hasFormat1 ? [format1(keyed, businessKey)] : noAliases;
-    const scope = key.subarray(0, key.length - businessKey.length);
-    const former = [Buffer.concat([scope, formerKey.key]), ...(hasFormat1 ? [formerKey.key] : [])].map((name) => ({
+    // A moved message keeps the key of its first position.
+    const isSame = formerKey.isFallback ? isSamePayload : isSameRecord;
+    const former = [scopedFormerKey(keyed), ...(hasFormat1 ? [formerKey.key] : [])].map((name) => ({
       key: name,
       isWritten: !formerKey.isBlank,
-      matches: (record: StoredRecord) => isSameRecord(keyed, record),
+      matches: (record: StoredRecord) => isSame(keyed, record),
     }));
     return hasFormat1 ? [format1(keyed, businessKey), ...former] : former;
   };

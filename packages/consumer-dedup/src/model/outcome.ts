@@ -95,11 +95,11 @@ export function committable<R>(outcome: Outcome<R>): Committable<R> {
   throw outcome.error;
 }
 
-export function conflict(key: Buffer, first: FirstRun): Conflict {
+export function conflict(key: Buffer, first: FirstRun, what = 'payload', advice = ''): Conflict {
   const { topic, partition, offset } = first.source;
   const position = topic === null ? '' : ` (${topic}-${partition ?? '?'}, offset ${offset ?? '?'})`;
   const error = new ConflictError(
-    `a message with the same key but a different payload was already processed${position}; check which is correct, and resend the other with its own key`,
+    `a message with the same key but a different ${what} was already processed${position}; check which is correct, and resend the other with its own key${advice && `. ${advice}`}`,
   );
   return { status: 'conflict', key, first, error };
 }

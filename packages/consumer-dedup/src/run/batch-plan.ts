@@ -1,4 +1,5 @@
-import { isSamePayload, withoutJsonDigest } from '../key/fingerprint.ts';
+import { isSamePayload, withoutDigests } from '../key/fingerprint.ts';
+import { traitsDiffer } from '../key/record-traits.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
 import type { ConsumedMessage, LogPosition, MessageSource, TopicPartition } from '../model/message.ts';
 import {
@@ -10,12 +11,14 @@ import {
   type Outcome,
 } from '../model/outcome.ts';
 import type { NextOffset, StoredRecord } from '../model/store.ts';
+import type { SharedKeys } from './shared-keys.ts';
 
 /** A message with its key read. */
 export interface Entry<M> extends Keyed {
   readonly message: M & ConsumedMessage;
   /** Its index among the messages of the call. */
   readonly index: number;
+  readonly sharedKeys?: SharedKeys | undefined;
 }
 
 /** A message of a call, or why its key could not be read. */
@@ -58,8 +61,8 @@ interface GrowingGroup<M> extends Entry<M> {
 
 function groupOf<M>(entry: Entry<M>): GrowingGroup<M> {
   // Field by field: spread costs more than all the rest of grouping.
-  const { message, index, key, businessKey, formerKey, fingerprint, source, note } = entry;
-  return { message, index, key, businessKey, formerKey, fingerprint, source, note, repeats: [] };
+  const { message, index, key, businessKey, formerKey, fingerprint, source, note, compared, sharedKeys } = entry;
+  return { message, index, key, businessKey, formerKey, fingerprint, source, note, compared, sharedKeys, repeats: [] };
 }
 
 /** The outcome of an entry whose key was processed before. */
@@ -68,10 +71,17 @@ export function repeatOf<M>(entry: Entry<M>, record: StoredRecord): Outcome<neve
   const first: FirstRun = {
     processedAt: new Date(record.processedAtMs),
     source: record.source,
-    note: withoutJsonDigest(record.note),
+    note: withoutDigests(record.note),
     result: record.result === null ? undefined : JSON.parse(record.result),
   };
-  return isSamePayload(entry, record) ? { status: 'duplicate', key, first } : conflict(key, first);
+  const isSame = isSamePayload(entry, record);
+  const { sharedKeys } = entry;
+  if (sharedKeys !== undefined && traitsDiffer('key', entry.note, record.note)) {
+    if (!isSame || sharedKeys.areConflicts)
+      return conflict(key, first, isSame ? 'record key' : 'payload', sharedKeys.advice);
+    sharedKeys.reportSkipped(entry.source);
+  }
+  return isSame ? { status: 'duplicate', key, first } : conflict(key, first);
 }
 
 /** A runner's result for a group. */

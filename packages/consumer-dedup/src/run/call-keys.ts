@@ -1,3 +1,4 @@
+import { derivationKeyOf } from '../legacy/alias-reader.ts';
 import { memoryStore } from '../memory/memory-store.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { resolveOptions } from '../options.ts';
@@ -13,6 +14,6 @@ export function callKeyReader(groupId: string): (message: ConsumedMessage, at: T
   return (message, at, name) => {
     const read = reader.read(message, readSource(message, at), at, 0);
     if (!isEntry(read)) throw read.error;
-    return callKeyOf(groupId, read.key, name);
+    return callKeyOf(groupId, derivationKeyOf(read), name);
   };
 }

@@ -1,5 +1,6 @@
 import { hash } from 'node:crypto';
 import { Attempt, type CallRecords, type Claim } from '@sendonce/postgres';
+import { derivationKeyOf } from '../legacy/alias-reader.ts';
 import { warn } from '../model/logger.ts';
 import { type ConsumedMessage, headerPairsOf } from '../model/message.ts';
 import type { Settings } from '../options.ts';
@@ -53,7 +54,7 @@ class HandlerClaim implements Claim {
     const group = this.#isBatch || message !== undefined ? this.#find(message) : this.#groups[0]!;
     if (group === null) return this.#warnOfUnnamed();
     // Records of earlier releases are in topics, so the derivation must never change.
-    const series = JSON.stringify([this.#settings.namespace, group.key.toString('base64'), subject]);
+    const series = JSON.stringify([this.#settings.namespace, derivationKeyOf(group).toString('base64'), subject]);
     this.#counts ??= new Map();
     const count = this.#counts.get(series) ?? 0;
     this.#counts.set(series, count + 1);
@@ -65,7 +66,7 @@ class HandlerClaim implements Claim {
   }
 
   callKey(name: string): string {
-    return callKeyOf(this.#settings.namespace, this.#groups[0]!.key, name);
+    return callKeyOf(this.#settings.namespace, derivationKeyOf(this.#groups[0]!), name);
   }
 
   /** A consumer gives its handler copies of the messages, which are recognised by their position. */

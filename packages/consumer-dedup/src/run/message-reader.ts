@@ -1,8 +1,9 @@
 import { positionBeforeReturn, positionIn } from '../key/earlier-positions.ts';
-import { createFingerprintReader, type FingerprintReader, withJsonDigest } from '../key/fingerprint.ts';
+import { joinNotes, withJsonDigest } from '../key/fingerprint.ts';
 import { jsonDocument } from '../key/json-text.ts';
-import { createKeyReader, type KeyReader, positionKey } from '../key/key.ts';
-import { createKeyScope, type KeyScope, originalTopicReader } from '../key/key-scope.ts';
+import { createKeyReader, idempotencyKeyHeader, positionKey } from '../key/key.ts';
+import { originalTopicReader } from '../key/key-scope.ts';
+import { traitsOf } from '../key/record-traits.ts';
 import type { FormerKey } from '../legacy/alias-reader.ts';
 import { DedupConfigError, KeyError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
@@ -17,32 +18,23 @@ import { fail } from '../model/option-values.ts';
 import type { Failed } from '../model/outcome.ts';
 import type { Settings } from '../options.ts';
 import { type Entry, isEntry, type Read } from './batch-plan.ts';
+import { rulesOf, topicReaders } from './topic-readers.ts';
+
+const readDefaultKey = createKeyReader({ header: idempotencyKeyHeader });
 
 /** Reads what is claimed for a message: its key, fingerprint and note. */
 export class MessageReader {
-  /** Whether reading calls functions of the application, which expect each message once, when it is due. */
-  readonly #callsApplication: boolean;
-  /** Whether the key or the note of a value that is not JSON comes from its decoded form. */
-  readonly #readsDecoded: boolean;
   readonly #settings: Settings;
-  readonly #readKey: KeyReader;
-  readonly #scope: KeyScope;
+  readonly #readersFor: ReturnType<typeof topicReaders>;
   readonly #originalTopicOf: ReturnType<typeof originalTopicReader>;
-  readonly #readFingerprint: FingerprintReader;
   /** By the value of a message that was read ahead, so that it is hashed only once. */
   readonly #payloads = new WeakMap<object, { readonly read: Entry<unknown>; readonly isUndecoded: boolean }>();
   #hasWarnedOfMissingTopic = false;
 
   constructor(settings: Settings) {
-    const { key, scope, fingerprint } = settings;
-    this.#callsApplication = [key, scope.tenant, fingerprint].some((source) => typeof source === 'function');
-    const isPointer = (source: unknown): boolean => typeof source === 'object' && 'jsonPointer' in Object(source);
-    this.#readsDecoded = fingerprint === 'value' || isPointer(key) || isPointer(scope.tenant);
     this.#settings = settings;
-    this.#readKey = createKeyReader(key);
-    this.#scope = createKeyScope(scope);
-    this.#originalTopicOf = originalTopicReader(scope.originalTopics);
-    this.#readFingerprint = createFingerprintReader(fingerprint);
+    this.#readersFor = topicReaders(settings);
+    this.#originalTopicOf = originalTopicReader(settings.scope.originalTopics);
   }
 
   read<M extends ConsumedMessage>(
@@ -54,36 +46,19 @@ export class MessageReader {
   ): Read<M> {
     if ('status' in source) return source;
     try {
-      const { onMissingKey, commitOffsets } = this.#settings;
-      const hasPosition = source.topic !== null && source.partition !== null && source.offset !== null;
-      if (commitOffsets && !hasPosition)
+      if (this.#settings.commitOffsets && !isPosition(source))
         fail('commitOffsets', 'is on, and the message has no topic, partition and offset');
-      const usesPosition = onMissingKey === 'use-position';
-      let formerKey: FormerKey | null = null;
-      const onFormer = (blank: Buffer | null): void => {
-        const key = blank ?? (usesPosition && hasPosition ? positionKey(source, at?.topicId) : null);
-        if (key !== null) formerKey = { key, isBlank: blank !== null };
-      };
-      let businessKey = this.#readKey(message, onFormer);
-      if (businessKey === null && usesPosition) {
-        const first = hasPosition ? this.#firstPosition(message, source as LogPosition, at) : undefined;
-        businessKey = positionKey(first ?? source, (first ?? at)?.topicId);
-        // Earlier releases gave a moved message the key of its new position.
-        if (first !== undefined && formerKey === null) onFormer(null);
-      }
-      if (businessKey === null) {
-        throw new KeyError(
-          "the message has no key for deduplication, or a blank one, in the header idempotency-key or wherever the `key` option points; set it in the producer, or use onMissingKey: 'use-position'",
-          'MISSING_KEY',
-        );
-      }
+      const rules = rulesOf(message);
+      const readers = this.#readersFor(rules);
+      const compared = rules.payloadOf && { ...message, decodedValue: rules.payloadOf(message.decodedValue) };
+      const read = compared ?? message;
+      const { businessKey, formerKey } = this.#keysOf(read, source, at);
       if (source.topic === null) this.#warnOfMissingTopic();
-      const key = this.#scope(businessKey, message, source.topic, at?.originalTopic);
-      const known = note === null ? this.#takePayload(message) : undefined;
-      const fingerprint = known ? known.fingerprint : this.#readFingerprint(message);
-      const hasDigest = this.#settings.fingerprint === 'value';
-      const kept = known ? known.note : hasDigest ? withJsonDigest(note, message, fingerprint!) : note;
-      return { message, index, key, businessKey, formerKey, source, fingerprint, note: kept };
+      const key = readers.scope(businessKey, read, source.topic, at?.originalTopic);
+      const { fingerprint, note: digests } = this.#takePayload(message) ?? this.#payloadOf(read);
+      const kept = note === null ? digests : joinNotes(note, digests);
+      const { sharedKeys } = readers;
+      return { message, index, key, businessKey, formerKey, source, fingerprint, note: kept, compared, sharedKeys };
     } catch (error) {
       return unreadable(error);
     }
@@ -94,14 +69,65 @@ export class MessageReader {
    * only where decoding will not change its claim.
    */
   readAhead(current: ConsumedMessage, at: TopicPartition | undefined): Entry<unknown> | null {
-    if (at?.next === undefined || this.#callsApplication) return null;
-    const { next } = at;
+    if (at?.next === undefined) return null;
+    const topicRules = rulesOf(current);
+    const { callsApplication, readsDecoded } = this.#readersFor(topicRules);
+    if (callsApplication) return null;
+    const next = 'topicRules' in current ? { ...at.next, topicRules } : at.next;
     const isUndecoded = 'decodedValue' in current && !('decodedValue' in next);
-    if (isUndecoded && this.#readsDecoded && jsonDocument(next.value ?? '{}') === null) return null;
+    // The next message of a retry topic may be of a topic with other rules.
+    if (isUndecoded && at.originalTopic !== undefined) return null;
+    if (isUndecoded && readsDecoded && jsonDocument(next.value ?? '{}') === null) return null;
     const read = this.read(next, readSource(next, at), at, 0);
     if (!isEntry(read)) return null;
     if (next.value instanceof Uint8Array) this.#payloads.set(next.value, { read, isUndecoded });
     return read;
+  }
+
+  #keysOf(
+    message: ConsumedMessage,
+    source: MessageSource,
+    at: TopicPartition | undefined,
+  ): Pick<Entry<unknown>, 'businessKey' | 'formerKey'> {
+    const { onMissingKey, refusals } = this.#settings;
+    const rules = rulesOf(message);
+    const { key: readKey, hasOwnKey } = this.#readersFor(rules);
+    const usesPosition = onMissingKey === 'use-position';
+    let formerKey: FormerKey | null = null;
+    const onFormer = (blank: Buffer | null): void => {
+      const key = blank ?? (usesPosition && isPosition(source) ? positionKey(source, at?.topicId) : null);
+      if (key !== null) formerKey = { key, isBlank: blank !== null };
+    };
+    const businessKey = readKey(message, onFormer);
+    if (businessKey !== null) return { businessKey, formerKey };
+    if (!usesPosition) {
+      throw new KeyError(
+        "the message has no key for deduplication, or a blank one, in the header idempotency-key or wherever the `key` option points; set it in the producer, or use onMissingKey: 'use-position'",
+        'MISSING_KEY',
+      );
+    }
+    const first = isPosition(source) ? this.#firstPosition(message, source, at) : undefined;
+    const position = positionKey(first ?? source, (first ?? at)?.topicId);
+    const fallback = hasOwnKey && formerKey === null ? readDefaultKey(message) : null;
+    if (fallback !== null)
+      return { businessKey: fallback, formerKey: { key: position, isBlank: false, isFallback: true } };
+    if (message.value === null && hasOwnKey && refusals?.keylessTombstones && rules.tombstones !== 'handle') {
+      throw new KeyError(
+        "dedup.key finds no key in this tombstone. If it is a resend, it would delete what a later event wrote, and that event's resend would be skipped. If deletions also come as events, set tombstones: 'skip' in defineTopic. Otherwise remove dedup.key for this topic, or accept the risk with dedup.onMissingKey: 'use-position'",
+        'MISSING_KEY',
+      );
+    }
+    // Earlier releases gave a moved message the key of its new position.
+    if (first !== undefined && formerKey === null) onFormer(null);
+    return { businessKey: position, formerKey };
+  }
+
+  #payloadOf(message: ConsumedMessage): Pick<Entry<unknown>, 'fingerprint' | 'note'> {
+    const rules = rulesOf(message);
+    const readers = this.#readersFor(rules);
+    const fingerprint = readers.fingerprint(message);
+    if (!readers.comparesValues) return { fingerprint, note: traitsOf(message, undefined) };
+    return { fingerprint, note: withJsonDigest(traitsOf(message, rules.typeHeader), message, fingerprint!) };
   }
 
   /** A moved message's original position, if it can be trusted. */
@@ -111,10 +137,12 @@ export class MessageReader {
     return first?.topic === original ? first : positionBeforeReturn(message, { ...own, topicId: at?.topicId });
   }
 
-  #takePayload({ value, decodedValue }: ConsumedMessage): Entry<unknown> | undefined {
+  #takePayload(message: ConsumedMessage): Entry<unknown> | undefined {
+    const { key, value, decodedValue } = message;
     const known = this.#payloads.get(value as object);
     if (known === undefined) return undefined;
     this.#payloads.delete(value as object);
+    if (known.read.message.key !== key || rulesOf(known.read.message) !== rulesOf(message)) return undefined;
     return known.isUndecoded || known.read.message.decodedValue === decodedValue ? known.read : undefined;
   }
 
@@ -128,6 +156,10 @@ export class MessageReader {
       `${namespace}: a message was passed without its topic, so its key cannot be distinguished from the same key in another topic. Pass { topic, partition } with the message, or set scope: 'namespace' if keys are unique across topics`,
     );
   }
+}
+
+function isPosition(source: MessageSource): source is LogPosition {
+  return source.topic !== null && source.partition !== null && source.offset !== null;
 }
 
 export function readSource(message: ConsumedMessage, at: TopicPartition | undefined): MessageSource | Failed {

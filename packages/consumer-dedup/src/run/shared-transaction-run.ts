@@ -1,5 +1,6 @@
 import { maxBatchMessages } from '../call-checks.ts';
 import { isSamePayload, joinNotes } from '../key/fingerprint.ts';
+import { traitsDiffer } from '../key/record-traits.ts';
 import { DedupError, StoreUnavailableError } from '../model/errors.ts';
 import { withExpectedOffset } from '../model/expected-offset.ts';
 import type { Handler, SharedCall, SharedTransaction, TransactionContext } from '../model/handler.ts';
@@ -88,7 +89,10 @@ export class SharedTransactionRun<M extends ConsumedMessage> {
     const groupOf = new Map(groups.flatMap((group) => [group, ...group.repeats].map(({ index }) => [index, group])));
     const conflict = this.#entries.findIndex((entry) => {
       const group = groupOf.get(entry.index)!;
-      return !isSamePayload(entry, keys.found.get(group)?.record ?? group);
+      const first = keys.found.get(group)?.record ?? group;
+      return (
+        !isSamePayload(entry, first) || (entry.sharedKeys?.areConflicts && traitsDiffer('key', entry.note, first.note))
+      );
     });
     const count = conflict < 0 ? this.#entries.length : conflict;
     let last: Promise<unknown> = Promise.resolve();

@@ -23,7 +23,7 @@ const classicMember = 'consumer/src/group/classic-member.ts';
 
 const trustsAnyCommit: Patch = {
   file: 'consumer/src/partition/start-offsets.ts',
-  find: 'if (cluster !== undefined) await dropOfDeletedTopics(found, cluster);',
+  find: 'if (cluster !== undefined) await dropOfOtherTopics(found, cluster);',
   replace: '',
 };
 

@@ -31,7 +31,9 @@ export const brokenPaths: readonly BrokenPath[] = [
   {
     name: 'the key is derived from where the message was read, which a retry topic changes',
     finding: /^repeated payout/,
-    patches: [{ file: handlerCall, find: "group.key.toString('base64')", replace: 'positionOf(group.message)' }],
+    patches: [
+      { file: handlerCall, find: "derivationKeyOf(group).toString('base64')", replace: 'positionOf(group.message)' },
+    ],
   },
   {
     name: 'the client stores no offsets by default',
