@@ -13,6 +13,7 @@ it('the provider’s ledger and the database agree, or the difference is reporte
   const { pool, connect } = await newDatabase();
   await pool.query('CREATE TABLE booked (id text, calls text[])');
   const events = fc.sample(cases, { seed, numRuns: 150 }).map((each, index) => new GeneratedEvent(String(index), each));
+  await pool.query(events.map(({ id }) => `CREATE TABLE audit_${id} ()`).join(';'));
   const shop = await start({ postgres: pool });
   await shop.sendonce.publish(events.map(({ id }) => ({ ...order(id), idempotencyKey: id })));
   const handled = new Set();
@@ -34,7 +35,7 @@ it('the provider’s ledger and the database agree, or the difference is reporte
       concurrency: events.length,
       onFailure: () => ({ outcome: 'retry', afterMs: 1 }),
       dedup: { hooks: { onOutcome: ({ status, key }) => status === 'processed' && handled.add(String(key)) } },
-      handle: ({ value }, context) => events[value.id].handle(context),
+      handle: ({ value }, context) => events[value.id].handle(context, own),
     });
     const running = () => events.filter(({ id, awaitsCrash }) => !handled.has(id) && !awaitsCrash);
     await vi.waitUntil(() => running().length === 0, { timeout: 60_000, interval: 20 }).catch(() => {});
@@ -78,6 +79,10 @@ it('the provider’s ledger and the database agree, or the difference is reporte
     expect(unreported.sort(), what).toEqual(rows[0].toSorted());
     expect(warned.sort(), what).toEqual(generated.isTame ? [] : reported.sort());
     if (generated.isTame) expect(reported, what).toEqual([]);
+    const escapes = logs.some(
+      ({ code, message }) => code === 'SENDONCE_ESCAPED_WRITE' && message.includes(`audit_${id},`),
+    );
+    expect(escapes, what).toBe(generated.audit === 'escaping');
     differences += ledger.size - rows[0].length;
   }
   expect(differences, 'some handlers leave a difference to report').toBeGreaterThan(0);

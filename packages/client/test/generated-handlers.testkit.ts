@@ -1,6 +1,7 @@
 /** Random handlers, and the provider and interruptions that they meet. */
 import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
+import { currentContext, joined, outside } from '../src/index.ts';
 
 const kindOf = (kind, fields = {}) => fc.record({ kind: fc.constant(kind), ...fields });
 
@@ -28,6 +29,10 @@ function caseOf(isTame) {
   }));
   return fc.record({
     isTame: fc.constant(isTame),
+    /** How it reaches the database. */
+    way: fc.constantFrom('client', 'joined', 'joined transaction'),
+    /** A further write, which is not in its transaction. */
+    audit: fc.constantFrom(null, 'outside', ...wild('escaping')),
     block,
     /** One for each of the first runs: at that point of it, or else at its end. */
     interruptions: fc.array(
@@ -74,7 +79,10 @@ export class GeneratedEvent {
     this.awaitsCrash = false;
   }
 
-  async handle({ call, client, publish }) {
+  async handle(context, pool) {
+    const { way, audit } = this.generated;
+    const { call, publish } = way === 'client' ? context : currentContext();
+    const client = way === 'client' ? context.client : way === 'joined' ? joined(pool) : await joined(pool).connect();
     const run = this.#runs++;
     const { how, at } = this.generated.interruptions[run] ?? {};
     const crashes = this.#crashes;
@@ -133,8 +141,13 @@ export class GeneratedEvent {
         await steps[step.kind](`${path}/${index}`, step);
       }
     };
+    if (way === 'joined transaction') await client.query('BEGIN');
     await block('', this.generated.block).catch((error) => error === earlyReturn || Promise.reject(error));
     await client.query('INSERT INTO booked VALUES ($1, $2)', [this.id, results]);
+    if (way === 'joined transaction') await client.query('COMMIT');
+    const auditSql = `INSERT INTO audit_${this.id} DEFAULT VALUES`;
+    if (audit !== null)
+      await (audit === 'outside' ? outside(() => joined(pool).query(auditSql)) : pool.query(auditSql));
     await point();
     await publish({ topic: 'invoices', key: this.id, value: results });
     await point({ isLast: true });

@@ -131,6 +131,8 @@ export class CallHistory {
     for (const { entry, failure } of rethrown) {
       if (failure.step < (doubtful?.failure.step ?? 0)) continue;
       for (const later of entry.failures) later.isKept &&= later.step < failure.step;
+      // The next run need not reach what followed it, such as a compensation.
+      for (const later of entries) if (later.startStep > failure.step) later.startStep = 0;
     }
     return rethrown.map(({ entry: { name, startedAtMs }, failure }) => ({ name, startedAtMs, error: failure.error }));
   }

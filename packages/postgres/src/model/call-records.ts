@@ -1,6 +1,7 @@
 /** What is stored of an external call besides its result. Steps number the starts and ends of an event's calls. */
 export interface CallState {
   readonly startedAtMs: number;
+  /** 0 if a later run need not reach the call. */
   readonly startStep: number;
   /** When the handler got the result, if it has made another call since. */
   readonly endStep?: number | undefined;
