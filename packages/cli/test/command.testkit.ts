@@ -10,14 +10,18 @@ import { run } from '../src/index.ts';
 
 export const logger = { info: () => {}, warn: () => {} };
 
-export async function sendonce(args: string | string[], environment: Record<string, string> = {}) {
+export async function sendonce(
+  args: string | string[],
+  environment: Record<string, string> = {},
+  interrupt = new AbortController().signal,
+) {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   const texts = Promise.all([text(stdout), text(stderr)]);
   const code = await run(typeof args === 'string' ? args.split(' ') : args, {
     environment,
     stdout,
     stderr,
-    interrupt: new AbortController().signal,
+    interrupt,
   });
   for (const stream of [stdout, stderr]) stream.end();
   const [out, err] = await texts;

@@ -16,12 +16,13 @@ async function start(...args: string[]) {
   });
   const address = await kafka.listen();
   onTestFinished(() => address.close());
-  await using producer = await createProducer({ transport: kafka.transport(), logger });
+  const producer = await createProducer({ transport: kafka.transport(), logger });
+  onTestFinished(() => producer.close());
   const origin = { 'parked-topic': 'orders', 'parked-partition': '0', 'parked-group': 'billing' };
-  const send = (index: number) =>
+  const send = (index: number, more = {}) =>
     producer.send({
       ...{ topic: '-a.dlq', partition: index % 2, key: `order-${index}`, value: 'private' },
-      headers: { ...origin, 'parked-offset': `${index}` },
+      headers: { ...origin, 'parked-offset': `${index}`, ...more },
     });
   await Promise.all(Array.from({ length: deadLetters }, (_, index) => send(index)));
   const environment = { KAFKA_BROKERS: address.brokers.join() };
@@ -42,7 +43,7 @@ async function start(...args: string[]) {
   const json = async (path: string, method?: string) =>
     JSON.parse((await ask(path, method)).body.trim().split('\n').at(-1)!);
   const left = async (): Promise<number> => (await json('api/status')).deadLetters[0].count;
-  return { ui, url, kafka, address, environment, ask, json, left };
+  return { ui, url, kafka, address, environment, ask, json, left, send };
 }
 
 test('every request needs the token, a loopback Host and the page’s own Origin', async () => {
@@ -120,4 +121,26 @@ test('a change affects only the dead letters that it names', async () => {
   expect(await left()).toBe(deadLetters - 1);
   await json(`${discard}&all`, 'POST');
   expect(await left()).toBe(0);
+});
+
+test('a change of all that match a code and a group takes only those that its preview counted', async () => {
+  const { json, left, send } = await start('--allow-changes');
+  const wanted = { 'parked-group': 'mail', 'parked-error-code': 'NA' };
+  await Promise.all([
+    send(30, wanted),
+    send(32, wanted),
+    send(34, { 'parked-group': 'mail' }),
+    send(36, { 'parked-error-code': 'NA' }),
+  ]);
+  const query = 'topic=-a.dlq&all&code=NA&group=mail';
+  const listed = async () => (await json(`api/dead-letters?${query}`)).messages;
+  expect(await listed()).toMatchObject([{ key: 'order-30' }, { key: 'order-32' }]);
+  expect((await json(`api/dead-letters/replay/preview?${query}`)).notes).toEqual([
+    expect.stringMatching(/^The replay goes to orders, for group mail.*if it was renamed/),
+  ]);
+  const { count, before } = await json(`api/dead-letters/discard/preview?${query}`);
+  await Promise.all([send(40, wanted), send(41, wanted)]);
+  const { message } = await json(`api/dead-letters/discard?${query}&before=${before}`, 'POST');
+  expect([count, message, await left()]).toEqual([2, 'Discarded 2 dead letters.', deadLetters + 4]);
+  expect(await listed()).toMatchObject([{ key: 'order-40' }, { key: 'order-41' }]);
 });

@@ -9,6 +9,7 @@ import { text } from 'node:stream/consumers';
 import { createProducer, type ProducerRecord } from '@sendonce/producer-core';
 import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test } from 'vitest';
+import { createConsumer } from '../src/index.ts';
 import { run } from '../src/program/run.ts';
 
 const logger = { info: () => {}, warn: () => {} };
@@ -151,7 +152,7 @@ test('a dry run writes nothing; a replay returns the selected messages once, and
     linesOf((await command(`list --json ${args}`, environment)).out).map(({ value }) => value);
   const summary = '1 of 3 messages; 1 do not match the filters, and 1 name no original topic that exists.\n';
   const dry = await command('replay dlq --error account --dry-run --json', environment);
-  expect([dry.code, linesOf(dry.out).length, dry.err]).toEqual([3, 1, `Would replay ${summary}`]);
+  expect([dry.code, linesOf(dry.out).length, ...dry.err.split(/(?<=\n)/)]).toEqual([3, 1, expect.stringContaining('goes to payments, for group ledger'), `Would replay ${summary}`]);
   expect([await valuesIn('payments'), await valuesIn('dlq --all')]).toEqual([[], ['v0', 'v1', 'v2']]);
   expect(await command('replay dlq --error account', environment)).toEqual({
     code: 3,
@@ -259,6 +260,8 @@ test.for([
   ['replay dlq --force', '--force is not an option of replay'],
   ['discard dlq', 'confirm with --force'],
   ['list dlq --origin a:b', '--origin must be'],
+  ['list dlq --before=', '--before must be'],
+  ['discard dlq --force --to a', '--to is not an option of discard'],
   ['list dlq --header a', '--header must be'],
   ['list dlq --timeout 1s', '--timeout'],
   ['list dlq', 'Set --brokers or KAFKA_BROKERS'],
@@ -296,4 +299,38 @@ test('Ctrl-C ends the program with exit code 130', async () => {
   await once(server, 'connection');
   program.kill('SIGINT');
   expect(await ended).toEqual([130, 'Interrupted.\n']);
+});
+
+test.for(['SIGHUP', 'SIGQUIT', 'SIGTERM', 'SIGUSR2'] as const)('%s aborts the open transaction', async (signal) => {
+  const { cluster, environment } = await start([letter(0)]);
+  const held = cluster.faults.holdReplies({ topic: 'payments' });
+  const { program, ended } = startProgram('replay dlq', environment);
+  await expect.poll(() => held.count, { timeout: 60_000 }).toBe(1);
+  const payments = cluster.partition('payments', 0);
+  expect(payments.lastStableOffset).toBe(0);
+  program.kill(signal);
+  held.release();
+  expect((await ended)[0]).toBe(130);
+  expect(payments.lastStableOffset).toBe(payments.logEndOffset);
+});
+
+test('a replay first names the other groups that read its topic', async () => {
+  const { cluster, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
+  for (const groupId of ['ledger', 'mail']) {
+    await using _consumer = await createConsumer({ transport: cluster.transport(), groupId, topics: ['payments'], handle() {}, logger });
+    await cluster.untilConsumed(groupId);
+  }
+  expect((await command('replay dlq', environment)).err).toMatch(/^The replay goes to payments, for group ledger\. Also read by: mail\./);
+});
+
+test('a replay that another one takes over advises no second replay group', async () => {
+  const { cluster, environment } = await start([letter(0)]);
+  const held = cluster.faults.holdReplies({ topic: 'payments' });
+  const first = command('replay dlq', environment);
+  await expect.poll(() => held.count, { timeout: 60_000 }).toBe(1);
+  expect(await command('replay dlq', environment)).toMatchObject({ code: 0 });
+  held.release();
+  const { code, err } = await first;
+  expect([code, err]).toEqual([1, expect.stringContaining('run this one again unchanged')]);
+  expect(err).not.toMatch(/its own/);
 });

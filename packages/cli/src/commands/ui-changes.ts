@@ -5,11 +5,13 @@ import { exitCodes } from '../model/session.ts';
 import { counted } from '../model/text.ts';
 import type { SourceFlags, Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
-import type { Change, Changes, DeadLetterSelector } from '../ui/routes.ts';
+import type { Change, Changes, DeadLetterSelector, Preview } from '../ui/routes.ts';
 import { discardRows, retryRows } from './outbox.ts';
 
 /** After a crashed replay, the next one waits for that member's session to expire. */
 const leastReplayTimeoutSeconds = 30;
+/** An exit code of `dead-letters`. */
+const someWithoutOrigin = 3;
 
 /** Makes the page's changes by running `outbox` and `dead-letters`, so that both ways have the same checks. */
 export class ChangesByCommand implements Changes, AsyncDisposable {
@@ -18,7 +20,7 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
   readonly #kafkaFlags: ConnectionFlags;
   readonly #interrupt: AbortSignal;
   /** By topic. A second run would fence the first. */
-  readonly #runs = new Map<string, Promise<number>>();
+  readonly #runs = new Map<string, Promise<void>>();
 
   constructor(sources: Sources, flags: SourceFlags, kafkaFlags: ConnectionFlags, interrupt: AbortSignal) {
     this.#sources = sources;
@@ -39,38 +41,70 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     return { message: lines.join(' ') };
   }
 
+  async preview(action: 'replay' | 'discard', selector: DeadLetterSelector, signal: AbortSignal): Promise<Preview> {
+    const ends = new Map<number, number>();
+    const notes: string[] = [];
+    let count = 0;
+    const onLetter = (line: string): void => {
+      const { partition, offset } = JSON.parse(line);
+      ends.set(partition, Number(offset) + 1);
+      count++;
+    };
+    await this.#run(action, { ...selector, 'dry-run': true }, signal, onLetter, (line) => notes.push(line));
+    const summary = notes.pop();
+    if (count === 0) throw new Refusal(409, `No dead letter matches. It may be resolved already. ${summary}`);
+    return { count, before: Array.from(ends, (end) => end.join(':')).join(), notes };
+  }
+
   async deadLetters(
     action: 'replay' | 'discard',
-    { topic, origin, group }: DeadLetterSelector,
+    selector: DeadLetterSelector,
     onProgress: (step: string) => void,
   ): Promise<Change> {
+    const { topic } = selector;
     if (this.#runs.has(topic)) throw new Refusal(409, 'A replay or discard of this topic is still running.');
-    const { environment, timeoutMs } = this.#sources.session;
-    const timeout = Math.max(leastReplayTimeoutSeconds, timeoutMs / 1_000);
-    const force = action === 'discard' && origin === undefined;
-    const options = Object.entries({ ...this.#kafkaFlags, origin, group, timeout, force, json: true }).flatMap(
-      ([name, value]) =>
-        value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
-    );
-    let [counts, error] = ['', ''];
-    const stdout = onEachLine((line) => {
+    let counts = '';
+    const onCounts = (line: string): void => {
       counts = line;
-    });
-    const stderr = onEachLine((line) => {
-      if (/^error: /i.test(line)) error = line.slice('error: '.length);
-      else onProgress(line.replace(/\.$/, ''));
-    });
-    const surroundings = { environment, stdout, stderr, interrupt: this.#interrupt };
-    const run = runDeadLetters([...options, '--', action, topic], surroundings);
+    };
+    const warnings: string[] = [];
+    const onReport = (line: string): void => {
+      if (line.includes('cleanup.policy=compact')) warnings.push(line);
+      onProgress(line.replace(/\.$/, ''));
+    };
+    const run = this.#run(action, selector, this.#interrupt, onCounts, onReport);
     this.#runs.set(topic, run);
-    const exitCode = await run.finally(() => this.#runs.delete(topic));
-    if (counts === '') throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error || 'It was interrupted.');
+    await run.finally(() => this.#runs.delete(topic));
     const { returned, discarded, withoutOrigin } = JSON.parse(counts);
     const message = `${action === 'replay' ? 'Replayed' : 'Discarded'} ${counted(returned ?? discarded, 'dead letter')}.`;
     if (withoutOrigin > 0)
       throw new Refusal(409, `${message} Left ${withoutOrigin} without an original topic that exists.`);
     if ((returned ?? discarded) === 0) throw new Refusal(409, 'No dead letter matches. It may be resolved already.');
-    return { message };
+    return { message: [message, ...warnings].join(' ') };
+  }
+
+  async #run(
+    action: 'replay' | 'discard',
+    { topic, ...flags }: DeadLetterSelector & { readonly 'dry-run'?: true },
+    interrupt: AbortSignal,
+    onResult: (line: string) => void,
+    onReport: (line: string) => void,
+  ): Promise<void> {
+    const { environment, timeoutMs } = this.#sources.session;
+    const timeout = Math.max(leastReplayTimeoutSeconds, timeoutMs / 1_000);
+    const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard', json: true };
+    const options = Object.entries(all).flatMap(([name, value]) =>
+      value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
+    );
+    let error = 'It was interrupted.';
+    const stderr = onEachLine((line) => {
+      if (/^error: /i.test(line)) error = line.slice('error: '.length);
+      else onReport(line);
+    });
+    const surroundings = { environment, stdout: onEachLine(onResult), stderr, interrupt };
+    const exitCode = await runDeadLetters([...options, '--', action, topic], surroundings);
+    if (exitCode !== exitCodes.done && exitCode !== someWithoutOrigin)
+      throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error);
   }
 
   /** An interrupted run aborts its transaction, which would otherwise hold up the topic's consumers. */

@@ -1,8 +1,8 @@
 import type { JsonBytes } from '@sendonce/consumer/program';
 import { createContext, type VNode } from 'preact';
-import { useContext, useLayoutEffect, useRef, useState } from 'preact/hooks';
-import { reasonOf } from '../model/text.ts';
-import type { Change } from '../ui/routes.ts';
+import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { counted, reasonOf } from '../model/text.ts';
+import type { Change, Preview } from '../ui/routes.ts';
 import { request } from './requests.ts';
 import { visible } from './text.tsx';
 
@@ -81,16 +81,22 @@ export function RowButtons({ database, id, recordKey }: FailedRow): VNode {
 
 interface DeadLetters {
   readonly topic: string;
-  /** Without it, all of the topic. */
+  readonly filters?: Readonly<Record<string, string>>;
+  /** Without it, all that match the filters. */
   readonly one?: { readonly origin: string; readonly group: string | null; readonly recordKey: JsonBytes };
 }
 
-export function DeadLetterButtons({ topic, one }: DeadLetters): VNode {
+export function DeadLetterButtons({ topic, filters = {}, one }: DeadLetters): VNode {
+  const matching = Object.entries(filters)
+    .map(([name, value]) => `${name} ${visible(value)}`)
+    .join(' and ');
   const selected = {
-    subject: one ? `the dead letter from ${visible(one.origin)}` : `all dead letters in ${topic}`,
+    subject: one
+      ? `the dead letter from ${visible(one.origin)}`
+      : `all dead letters in ${topic}${matching && ` with ${matching}`}`,
     recordKey: one?.recordKey,
     target: 'dead-letters',
-    query: one ? { topic, origin: one.origin, ...(one.group && { group: one.group }) } : { topic, all: '' },
+    query: one ? { topic, origin: one.origin, ...(one.group && { group: one.group }) } : { topic, ...filters, all: '' },
   } as const;
   const each = one ? 'It' : 'Each, also on other pages,';
   return (
@@ -100,7 +106,7 @@ export function DeadLetterButtons({ topic, one }: DeadLetters): VNode {
         {
           ...selected,
           verb: 'Replay',
-          consequence: `${each} is written to its original topic again. Deploy the fix first, or it fails again.`,
+          consequence: `${each} is sent again, for the group in which it failed. Deploy the fix first, or it fails again.`,
         },
         {
           ...selected,
@@ -120,9 +126,46 @@ interface ConfirmationProps {
 
 type Step = { readonly state: 'asking' | 'running' | 'done' | 'failed'; readonly text: string };
 
+/** `null` until it is known, and without a path. A string is an error. */
+function usePreview(path: string | null): Preview | string | null {
+  const [last, setLast] = useState<{ readonly path: string; readonly result: Preview | string } | null>(null);
+  useEffect(() => {
+    if (path === null) return;
+    const stop = new AbortController();
+    void request<Preview>(path, { signal: stop.signal }, () => {})
+      .catch((error: unknown) => `${reasonOf(error)}.`)
+      .then((result) => stop.signal.aborted || setLast({ path, result }));
+    return () => stop.abort();
+  }, [path]);
+  return last?.path === path ? last.result : null;
+}
+
+function Previewed({ preview }: { readonly preview: Preview | string | null }): VNode {
+  if (preview === null) return <p class="muted">Counting…</p>;
+  if (typeof preview === 'string') return <p class="notice bad">{visible(preview, 2_000)}</p>;
+  return (
+    <>
+      <p>
+        <strong>{counted(preview.count, 'dead letter')}.</strong> Any that arrive from now on stay.
+      </p>
+      {preview.notes.map((note) => (
+        <p key={note} class="muted">
+          {visible(note, 2_000)}
+        </p>
+      ))}
+    </>
+  );
+}
+
 /** Asks, makes the change, and shows its result. */
 export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps): VNode {
-  const { verb, subject, recordKey, consequence, target, query } = proposal;
+  const { verb, subject, recordKey, consequence, target } = proposal;
+  const [to, setTo] = useState('');
+  const route = `${target}/${verb.toLowerCase()}`;
+  const query = { ...proposal.query, ...(to && { to }) };
+  const hasPreview = target === 'dead-letters';
+  const preview = usePreview(hasPreview ? `${route}/preview?${new URLSearchParams(query)}` : null);
+  const before = typeof preview === 'string' ? undefined : preview?.before;
   const dialog = useRef<HTMLDialogElement>(null);
   const close = useRef<HTMLButtonElement>(null);
   const [{ state, text }, setStep] = useState<Step>({ state: 'asking', text: consequence });
@@ -132,7 +175,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
   const confirm = async (): Promise<void> => {
     const onProgress = (step: string): void => setStep({ state: 'running', text: `${step}…` });
     onProgress('Starting');
-    const path = `${target}/${verb.toLowerCase()}?${new URLSearchParams(query)}`;
+    const path = `${route}?${new URLSearchParams({ ...query, ...(before && { before }) })}`;
     await request<Change>(path, { method: 'POST' }, onProgress).then(
       ({ message }) => setStep({ state: 'done', text: message }),
       (error: unknown) => setStep({ state: 'failed', text: `${reasonOf(error)}.` }),
@@ -155,12 +198,28 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
       <p role="status" class={{ asking: '', running: '', done: 'notice good', failed: 'notice bad' }[state]}>
         {visible(text, 2_000)}
       </p>
+      {state === 'asking' && verb === 'Replay' && (
+        <label>
+          To a retry topic{' '}
+          <input type="text" placeholder="optional" onChange={(event) => setTo(event.currentTarget.value.trim())} />
+        </label>
+      )}
+      {state === 'asking' && hasPreview && (
+        <div aria-live="polite">
+          <Previewed preview={preview} />
+        </div>
+      )}
       <div class="buttons">
         <button ref={close} type="button" aria-disabled={state === 'running'} onClick={() => dialog.current!.close()}>
           {state === 'asking' ? 'Cancel' : 'Close'}
         </button>
         {state === 'asking' && (
-          <button type="button" class={verb === 'Discard' ? 'danger' : 'primary'} onClick={confirm}>
+          <button
+            type="button"
+            class={verb === 'Discard' ? 'danger' : 'primary'}
+            disabled={hasPreview && !before}
+            onClick={confirm}
+          >
             {verb}
           </button>
         )}

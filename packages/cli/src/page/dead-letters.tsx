@@ -18,11 +18,14 @@ interface DeadLettersProps {
 
 export function DeadLetters({ topics, chosen, revision, onChoose }: DeadLettersProps): VNode | null {
   const [showsValues, setShowsValues] = useState(false);
+  const [typed, setTyped] = useState({ code: '', group: '' });
+  const filters = Object.fromEntries(Object.entries(typed).filter(([, value]) => value !== ''));
   const filled = topics.filter(({ count }) => count !== 0);
   const topic = (filled.find((each) => each.topic === chosen) ?? filled[0])?.topic;
   // Otherwise the list would switch when an earlier topic gets a dead letter.
   useEffect(() => onChoose(topic ?? null), [topic]);
   if (topic === undefined) return null;
+  const samples = filled.find((each) => each.topic === topic)!.messages;
   return (
     <section aria-labelledby="dead-letters">
       <div class="heading">
@@ -36,22 +39,48 @@ export function DeadLetters({ topics, chosen, revision, onChoose }: DeadLettersP
             </option>
           ))}
         </select>
+        {(['code', 'group'] as const).map((name) => (
+          <span key={name}>
+            <input
+              type="text"
+              size={14}
+              aria-label={`Filter by ${name}`}
+              placeholder={`Any ${name}`}
+              list={`known-${name}`}
+              value={typed[name]}
+              onInput={(event) => setTyped({ ...typed, [name]: event.currentTarget.value })}
+            />
+            <datalist id={`known-${name}`}>
+              {[...new Set(samples.flatMap((each) => each[name] ?? []))].map((value) => (
+                <option key={value} value={value} />
+              ))}
+            </datalist>
+          </span>
+        ))}
         <label>
           <input type="checkbox" checked={showsValues} onChange={() => setShowsValues(!showsValues)} /> Show values
         </label>
-        <DeadLetterButtons topic={topic} />
+        <DeadLetterButtons topic={topic} filters={filters} />
       </div>
-      <Pages key={topic} topic={topic} showsValues={showsValues} revision={revision} />
+      <Pages
+        key={JSON.stringify([topic, filters])}
+        topic={topic}
+        filters={filters}
+        showsValues={showsValues}
+        revision={revision}
+      />
     </section>
   );
 }
 
 function Pages({
   topic,
+  filters,
   showsValues,
   revision,
 }: {
   readonly topic: string;
+  readonly filters: Readonly<Record<string, string>>;
   readonly showsValues: boolean;
   readonly revision: number;
 }): VNode {
@@ -59,6 +88,7 @@ function Pages({
   const { partition = 0, offset = 0 } = cursors.at(-1) ?? {};
   const query = new URLSearchParams({
     topic,
+    ...filters,
     partition: `${partition}`,
     offset: `${offset}`,
     ...(showsValues && { values: '' }),
@@ -72,6 +102,7 @@ function Pages({
       {report.value && (
         <Table heads={['Key', 'Event', 'Reason', 'Failed', 'Actions']} rows={report.value.messages.map(rowOf)} />
       )}
+      {report.value?.messages.length === 0 && <p class="muted">No dead letter matches.</p>}
       {(next || cursors.length > 0) && (
         <nav class="buttons pages" aria-label="Pages of dead letters">
           <button type="button" aria-disabled={cursors.length === 0} onClick={() => setCursors(cursors.slice(0, -1))}>

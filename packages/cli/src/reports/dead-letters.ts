@@ -1,9 +1,9 @@
-import { type DeadLetter, deadLetterOf, type JsonBytes } from '@sendonce/consumer/program';
+import { type DeadLetter, deadLetterOf, filterOf, type JsonBytes, type Resolutions } from '@sendonce/consumer/program';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
-import { boundsOf, commitsOf, type LogBounds, type Offsets, offsetsAt, timestamps } from '../kafka/offsets.ts';
+import type { LogBounds, Offsets } from '../kafka/offsets.ts';
 import { type LedRange, pagesOf } from '../kafka/records.ts';
-import { replayGroupOf } from '../kafka/survey.ts';
+import { resolutionsOf } from '../kafka/resolutions.ts';
 import { type PartitionLayout, partitionsOf } from '../model/facts.ts';
 import type { Sources } from './sources.ts';
 
@@ -18,6 +18,8 @@ export interface Cursor {
 export interface DeadLetterOptions {
   readonly limit: number;
   readonly from?: Cursor | undefined;
+  readonly code?: string | undefined;
+  readonly group?: string | undefined;
   readonly showsValues?: boolean | undefined;
 }
 
@@ -39,8 +41,12 @@ export async function deadLettersOf(
     throw new SendonceError(`Topic ${topic} does not exist, or this user may not describe it.`, {
       code: 'TOPIC_UNKNOWN',
     });
-  const { offsets } = await commitsOf(cluster, replayGroupOf(topic));
-  return readDeadLetters(cluster, rangesAfter(offsets, layout, await boundsOf(cluster, layout)), options);
+  const resolutions = await resolutionsOf(cluster, topic);
+  return readDeadLetters(cluster, openRangesOf(resolutions, layout), resolutions, options);
+}
+
+export function openRangesOf({ openRanges }: Resolutions, layout: readonly PartitionLayout[]): LedRange[] {
+  return openRanges.flatMap((range) => (layout[range.partition] ? { ...layout[range.partition]!, ...range } : []));
 }
 
 /** What a group has not committed, in the partitions that have a leader. */
@@ -56,19 +62,15 @@ export function rangesAfter(commits: Offsets, layout: readonly PartitionLayout[]
 export async function readDeadLetters(
   cluster: Cluster,
   ranges: readonly LedRange[],
-  { limit, from = { partition: 0, offset: 0 }, showsValues }: DeadLetterOptions,
+  resolutions: Resolutions,
+  { limit, code, group, from = { partition: 0, offset: 0 }, showsValues }: DeadLetterOptions,
 ): Promise<DeadLetterPage> {
   const messages: ListedDeadLetter[] = [];
-  const pending = ranges.filter((range) => range.partition >= from.partition && range.from < range.to);
-  const stable = await offsetsAt(cluster, pending, timestamps.latest, true);
-  for (const range of pending) {
-    const rest = {
-      ...range,
-      from: Math.max(range.from, range.partition === from.partition ? from.offset : 0),
-      to: Math.min(range.to, Number(stable.get(nameOf(range)) ?? range.to)),
-    };
-    for await (const page of pagesOf(cluster, rest, { maxBytes: 65_536 }))
-      for (const message of page.messages) {
+  const isWanted = filterOf({ code, group });
+  for (const range of ranges.filter(({ partition }) => partition >= from.partition)) {
+    const rest = { ...range, from: Math.max(range.from, range.partition === from.partition ? from.offset : 0) };
+    for await (const page of pagesOf(cluster, rest, { maxBytes: 262_144 }))
+      for (const message of page.messages.filter((each) => isWanted(each) && resolutions.of(each) === null)) {
         if (messages.length === limit)
           return { messages, next: { partition: message.partition, offset: Number(message.offset) } };
         const { value, headers, ...entry } = deadLetterOf(message);

@@ -1,16 +1,17 @@
 /** The parts of the path, as `status` reports them. A figure is `null` if it is unknown, and an age 0 if nothing waits. */
+import type { Resolutions } from '@sendonce/consumer/program';
 import type { OutboxState } from '../databases/outbox.ts';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { countMessages } from '../kafka/counts.ts';
 import type { Group } from '../kafka/groups.ts';
 import { ageOf, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
-import type { Offsets } from '../kafka/offsets.ts';
-import { concurrentReads, firstMessageOf, type LedRange } from '../kafka/records.ts';
+import { concurrentReads, type LedRange } from '../kafka/records.ts';
+import { resolutionsOf } from '../kafka/resolutions.ts';
 import type { Survey, SurveyedTopic } from '../kafka/survey.ts';
 import type { TopicRole } from '../kafka/topic-roles.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { CallRow, RecordedCall } from '../model/sightings.ts';
-import { type ListedDeadLetter, rangesAfter, readDeadLetters } from './dead-letters.ts';
+import { type ListedDeadLetter, openRangesOf, rangesAfter, readDeadLetters } from './dead-letters.ts';
 import {
   type BlockedPartition,
   blockedIn,
@@ -91,16 +92,17 @@ function lagOf({ committed, start, end, ageMs }: PartitionOffsets): Lag {
   return { lag, isExact: committed !== null || lag === 0, ageMs };
 }
 
-async function countAfter(
+async function countIn(
   cluster: Cluster,
-  commits: Offsets,
+  ranges: readonly LedRange[],
   { partitions, topicId }: SurveyedTopic,
-  survey: Survey,
+  resolutions?: Resolutions,
 ): Promise<{ readonly count: number | null; readonly isExact: boolean }> {
-  const ranges = rangesAfter(commits, partitions, survey);
   if (ranges.length < partitions.length) return { count: null, isExact: false };
   if (offsetsIn(ranges) > maxCounted) return { count: offsetsIn(ranges), isExact: false };
-  const counts = await mapConcurrently(ranges, concurrentReads, (range) => countMessages(cluster, range, topicId));
+  const counts = await mapConcurrently(ranges, concurrentReads, (range) =>
+    countMessages(cluster, range, topicId, resolutions),
+  );
   return { count: sumOf(counts), isExact: true };
 }
 
@@ -114,7 +116,10 @@ export async function groupStatusOf(cluster: Cluster, group: Group, survey: Surv
     const { name, role } = topic;
     const lag = totalOf(offsets.map(lagOf));
     if (role !== 'retry') return { topic: name, role, ...lag };
-    const counted = await gaps.read(`topic ${name}`, countAfter(cluster, group.commits, topic, survey));
+    const counted = await gaps.read(
+      `topic ${name}`,
+      countIn(cluster, rangesAfter(group.commits, topic.partitions, survey), topic),
+    );
     return { topic: name, role, ...lag, lag: counted?.count ?? null, isExact: counted?.isExact ?? false };
   });
   for (const each of own.flatMap(({ partitions }) => partitions))
@@ -134,16 +139,20 @@ export async function groupStatusOf(cluster: Cluster, group: Group, survey: Surv
 export async function deadLetterStatusOf(
   cluster: Cluster,
   topic: SurveyedTopic,
-  survey: Survey,
   gaps: Gaps,
 ): Promise<DeadLetterStatus> {
   const read = async (): Promise<Omit<DeadLetterStatus, 'topic'>> => {
-    const counted = await countAfter(cluster, topic.resolved, topic, survey);
+    const resolutions = await resolutionsOf(cluster, topic.name);
+    const ranges = openRangesOf(resolutions, topic.partitions);
+    const counted = await countIn(cluster, ranges, topic, resolutions);
     if (counted.count === 0) return { ...counted, oldestAgeMs: 0, messages: [] };
-    const ranges = rangesAfter(topic.resolved, topic.partitions, survey);
-    const firsts = await mapConcurrently(ranges, concurrentReads, (range) => firstMessageOf(cluster, range));
-    const { messages } = await readDeadLetters(cluster, ranges, { limit: deadLettersShown });
-    return { ...counted, oldestAgeMs: oldestOf(firsts.map((first) => (first ? ageOf(first.timestamp) : 0))), messages };
+    const firsts = await mapConcurrently(ranges, concurrentReads, (range) =>
+      readDeadLetters(cluster, [range], resolutions, { limit: deadLettersShown }),
+    );
+    const messages = firsts.flatMap((page) => page.messages);
+    const oldestAgeMs = oldestOf(messages.map(({ time }) => (time === null ? null : ageOf(Date.parse(time)))));
+    if (messages.length === 0) return { count: 0, isExact: true, oldestAgeMs: 0, messages };
+    return { ...counted, oldestAgeMs, messages: messages.slice(0, deadLettersShown) };
   };
   const unread = { count: null, isExact: false, oldestAgeMs: null, messages: [] };
   return { topic: topic.name, ...((await gaps.read(`topic ${topic.name}`, read())) ?? unread) };

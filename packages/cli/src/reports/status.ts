@@ -87,7 +87,7 @@ async function readKafka(
   const deadLetters = await mapConcurrently(
     topics.filter(({ role }) => role === 'dead-letters'),
     concurrentReads,
-    (topic) => deadLetterStatusOf(cluster, topic, survey, gaps),
+    (topic) => deadLetterStatusOf(cluster, topic, gaps),
   );
   return { cluster: survey.cluster, topics: topics.map((topic) => topicStatusOf(topic, survey)), groups, deadLetters };
 }

@@ -17,15 +17,29 @@ export interface Change {
   readonly message: string;
 }
 
-/** Dead letters of a topic; without `origin`, all of them. */
+/** Dead letters of a topic; without a filter, all of them. */
 export interface DeadLetterSelector {
   readonly topic: string;
   readonly origin: string | undefined;
   readonly group: string | undefined;
+  readonly code: string | undefined;
+  /** From a {@link Preview}. */
+  readonly before: string | undefined;
+  readonly to: string | undefined;
+}
+
+/** What a change of dead letters would do. */
+export interface Preview {
+  readonly count: number;
+  /** Leaves out the dead letters that arrive later. */
+  readonly before: string;
+  /** Who would see a replay. */
+  readonly notes: readonly string[];
 }
 
 export interface Changes {
   row(action: 'retry' | 'discard', database: string, id: string): Promise<Change>;
+  preview(action: 'replay' | 'discard', selector: DeadLetterSelector, signal: AbortSignal): Promise<Preview>;
   deadLetters(
     action: 'replay' | 'discard',
     selector: DeadLetterSelector,
@@ -81,12 +95,14 @@ export function routesOf(
       wholeNumber(0, { min: 0, max: Number.MAX_SAFE_INTEGER })(query.get(name) ?? undefined, name);
     return deadLettersOf(sources, required(query, 'topic'), {
       limit: deadLettersPerPage,
+      code: query.get('code') ?? undefined,
+      group: query.get('group') ?? undefined,
       from: { partition: count('partition'), offset: count('offset') },
       showsValues: query.has('values'),
     });
   };
 
-  const change = (make: (allowed: Changes) => Promise<Change>): Promise<Change> => {
+  const change = <T>(make: (allowed: Changes) => Promise<T>): Promise<T> => {
     if (changes === null) throw new Refusal(403, 'The page is read-only. Start "sendonce ui" with --allow-changes.');
     // A read that began earlier would not show it.
     return make(changes).finally(() => {
@@ -101,6 +117,10 @@ export function routesOf(
     (action: 'replay' | 'discard') =>
     ({ query, onProgress }: RouteRequest): Promise<Change> =>
       change((allowed) => allowed.deadLetters(action, selectorOf(query), onProgress));
+  const preview =
+    (action: 'replay' | 'discard') =>
+    ({ query, signal }: RouteRequest): Promise<Preview> =>
+      change((allowed) => allowed.preview(action, selectorOf(query), signal));
 
   return new Map(
     Object.entries({
@@ -108,6 +128,8 @@ export function routesOf(
       'GET api/status': status,
       'GET api/find': find,
       'GET api/dead-letters': deadLetters,
+      'GET api/dead-letters/replay/preview': preview('replay'),
+      'GET api/dead-letters/discard/preview': preview('discard'),
       'POST api/outbox/retry': changeRow('retry'),
       'POST api/outbox/discard': changeRow('discard'),
       'POST api/dead-letters/replay': changeDeadLetters('replay'),
@@ -125,5 +147,6 @@ function required(query: URLSearchParams, name: string): string {
 /** A lost parameter must not select a whole topic. */
 function selectorOf(query: URLSearchParams): DeadLetterSelector {
   const origin = query.has('all') && !query.has('origin') ? undefined : required(query, 'origin');
-  return { topic: required(query, 'topic'), origin, group: query.get('group') ?? undefined };
+  const [group, code, before, to] = ['group', 'code', 'before', 'to'].map((name) => query.get(name) ?? undefined);
+  return { topic: required(query, 'topic'), origin, group, code, before, to };
 }

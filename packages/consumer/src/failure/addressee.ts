@@ -3,32 +3,30 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { type Headers, returnedTimes } from './own-headers.ts';
 
 // Other clients and earlier releases copy headers that they do not know: to new events, to retry topics, and to the replay of another
-// group's dead letter. Skipping those would lose them, so a digest ties the header to one replay of one value to one topic.
+// group's dead letter. Skipping those would lose them, so a digest ties the header to one replay of one record to one topic.
 
 /** `DIGEST:GROUP` */
 export const replayFor = 'sendonce-replay-for';
 
-function prefixOf(topic: string, times: string, value: Buffer | null): string {
-  const digest = createHash('sha256')
-    .update(`${topic} ${times} `)
-    .update(value ?? '');
+type Content = Pick<ConsumerMessage, 'topic' | 'key' | 'value'>;
+
+function prefixOf({ topic, key, value }: Content, times: string): string {
+  const digest = createHash('sha256');
+  for (const part of [`${topic} ${times} ${key?.length ?? -1} `, key, value]) digest.update(part ?? '');
   return `${digest.digest('hex').slice(0, 8)}:`;
 }
 
-export function addressedTo(group: string | null, topic: string, times: string, value: Buffer | null): Headers {
-  return group === null ? [] : [[replayFor, prefixOf(topic, times, value) + group]];
+export function addressedTo(group: string | null, record: Content, times: string): Headers {
+  return group === null ? [] : [[replayFor, prefixOf(record, times) + group]];
 }
 
 /** The only group that is to handle a replayed record; `null` for a record that is for every group. */
-export function addresseeOf({
-  topic,
-  value,
-  headers,
-}: Pick<ConsumerMessage, 'topic' | 'value' | 'headers'>): string | null {
+export function addresseeOf(record: Content & Pick<ConsumerMessage, 'headers'>): string | null {
+  const { topic, headers } = record;
   const text = headers.get(replayFor)?.toString();
   // The application may have sent a dead letter back itself, with all its headers.
   if (text === undefined || headers.get('parked-topic')?.toString() === topic) return null;
-  const prefix = prefixOf(topic, String(headers.get(returnedTimes)), value);
+  const prefix = prefixOf(record, String(headers.get(returnedTimes)));
   return text.startsWith(prefix) ? text.slice(prefix.length) : null;
 }
 

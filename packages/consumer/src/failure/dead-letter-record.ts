@@ -7,6 +7,7 @@ import type { MovedRecord } from '../model/moved-record.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
+import { addressedTo, replayFor } from './addressee.ts';
 import { positionsAfter, positionsAgain, positionsBack, positionsKept } from './earlier-positions.ts';
 import {
   type Headers,
@@ -60,12 +61,11 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
     topic: from.topic,
     partition: String(from.partition),
     offset: String(from.offset),
-    group: isDelayed ? groupId : undefined,
+    group: groupId,
   };
   const full: Provenance = {
     ...least,
     timestamp: String(from.timestamp),
-    group: groupId,
     attempts: String(attempt),
     error: joinedReasons(reasons, errorTextMax),
     'error-code': typeof code === 'string' ? code.slice(0, errorTextMax) : undefined,
@@ -86,12 +86,16 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
     recordWith([], { ...least, error: joinedReasons(reasons, 100), 'error-code': full['error-code'] }),
     recordWith([], { ...least, error: joinedReasons([rootReason], 30) }),
     recordWith([], least),
+    // Its replay is then for every group.
+    ...(isDelayed ? [] : [recordWith([], { ...least, group: undefined })]),
   ];
 }
 
+const outlastsMove = ([name]: Headers[number]): boolean => name !== positionsHeader && name !== replayFor;
+
 /** Leaves out the headers that this move replaces. */
 function headersToKeep(message: ConsumerMessage, isFromRetryTopic: boolean, isToRetryTopic: boolean): Headers {
-  let kept: Headers = message.headers.filter(([name]) => name !== positionsHeader);
+  let kept: Headers = message.headers.filter(outlastsMove);
   if (isFromRetryTopic || hasProvenance(message, retryPrefix)) kept = withoutProvenance(kept, retryPrefix);
   if (!isToRetryTopic && hasProvenance(message, deadLetterPrefix)) kept = withoutProvenance(kept, deadLetterPrefix);
   const has = (name: string): boolean => message.headers.get(name) !== undefined;
@@ -129,22 +133,60 @@ function numberIn({ headers }: ConsumerMessage<unknown>, name: string): number |
   return /^-?\d{1,15}$/.test(text) ? Number(text) : null;
 }
 
-/** The record to replay: the original message, plus its replay count and earlier position. */
-export function recordBack(message: ConsumerMessage, origin: TopicPartition, target: TopicMetadata): MovedRecord {
-  const { key, value, headers } = message;
-  const deadLetteredFrom = positionIn(message, deadLetterPrefix, () => target.topicId);
-  const positions = positionsBack(message, origin.topic, deadLetteredFrom);
-  const times = headers.get(notReturned) === undefined ? numberIn(message, returnedTimes) : null;
-  const kept = withoutProvenance(headers, deadLetterPrefix).filter(([name]) => name !== positionsHeader);
-  const own = withoutLast(kept, times === null ? notReturned : returnedTimes);
-  return {
+/** The group that has yet to handle a dead letter; `null` if that is unknown. */
+export function failedGroupOf({ headers }: ConsumerMessage): string | null {
+  // The group that wrote this one had found it in its retry topic.
+  if (headers.get(`${deadLetterPrefix}error-code`)?.toString() === 'OTHER_GROUP') return null;
+  return headers.get(`${deadLetterPrefix}group`)?.toString() || null;
+}
+
+/** Where a dead letter is replayed to, and for whom. */
+export interface ReplayRoute {
+  readonly origin: TopicPartition;
+  readonly originTopicId: string | undefined;
+  readonly target: TopicMetadata;
+  /** `null` for every group. */
+  readonly group: string | null;
+}
+
+/**
+ * The record to replay: the original message, plus its replay count, earlier position and group. It gets a new timestamp, or retention
+ * could remove it unread. Outside its own topic it has the headers of a retry topic, by which it keeps its deduplication key.
+ */
+export function recordBack(
+  message: ConsumerMessage,
+  { origin, originTopicId, target, group }: ReplayRoute,
+): MovedRecord {
+  const { key, value } = message;
+  const { topic, partitions } = target;
+  const deadLetteredFrom = positionIn(message, deadLetterPrefix, () => originTopicId);
+  const before = message.headers.get(notReturned) === undefined ? numberIn(message, returnedTimes) : null;
+  const times = String((before ?? 0) + 1);
+  const kept = withoutProvenance(message.headers, deadLetterPrefix).filter(outlastsMove);
+  const headers: Headers = [
+    ...withoutLast(kept, before === null ? notReturned : returnedTimes),
+    ...positionsBack(message, origin.topic, deadLetteredFrom),
+    [returnedTimes, times],
+    ...addressedTo(group, { topic, key, value }, times),
+  ];
+  // A recreated topic may have fewer partitions.
+  if (topic === origin.topic)
+    return {
+      topic,
+      partition: origin.partition < partitions.length ? origin.partition : undefined,
+      key,
+      value,
+      headers,
+    };
+  const provenance = {
     topic: origin.topic,
-    // A recreated topic may have fewer partitions.
-    partition: origin.partition < target.partitions.length ? origin.partition : undefined,
-    key,
-    value,
-    headers: [...own, ...positions, [returnedTimes, String((times ?? 0) + 1)]],
+    partition: String(origin.partition),
+    offset: deadLetteredFrom?.offset.toString(),
+    timestamp: numberIn(message, `${deadLetterPrefix}timestamp`)?.toString(),
+    group: group ?? undefined,
   };
+  const partition = key === null && partitions.length > 0 ? origin.partition % partitions.length : undefined;
+  return { topic, partition, key, value, headers: withProvenance(headers, retryPrefix, provenance) };
 }
 
 /** A copy of the message for the end of its own partition. */

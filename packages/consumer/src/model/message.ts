@@ -24,6 +24,13 @@ export class MessageHeaders extends Array<readonly [name: string, value: Buffer 
   }
 }
 
+/** Faster than `MessageHeaders.from`. */
+export function headersOf(pairs: readonly (readonly [string, Buffer | null])[]): MessageHeaders {
+  const headers = new MessageHeaders();
+  for (const pair of pairs) headers.push(pair);
+  return headers;
+}
+
 /** A consumed record, the same for every transport (rule H6). `JSON.stringify` accepts it, and writes the offset as a string. */
 export interface ConsumerMessage<Value = Buffer | null> {
   /** Where it was read, which may be a retry topic. To tell kinds of messages apart, use `sourceTopic`. */

@@ -1,5 +1,5 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { longestTimerMs, oneOf, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { longestTimerMs, oneOf, optional, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import type { Command } from 'commander';
 import type { ConsumerMessage } from '../model/message.ts';
@@ -10,14 +10,16 @@ import { kafkaFlagsOf, withKafkaOptions } from './parser.ts';
 /** The options that only some actions take. */
 const optionsOf = {
   list: ['all'],
-  replay: ['dry-run', 'compression'],
+  replay: ['dry-run', 'compression', 'to', 'for-group'],
   discard: ['dry-run', 'compression', 'force'],
 };
 
 /** The parsed command line. */
 export interface Arguments {
-  readonly command: keyof typeof optionsOf;
+  readonly action: keyof typeof optionsOf;
   readonly topic: string;
+  readonly to: string | undefined;
+  readonly forGroup: string | undefined;
   readonly isDryRun: boolean;
   readonly isJson: boolean;
   readonly isAll: boolean;
@@ -42,15 +44,20 @@ export function declareArguments(command: Command, name: string): () => Argument
       `
 Actions; messages that a filter leaves out stay in the topic:
   ${name} list TOPIC      Show the messages that are neither replayed nor discarded.
-  ${name} replay TOPIC    Send them to their original topics, exactly once.
+  ${name} replay TOPIC    Send them back to the groups in which they failed, exactly once.
   ${name} discard TOPIC   Give them up, so that they no longer count.`,
     )
     .option('--json', 'one JSON object per line, with values and headers')
-    .option('--all', 'list: include resolved messages, and the copies that a filtered run left')
+    .option('--all', 'list: include resolved messages')
     .option('--dry-run', 'replay, discard: show the selected messages, and write nothing')
+    .option('--to <topic>', 'replay: to a retry topic of the group; default: the original topic')
+    .option('--for-group <id>', 'replay: for this group, as after a rename; default: the one that failed')
     .option('--force', 'discard: every message, without a filter')
     .option('--compression <name>', 'gzip, snappy, lz4 or zstd, for messages that only fit compressed')
-    .option('--replay-group <id>', 'the consumer group and transactional ID; default: TOPIC.return')
+    .option(
+      '--replay-group <id>',
+      'the consumer group and transactional ID, the same for every run; default: TOPIC.return',
+    )
     .option('--timeout <seconds>', 'fail after this long without progress; default: 30');
   withKafkaOptions(withFilterOptions(command)).addHelpText(
     'after',
@@ -68,7 +75,7 @@ interface GivenOption {
 }
 
 /** Refuses what would make a run change other messages than were meant. */
-function checkOptions(command: Command, action: Arguments['command'], given: readonly GivenOption[]): void {
+function checkOptions(command: Command, action: Arguments['action'], given: readonly GivenOption[]): void {
   for (const [index, { name, value }] of given.entries()) {
     const refuse = (problem: string): never => {
       throw new ConfigError(`--${name} ${problem}.`, [name]);
@@ -94,8 +101,10 @@ function readArguments(command: Command, given: readonly GivenOption[]): Argumen
       'force',
     ]);
   return {
-    command: action,
+    action,
     topic,
+    to: optional(text)(flags.to, '--to'),
+    forGroup: optional(text)(flags.forGroup, '--for-group'),
     isDryRun: flags.dryRun ?? false,
     isJson: flags.json ?? false,
     isAll: flags.all ?? false,

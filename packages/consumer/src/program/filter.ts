@@ -11,11 +11,12 @@ export function withFilterOptions(command: Command): Command {
     .option('--origin <topic[:partition[:offset]]>', 'the original record')
     .option('--group <id>', 'the consumer group in which it failed')
     .option('--key <text>', 'the record’s key')
+    .option('--before <partition:offset,...>', 'in these partitions of the dead-letter topic, before these offsets')
     .option('--header <name=value>', 'may be repeated', (pair, earlier: readonly string[] = []) => [...earlier, pair])
     .optionsGroup('Options:');
 }
 
-const textFilters = ['error', 'code', 'origin', 'group', 'key'] as const;
+const textFilters = ['error', 'code', 'origin', 'group', 'key', 'before'] as const;
 
 type Filters = { readonly [Name in (typeof textFilters)[number]]?: string | undefined } & {
   readonly header?: readonly string[] | undefined;
@@ -36,6 +37,7 @@ export function filterOf({
   origin,
   group,
   key,
+  before,
   header = [],
 }: Filters): (message: ConsumerMessage) => boolean {
   // As from an unset shell variable. Taken literally, it could replay everything.
@@ -51,7 +53,11 @@ export function filterOf({
     if (at < 1) throw new ConfigError('--header must be NAME=VALUE.', ['header']);
     return { name: pair.slice(0, at), value: Buffer.from(pair.slice(at + 1)) };
   });
+  if (before !== undefined && !/^\d+:\d+(,\d+:\d+)*$/.test(before))
+    throw new ConfigError('--before must be PARTITION:OFFSET, or several with commas.', ['before']);
+  const ends = before && new Map(before.split(',').map((each) => each.split(':').map(Number) as [number, number]));
   return (message) =>
+    (!ends || message.offset < (ends.get(message.partition) ?? 0)) &&
     fields.every(([field, wanted]) => wanted === undefined || deadLetterHeader(message, field) === wanted) &&
     (error === undefined || (deadLetterHeader(message, 'error') ?? '').toLowerCase().includes(error.toLowerCase())) &&
     (key === undefined || message.key?.equals(Buffer.from(key)) === true) &&

@@ -24,6 +24,7 @@ export {
   moveOf,
   timeOf,
 } from './entries.ts';
+export { filterOf } from './filter.ts';
 export { alignedRows, jsonLine } from './format.ts';
 export { kafkaFlagsOf, printable, runProgram, withKafkaOptions } from './parser.ts';
 export { runAsProcess } from './process.ts';

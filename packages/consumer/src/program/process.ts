@@ -1,12 +1,17 @@
 import type { Surroundings } from './surroundings.ts';
 
+/** The others that end a process by default, and that neither Node.js nor a profiler uses. */
+const endingSignals = 'SIGQUIT SIGUSR2 SIGALRM SIGVTALRM SIGXCPU SIGPWR SIGIO SIGABRT SIGBREAK'.split(' ');
+
 /** Runs a program with this process's arguments, streams and signals, and ends the process with its exit code. */
 export async function runAsProcess(
   program: (argv: readonly string[], surroundings: Surroundings) => Promise<number>,
 ): Promise<void> {
   const interrupt = new AbortController();
   // Once: a second signal ends the process at once.
-  for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => interrupt.abort());
+  for (const signal of ['SIGINT', 'SIGTERM', ...endingSignals]) process.once(signal, () => interrupt.abort());
+  // A closing terminal sends it twice: through the shell and through the kernel.
+  process.on('SIGHUP', () => interrupt.abort());
   const { argv, env: environment, stdout, stderr } = process;
   const exitCode = await program(argv.slice(2), { environment, stdout, stderr, interrupt: interrupt.signal });
   // Requests to a broker that does not respond would keep the process alive.

@@ -81,7 +81,7 @@ async function execute(
     onProgress: () => void timer.refresh(),
     signal,
   };
-  const working = (args.command === 'list' || args.isDryRun ? list : resolve)(args, session);
+  const working = (args.action === 'list' || args.isDryRun ? list : resolve)(args, session);
   const stopped = once(signal, 'abort').then(async () => {
     await within(
       cleanUpMs,

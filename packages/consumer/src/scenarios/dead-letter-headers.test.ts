@@ -2,7 +2,7 @@ import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
 import { type ConsumerMessage, type Redactor, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
-import { readAll, returnFrom } from '../testkit/dead-letters.testkit.ts';
+import { forbidNewTopics, readAll, returnFrom } from '../testkit/dead-letters.testkit.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const topics = { payments: {}, retry: {}, dlq: {} };
@@ -143,6 +143,7 @@ test("the sender's headers survive a retry topic, dead-lettering and replays, wh
   expect(pairsOf(seen[4]!).slice(own.length)).toEqual([
     ['sendonce-positions', expect.any(String)],
     ['returned-times', '2'],
+    ['sendonce-replay-for', expect.stringMatching(/:ledger$/)],
   ]);
 });
 
@@ -172,7 +173,7 @@ test.for([
         runtime,
         transactionalId: 't',
       });
-      await using _consumer = await group.consume({
+      await using consumer = await group.consume({
         transactions: mode === 'with' ? transactions : undefined,
         handle: () => Promise.reject(new Error('y'.repeat(900), { cause: new RangeError('no account') })),
         onFailure: retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'dlq', delays }),
@@ -184,9 +185,14 @@ test.for([
         ['parked-topic', 'payments'],
         ['parked-partition', '0'],
         ['parked-offset', '0'],
+        ['parked-group', 'ledger'],
         ['parked-error', 'no account'],
       ]);
-      expect(await returnFrom(group, 'dlq', () => false)).toMatchObject({ left: 1 });
+      // It is copied, without room for another header.
+      forbidNewTopics(group);
+      await group.send(['small'], 0, { topic: 'dlq', headers: letter!.headers });
+      await consumer.close();
+      expect(await returnFrom(group, 'dlq', ({ value }) => String(value) === 'small')).toMatchObject({ left: 1 });
       expect(await returnFrom(group, 'dlq')).toMatchObject({ returned: 1 });
     });
   },

@@ -62,11 +62,11 @@ test.each([
       await returnFrom(group, 'failed');
       await untilDeadLettered(3);
       await fail(['failed'], ['failed.retry'], 'lost');
-      await untilDeadLettered(7);
+      await untilDeadLettered(6);
       await returnFrom(group, 'lost');
-      await untilDeadLettered(11);
+      await untilDeadLettered(9);
       await fail(['lost'], [], 'refunds');
-      await untilDeadLettered(19);
+      await untilDeadLettered(15);
     });
     expect(new Set(seen.map(({ topic }) => topic))).toEqual(new Set(names.filter((name) => name !== 'refunds')));
     expect(new Set(seen.map(({ key }) => key))).toEqual(new Set([seen[0]!.key]));
@@ -85,7 +85,7 @@ test('a message that a group without a deduplicator dead-letters is a duplicate 
     await other.close();
     group.cluster.deleteTopic('payments');
     group.cluster.createTopic('payments', {});
-    await returnFrom(group, 'failed');
+    await returnFrom(group, 'failed', undefined, { forGroup: 'ledger' });
     await group.until(() => group.eventsOf('message-duplicate').length === 1);
   });
   expect(handled).toEqual(['old']);

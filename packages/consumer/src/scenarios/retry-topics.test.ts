@@ -14,6 +14,7 @@ import {
   UnprocessableError,
 } from '../index.ts';
 import { breakableStore } from '../testkit/breakable-store.testkit.ts';
+import { recordsIn } from '../testkit/dead-letters.testkit.ts';
 import { KillableProcess } from '../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -98,10 +99,15 @@ test('H3: a message is retried from each retry topic when it is due, then dead-l
     await consumer.close();
     await replayDeadLetters({ transport: group.cluster.transport(), producer, topic: deadLetterTopic, runtime });
     await producer.close();
-    expect((await readAll(group, 'payments')).map(headersOf)).toEqual([
+    expect((await recordsIn(group)).map(headersOf)).toEqual([
       { trace: '1' },
       {},
-      { trace: '1', 'sendonce-positions': expect.stringMatching(/^payments:0:0:/), 'returned-times': '1' },
+      {
+        trace: '1',
+        'sendonce-positions': expect.stringMatching(/^payments:0:0:/),
+        'returned-times': '1',
+        'sendonce-replay-for': expect.stringMatching(/:ledger$/),
+      },
     ]);
   });
   expect(tries).toEqual(['payments bad 1', 'payments good 1', 'payments.retry-10s bad 2', 'payments.retry-2min bad 3']);

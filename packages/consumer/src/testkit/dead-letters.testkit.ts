@@ -1,5 +1,7 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import { type ConsumerMessage, messagesOf, type ReplayDeadLettersOptions, replayDeadLetters } from '../index.ts';
+import { TopicReader } from '../tools/topic-reader.ts';
 import type { SimulatedGroup } from './simulated-group.testkit.ts';
 
 /** The committed messages of a topic that no earlier call has returned. */
@@ -10,12 +12,40 @@ export async function readAll({ cluster, runtime }: SimulatedGroup, topic: strin
   return messages;
 }
 
+/** The committed records of a topic by partition, including replays for any group. */
+export async function recordsIn({ cluster, runtime }: SimulatedGroup, topic = 'payments'): Promise<ConsumerMessage[]> {
+  const transport = cluster.transport();
+  await transport.connect();
+  const reader = new TopicReader({ transport, runtime }, topic);
+  const records: ConsumerMessage[] = [];
+  for await (const page of reader.pages(await reader.ranges())) records.push(...page);
+  await transport.close();
+  return records;
+}
+
+/** Replays then keep their progress as earlier releases do. */
+export function forbidNewTopics({ cluster }: SimulatedGroup): { cancel(): void } {
+  return cluster.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, {
+    api: 'createTopics',
+    times: 1_000,
+  });
+}
+
 /** Runs `replayDeadLetters` on a dead-letter topic of the group's cluster. */
 export async function returnFrom(
   { cluster, runtime }: SimulatedGroup,
   topic: string,
   select?: ReplayDeadLettersOptions['select'],
+  more: Partial<ReplayDeadLettersOptions> = {},
 ) {
   await using producer = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'return' });
-  return await replayDeadLetters({ transport: cluster.transport(), producer, topic, runtime, select });
+  return await replayDeadLetters({
+    transport: cluster.transport(),
+    producer,
+    topic,
+    runtime,
+    select,
+    logger: () => {},
+    ...more,
+  });
 }

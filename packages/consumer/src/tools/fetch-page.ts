@@ -10,7 +10,7 @@ import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { sendFetch } from '../fetch/fetch-request.ts';
 import { withoutSession } from '../fetch/fetch-session.ts';
 import { splitBatches } from '../fetch/split-batches.ts';
-import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
+import { type ConsumerMessage, headersOf } from '../model/message.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 
 /** The offsets of a partition from `from` up to, but not including, `to`. */
@@ -70,7 +70,7 @@ export async function fetchPage(
   const isWanted = (record: DecodedRecord): boolean => keep(record) && record.offset >= from && record.offset < to;
   const messages = batches
     .flatMap(({ bytes, isSkipped }) => (isSkipped ? [] : decodeRecordBatch(bytes, { codecs }).records.filter(isWanted)))
-    .map((record) => ({ topic, partition, ...record, headers: MessageHeaders.from(record.headers) as MessageHeaders }));
+    .map((record) => ({ topic, partition, ...record, headers: headersOf(record.headers) }));
   return { messages, next };
 }
 

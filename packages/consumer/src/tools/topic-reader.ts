@@ -12,12 +12,13 @@ export interface KafkaAccess {
   /** Connected. */
   readonly transport: ProtocolTransport;
   readonly runtime: Runtime;
-  /** Called for each retriable error. Requests are retried until it throws, or `signal` aborts. */
+  /** Called for retriable errors that persist. Requests are retried until it throws, or `signal` aborts. */
   readonly onRetry?: ((error: unknown) => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
-const retryAfterMs = 250;
+const firstPauseMs = 10;
+const longestPauseMs = 250;
 
 /** Reads a topic. It joins no group and commits nothing, so it needs no more than the right to read. */
 export class TopicReader {
@@ -33,14 +34,14 @@ export class TopicReader {
 
   async retried<T>(request: (isRetry: boolean) => Promise<T>): Promise<T> {
     const { signal, onRetry, runtime } = this.#access;
-    for (let isRetry = false; ; isRetry = true) {
+    for (let pauseMs = firstPauseMs; ; pauseMs *= 2) {
       signal?.throwIfAborted();
       try {
-        return await request(isRetry);
+        return await request(pauseMs > firstPauseMs);
       } catch (error) {
         if (!(error instanceof SendonceError && error.retriable)) throw error;
-        onRetry?.(error);
-        await new Condition(runtime).wait(retryAfterMs);
+        if (pauseMs > longestPauseMs) onRetry?.(error);
+        await new Condition(runtime).wait(Math.min(pauseMs, longestPauseMs));
       }
     }
   }

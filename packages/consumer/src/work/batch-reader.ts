@@ -11,7 +11,7 @@ import {
   recordBatchMagic,
 } from '@sendonce/kafka-protocol/record-batch';
 import { originalPositionOf } from '../failure/dead-letter-record.ts';
-import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
+import { type ConsumerMessage, headersOf, MessageHeaders } from '../model/message.ts';
 import { type FetchedBatch, withOwnMemory } from '../partition/fetched-batch.ts';
 import type { Partition } from '../partition/partition.ts';
 
@@ -20,12 +20,6 @@ const codecMask = 0b111;
 
 /** Shared by all messages without headers. */
 const noHeaders = Object.freeze(new MessageHeaders()) as MessageHeaders;
-
-function listOf(pairs: readonly (readonly [string, Buffer | null])[]): MessageHeaders {
-  const headers = new MessageHeaders();
-  for (const pair of pairs) headers.push(pair);
-  return headers;
-}
 
 /** Decodes batches into messages. Codecs are loaded on first use. */
 export class BatchReader {
@@ -84,7 +78,7 @@ export class BatchReader {
       timestamp: logAppendTimeMs ?? baseTimestampMs + fields.timestampDeltaMs,
       key: fields.key,
       value: fields.value,
-      headers: fields.headers === null ? noHeaders : listOf(fields.headers),
+      headers: fields.headers === null ? noHeaders : headersOf(fields.headers),
     });
     const toRetriedMessage = (fields: RecordFields): ConsumerMessage => {
       const message = toMessage(fields);

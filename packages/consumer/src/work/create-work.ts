@@ -58,7 +58,15 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       strategy = new InSharedTransactions({ ...common, options, committer }, pipeline.sharing);
     else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, onInternalError });
     else strategy = new InOrder({ ...common, committer });
-    await new Worker({ partition, reader, strategy, failureHandler, committer, onRoom }).run();
+    await new Worker({
+      groupId: options.groupId,
+      partition,
+      reader,
+      strategy,
+      failureHandler,
+      committer,
+      onRoom,
+    }).run();
   };
   return (partition) => work(partition).catch(onInternalError);
 }

@@ -1,3 +1,4 @@
+import { messagesFor } from '../failure/addressee.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { textOf } from '../observe/error-text.ts';
@@ -43,6 +44,7 @@ function adviceOn(error: unknown): string {
 }
 
 interface Dependencies {
+  readonly groupId: string;
   readonly partition: Partition;
   readonly reader: BatchReader;
   readonly strategy: Handling;
@@ -246,6 +248,7 @@ export class Worker implements PartitionWorker {
       }
     }
     partition.handling.read(nextOffset);
+    messages = messagesFor(this.#deps.groupId, messages);
     // A message cannot be taken back from a handler, so only a copy lets its batch be evicted.
     const copies = budget.isTight ? detached(messages) : null;
     if (copies !== null) partition.buffer.pin(nextOffset, sizeOf(copies));

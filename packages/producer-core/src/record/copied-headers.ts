@@ -23,6 +23,7 @@ const keysOfCalls = new WeakMap<HandledHeaders, ReadonlyMap<string, HandledKey>>
 const positionFields = ['topic', 'partition', 'offset'];
 const provenanceFields = [...positionFields, 'timestamp', 'group', 'attempts', 'error', 'error-code'];
 const notReturned = 'sendonce-not-returned';
+const reserved = [positionsHeader, notReturned, 'sendonce-replay-for'];
 
 /** Marks the bytes of a consumed message's business key, so that they are recognised however and whenever the headers are copied. */
 export function markReceivedKey(headers: HeaderPairs): void {
@@ -55,7 +56,7 @@ function withoutRouting(headers: HeaderPairs): HeaderPairs {
     .filter((prefix) => positionFields.every((field) => has(prefix + field)))
     .flatMap((prefix) => provenanceFields.map((field) => lastOf(prefix + field)));
   if (has(positionsHeader) && !has(notReturned)) ours.push(lastOf('returned-times'));
-  return headers.filter(([name], index) => name !== positionsHeader && name !== notReturned && !ours.includes(index));
+  return headers.filter(([name], index) => !reserved.includes(name) && !ours.includes(index));
 }
 
 /**

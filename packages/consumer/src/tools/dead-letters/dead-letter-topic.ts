@@ -1,5 +1,6 @@
 import { Coordinator } from '../../group/coordinator.ts';
 import type { GroupMetadata } from '../../model/handler.ts';
+import type { ConsumerMessage } from '../../model/message.ts';
 import type { MovedRecord } from '../../model/moved-record.ts';
 import { causesOf, fieldOf, messageOf } from '../../model/thrown.ts';
 import { encodeMetadata } from '../../partition/commit-metadata.ts';
@@ -10,7 +11,7 @@ import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
 import { Resolutions, resolutionsTopicOf } from './resolutions.ts';
 
 /** Ends the metadata of an offset before which dead letters may be open. */
-export const recordedMark = '; sendonce resolutions';
+const recordedMark = '; sendonce resolutions';
 const longestPauseMs = 512;
 
 export const isForbidden = (thrown: unknown): boolean =>
@@ -75,12 +76,18 @@ export class DeadLetterTopic {
     // In this order, no offset is newer than its record, and no record newer than the end offsets.
     const lookup = { coordinator: this.#coordinator, groupId: this.#groupId, cluster };
     const offsets = [
-      ...(await this.letters.retried(() => committedOffsets(lookup, partitions, { isStable: false }))).values(),
+      ...(await this.letters.retried(() => committedOffsets(lookup, partitions, { isStable }))).values(),
     ];
     this.#isMarked = offsets.some(({ metadata }) => metadata?.endsWith(recordedMark));
     this.#hasLog = await this.#readLog(resolutions, isStable);
     resolutions.update(await this.letters.ranges(), new Map(offsets.map((each) => [each.partition, each.offset])));
     return resolutions;
+  }
+
+  /** Yields the dead letters that are neither replayed nor discarded, a fetch at a time. */
+  async *open(resolutions: Resolutions): AsyncGenerator<ConsumerMessage[]> {
+    for await (const page of this.letters.pages(resolutions.openRanges))
+      yield page.filter((letter) => resolutions.of(letter) === null);
   }
 
   /** Whether this record, of an open transaction, directly follows what was read. If not, another run may have resolved the same. */

@@ -1,0 +1,114 @@
+import { Consumer } from '../../consumer.ts';
+import { recordAgain, recordBack } from '../../failure/dead-letter-record.ts';
+import type { GroupMetadata } from '../../model/handler.ts';
+import type { ConsumerMessage } from '../../model/message.ts';
+import type { MovedRecord } from '../../model/moved-record.ts';
+import { nameOf } from '../../model/topic-partition.ts';
+import { resolveOptions } from '../../options.ts';
+import { Condition } from '../../time/condition.ts';
+import type { OffsetRange } from '../fetch-page.ts';
+import { hasReached, runningHealth } from '../reading-to-end.ts';
+import type { Resolutions } from './resolutions.ts';
+import type { Run } from './run.ts';
+import { type Choice, isSelected } from './selector.ts';
+
+const checkEveryMs = 100;
+/** A run that follows a crash waits this long for the crashed member's session to expire. */
+const sessionTimeoutMs = 10_000;
+
+const endsOf = (ranges: readonly OffsetRange[]): Map<string, number> =>
+  new Map(ranges.map((each) => [nameOf(each), each.to]));
+
+/**
+ * For a user who cannot record resolutions. Only the replay group's offsets say what is resolved, so a dead letter that stays is copied
+ * to the end of its partition. Membership of the group keeps other such runs out.
+ */
+export class CopyingPass {
+  readonly #run: Run;
+  readonly #resolutions: Resolutions;
+  /** By partition name. Never raised: later messages have been passed over. */
+  readonly #ends: Map<string, number>;
+  /** A log was truncated or recreated, and may never reach its former end. */
+  #mayEndSooner = false;
+  /** Partitions run concurrently, but the producer has one transaction at a time. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  /** Without ranges it only joins the group, which keeps the offsets from expiring. */
+  constructor(run: Run, resolutions: Resolutions, ranges: readonly OffsetRange[]) {
+    this.#run = run;
+    this.#resolutions = resolutions;
+    this.#ends = endsOf(ranges);
+  }
+
+  async end(): Promise<void> {
+    const run = this.#run;
+    const { transport, topic, groupId, logger, runtime } = run.options;
+    const options = resolveOptions({
+      transport,
+      topics: [topic],
+      groupId,
+      sessionTimeoutMs,
+      logger,
+      runtime,
+      hooks: {
+        onEvent: ({ type }) => {
+          this.#mayEndSooner ||= type === 'topic-recreated' || type === 'log-truncated';
+        },
+      },
+      handleBatch: (messages, context) => {
+        const resolving = this.#last.then(() => this.#resolve(messages, context.group));
+        this.#last = resolving.catch(() => {});
+        return resolving;
+      },
+      // The consumer bisects a failed batch to isolate the failing message.
+      onFailure: ({ message, error, attempt }) => {
+        run.failed(message, error, attempt);
+        return { outcome: 'retry' };
+      },
+    });
+    await run.unlessStopped(this.#lowerEnds());
+    // The consumer's own commits could arrive later and overwrite those of the transactions.
+    const consumer = new Consumer(options, { commits: false });
+    try {
+      while (!hasReached(this.#ends, runningHealth(consumer)))
+        await run.unlessStopped(this.#mayEndSooner ? this.#lowerEnds() : new Condition(runtime).wait(checkEveryMs));
+    } finally {
+      await this.#last;
+      await consumer.close({ timeoutMs: 0 });
+    }
+  }
+
+  async #lowerEnds(): Promise<void> {
+    const { letters } = this.#run.topic;
+    const ranges = await letters.ranges();
+    this.#mayEndSooner = false;
+    const ends = endsOf(letters.cluster.topicIdOf(letters.topic) === this.#resolutions.topicId ? ranges : []);
+    for (const [name, end] of this.#ends) this.#ends.set(name, Math.min(end, ends.get(name) ?? 0));
+  }
+
+  async #resolve(messages: readonly ConsumerMessage[], member: GroupMetadata): Promise<void> {
+    const run = this.#run;
+    if (this.#mayEndSooner) await run.unlessStopped(this.#lowerEnds());
+    const first = messages[0]!;
+    // If the offsets have expired, a resolutions topic that this user may read still has them.
+    const from = this.#resolutions.progress[first.partition]?.committed ?? 0;
+    const to = this.#ends.get(nameOf(first)) ?? 0;
+    const letters = messages.filter((each) => each.offset >= from && each.offset < to && !this.#resolutions.of(each));
+    if (letters.length === 0) return;
+    run.options.signal?.throwIfAborted();
+    const choosing = run.selector.choose(letters);
+    choosing.catch((error) => run.stop(error));
+    const choices = (await run.unlessStopped(choosing)).map((choice) => run.fitted(choice));
+    const group = run.topic.isMarked ? { ...member, offsetMetadata: run.topic.group.offsetMetadata } : member;
+    await run.commit(group, letters, choices, (send) => send(choices.flatMap((each) => this.#recordsOf(each))));
+  }
+
+  #recordsOf(choice: Choice): MovedRecord[] {
+    const { letter, route } = choice;
+    if (isSelected(choice)) return route ? [recordBack(letter, route)] : [];
+    const { topic, partition, key, value, headers } = letter;
+    // One that stays must not block the others.
+    if (this.#run.isTooLarge(letter)) return [{ topic, partition, key, value, headers }];
+    return [recordAgain(letter, this.#resolutions.topicId)];
+  }
+}

@@ -1,0 +1,123 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
+import { failedGroupOf, originOf, type ReplayRoute } from '../../failure/dead-letter-record.ts';
+import { existingTopics } from '../../failure/missing-topics.ts';
+import type { ConsumerMessage } from '../../model/message.ts';
+import { topicsOfGroup } from '../topic-groups.ts';
+import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
+
+/** The result of a replay. */
+export interface ReturnedCounts {
+  /** Messages that were replayed. */
+  readonly returned: number;
+  /** Messages left in the dead-letter topic by `select`. */
+  readonly left: number;
+  /** Messages left because their headers name no origin, or that topic no longer exists. */
+  readonly withoutOrigin: number;
+}
+
+export interface Selection {
+  readonly action: 'list' | 'replay' | 'discard';
+  readonly topic: string;
+  readonly select: (message: ConsumerMessage) => boolean | Promise<boolean>;
+  readonly to?: string | undefined;
+  readonly forGroup?: string | undefined;
+  /** Awaited before the first dead letter of each group and destination is selected. */
+  readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
+}
+
+export interface Choice {
+  readonly letter: ConsumerMessage;
+  readonly count: keyof ReturnedCounts;
+  /** Only for one that is to be replayed. */
+  readonly route?: ReplayRoute;
+}
+
+export const noCounts: ReturnedCounts = { returned: 0, left: 0, withoutOrigin: 0 };
+export const isSelected = ({ count }: Choice): boolean => count === 'returned';
+export const isRetryTopicOf = (group: string | null, topic: string): boolean => topic.startsWith(`${group}.retry-`);
+
+export function countsWith(before: ReturnedCounts, choices: readonly Choice[]): ReturnedCounts {
+  const counts = { ...before };
+  for (const { count } of choices) counts[count]++;
+  return counts;
+}
+
+/** Decides which dead letters a run or a dry run takes, and where they go. */
+export class Selector {
+  readonly #access: KafkaAccess;
+  readonly #selection: Selection;
+  readonly #reader: TopicReader;
+  readonly #routes = new Set<string>();
+  readonly #topics = new Map<string, TopicMetadata | undefined>();
+  #isDeadLetterTopic: boolean | undefined;
+
+  constructor(access: KafkaAccess, selection: Selection) {
+    this.#access = access;
+    this.#selection = selection;
+    this.#reader = new TopicReader(access, selection.topic);
+  }
+
+  /** @throws {ConfigError} if a selected dead letter would be lost in the topic `to`. */
+  async choose(letters: readonly ConsumerMessage[]): Promise<Choice[]> {
+    this.#topics.clear();
+    const choices: Choice[] = [];
+    for (const letter of letters)
+      choices.push((await this.#selection.select(letter)) ? await this.#take(letter) : { letter, count: 'left' });
+    return choices;
+  }
+
+  async #take(letter: ConsumerMessage): Promise<Choice> {
+    const { action, to, forGroup, onRoute } = this.#selection;
+    const origin = originOf(letter);
+    if (action === 'list' || (action === 'discard' && (origin !== null || (await this.#hasDeadLetters()))))
+      return { letter, count: 'returned' };
+    if (origin === null) return { letter, count: 'withoutOrigin' };
+    const target = await this.#metadataOf(to ?? origin.topic);
+    if (target === undefined && to !== undefined) throw new ConfigError(`Topic "${to}" does not exist.`, ['to']);
+    if (target === undefined) return { letter, count: 'withoutOrigin' };
+    const originTopicId = (await this.#metadataOf(origin.topic))?.topicId;
+    const route = { origin, originTopicId, target, group: forGroup ?? failedGroupOf(letter) };
+    const name = JSON.stringify([target.topic, route.group, target.topic === origin.topic]);
+    if (!this.#routes.has(name)) {
+      if (target.topic !== origin.topic) await this.#checkReads(route);
+      await onRoute?.(route);
+      this.#routes.add(name);
+    }
+    return { letter, count: 'returned', route };
+  }
+
+  async #checkReads({ group, target: { topic } }: ReplayRoute): Promise<void> {
+    if (group === null)
+      throw new ConfigError(
+        `A dead letter names no group. Name the reader of "${topic}" with --for-group or forGroup.`,
+        ['to'],
+      );
+    if (isRetryTopicOf(group, topic)) return;
+    if ((await this.#reader.retried(() => topicsOfGroup(this.#access, group))).has(topic)) return;
+    throw new ConfigError(
+      `Group "${group}" has no offsets in "${topic}", so it would miss its dead letters there. Select those of the group that reads it.`,
+      ['to'],
+    );
+  }
+
+  async #metadataOf(topic: string): Promise<TopicMetadata | undefined> {
+    if (!this.#topics.has(topic))
+      this.#topics.set(
+        topic,
+        (await this.#reader.retried(() => existingTopics(this.#access.transport, [topic]))).get(topic),
+      );
+    return this.#topics.get(topic);
+  }
+
+  /** A topic in which no message has an origin was named by mistake. */
+  async #hasDeadLetters(): Promise<boolean> {
+    const search = async (): Promise<boolean> => {
+      for await (const page of this.#reader.pages(await this.#reader.ranges()))
+        if (page.some((message) => originOf(message) !== null)) return true;
+      return false;
+    };
+    this.#isDeadLetterTopic ??= await search();
+    return this.#isDeadLetterTopic;
+  }
+}
