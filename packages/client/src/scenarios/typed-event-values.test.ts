@@ -202,6 +202,12 @@ describe('a long number', () => {
     expect(read(zod(z.union([z.number(), z.string()])), json).ids).toEqual(['1.000000000000000001', 0.1, 1e21]);
   });
 
+  it('leaves the doubles, safe integers and text beside it as they are', () => {
+    const others = [0.8120414029545044, 0.46153846153846156, -0.8999999999999999, 2 ** 53 - 1, `:${digits},`];
+    const json = `{"type":"one","other":1,"ids":[${digits},${JSON.stringify(others).slice(1)}}`;
+    expect(read(zod(z.union([z.number(), z.string()])), json).ids).toEqual([digits, ...others]);
+  });
+
   it('is invalid if the field takes no form of it', () => {
     expect(() => read(zod(z.int()), `{"type":"one","ids":[${digits}],"other":1}`)).toThrow('ids.0: Too small');
   });

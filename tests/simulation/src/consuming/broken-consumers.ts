@@ -274,6 +274,12 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ],
   },
   {
+    name: 'with concurrency a checkpoint passes a lost key',
+    rule: 'H1',
+    ...operations,
+    patches: [{ file: 'consumer-dedup/src/run/concurrent-checkpoints.ts', find: 'missing.has(key)', replace: 'false' }],
+  },
+  {
     name: 'an offset is committed to Kafka before its checkpoint',
     rule: 'H2',
     ...operations,
