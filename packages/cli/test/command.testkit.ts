@@ -13,7 +13,7 @@ export const logger = { info: () => {}, warn: () => {} };
 export async function sendonce(
   args: string | string[],
   environment: Record<string, string> = {},
-  interrupt = new AbortController().signal,
+  interrupt: AbortSignal = new AbortController().signal,
 ) {
   const [stdout, stderr] = [new PassThrough(), new PassThrough()];
   const texts = Promise.all([text(stdout), text(stderr)]);

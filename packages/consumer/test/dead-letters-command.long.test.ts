@@ -152,7 +152,12 @@ test('a dry run writes nothing; a replay returns the selected messages once, and
     linesOf((await command(`list --json ${args}`, environment)).out).map(({ value }) => value);
   const summary = '1 of 3 messages; 1 do not match the filters, and 1 name no original topic that exists.\n';
   const dry = await command('replay dlq --error account --dry-run --json', environment);
-  expect([dry.code, linesOf(dry.out).length, ...dry.err.split(/(?<=\n)/)]).toEqual([3, 1, expect.stringContaining('goes to payments, for group ledger'), `Would replay ${summary}`]);
+  expect([dry.code, linesOf(dry.out).length, ...dry.err.split(/(?<=\n)/)]).toEqual([
+    3,
+    1,
+    expect.stringContaining('goes to payments, for group ledger'),
+    `Would replay ${summary}`,
+  ]);
   expect([await valuesIn('payments'), await valuesIn('dlq --all')]).toEqual([[], ['v0', 'v1', 'v2']]);
   expect(await command('replay dlq --error account', environment)).toEqual({
     code: 3,
@@ -317,10 +322,18 @@ test.for(['SIGHUP', 'SIGQUIT', 'SIGTERM', 'SIGUSR2'] as const)('%s aborts the op
 test('a replay first names the other groups that read its topic', async () => {
   const { cluster, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
   for (const groupId of ['ledger', 'mail']) {
-    await using _consumer = await createConsumer({ transport: cluster.transport(), groupId, topics: ['payments'], handle() {}, logger });
+    await using _consumer = await createConsumer({
+      transport: cluster.transport(),
+      groupId,
+      topics: ['payments'],
+      handle() {},
+      logger,
+    });
     await cluster.untilConsumed(groupId);
   }
-  expect((await command('replay dlq', environment)).err).toMatch(/^The replay goes to payments, for group ledger\. Also read by: mail\./);
+  expect((await command('replay dlq', environment)).err).toMatch(
+    /^The replay goes to payments, for group ledger\. Also read by: mail\./,
+  );
 });
 
 test('a replay that another one takes over advises no second replay group', async () => {

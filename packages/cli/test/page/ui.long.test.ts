@@ -54,6 +54,7 @@ async function expectStates(page: Page, wanted: readonly string[]): Promise<void
 async function confirm(page: Page, button: RegExp, result: string): Promise<void> {
   await page.getByRole('button', { name: button }).press('Enter');
   await page.getByRole('button', { name: 'Cancel' }).waitFor();
+  await page.getByText('Counting…').waitFor({ state: 'detached' });
   await page.keyboard.press('Tab');
   await page.keyboard.press('Enter');
   await expect
@@ -147,7 +148,10 @@ test('a poison message, a failed row and a new event type are found by a hostile
     { topic: 'orders', key: Buffer.from([0xff, 0]), value: 'no JSON' },
   ]);
   await confirm(page, /^Discard row/, 'Discarded 1 row.');
-  await confirm(page, /^Discard the dead letter/, 'Discarded 1 dead letter.');
+  await page.getByLabel('Filter by group').fill('nobody');
+  await page.getByText('No dead letter matches.').waitFor();
+  await page.getByLabel('Filter by group').fill('billing');
+  await confirm(page, /^Discard all .* with group billing/, 'Discarded 1 dead letter.');
   await page.getByText('No problems.').waitFor();
   expect(faults).toEqual([]);
 });
