@@ -24,6 +24,7 @@ export type {
   TransactionContext,
 } from './model/context.ts';
 export type { OutgoingEvent, OutgoingEvents } from './model/event.ts';
+export type { CodecContext } from './model/wire-format.ts';
 export { currentContext } from './publishing/current-context.ts';
 export type { ClientOptions, ClientTelemetry, TransportSource } from './settings/options.ts';
 export { defineTopic } from './typed-topics/define-topic.ts';
@@ -41,6 +42,10 @@ export type {
   MessageOfEntry,
   Subscription,
   Tagged,
+  TaggedUnlessOwn,
+  TopicCodec,
+  TopicDedup,
   TopicDefinition,
   TopicNames,
+  TypeSource,
 } from './typed-topics/types.ts';

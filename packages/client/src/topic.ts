@@ -1,5 +1,6 @@
 /** Topic definitions alone, for a module that services share. It loads no Kafka or database code. */
 
+export type { CodecContext } from './model/wire-format.ts';
 export { defineTopic } from './typed-topics/define-topic.ts';
 export type {
   AnyTopicDefinition,
@@ -12,5 +13,9 @@ export type {
   EventUnion,
   FieldsOf,
   Tagged,
+  TaggedUnlessOwn,
+  TopicCodec,
+  TopicDedup,
   TopicDefinition,
+  TypeSource,
 } from './typed-topics/types.ts';

@@ -2,6 +2,6 @@
 
 export { storedKeysOf } from './key/stored-keys.ts';
 export { type CallSummary, callSummaries } from './model/call-rows.ts';
-export { refusals } from './options.ts';
+export { clientSettings } from './options.ts';
 export { keyTablesSetup } from './postgres/inspection.ts';
 export { callKeyReader } from './run/call-keys.ts';

@@ -2,6 +2,7 @@ import { checkOptions } from './call-checks.ts';
 import type { FingerprintSource } from './key/fingerprint.ts';
 import { idempotencyKeyHeader, type KeySource } from './key/key.ts';
 import { checkOriginalTopics, type KeyScopeOptions } from './key/key-scope.ts';
+import type { TopicRules } from './key/topic-rules.ts';
 import { type DedupHooks, hookNames } from './model/hooks.ts';
 import type { DedupLogEntry, DedupLogger } from './model/logger.ts';
 import type { ConsumedMessage, OriginalTopic } from './model/message.ts';
@@ -112,14 +113,16 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
   readonly logger?: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
 }
 
-/** The key of an internal option, with which the client makes more messages unprocessable. */
-export const refusals: unique symbol = Symbol.for('sendonce.refusals');
+/** The key of an internal option. */
+export const clientSettings: unique symbol = Symbol.for('sendonce.client-settings');
 
-interface Refusals {
-  /** A repeat under another record key. */
-  readonly sharedKeys: boolean;
-  /** A tombstone in which the option `key` finds none. */
-  readonly keylessTombstones: boolean;
+interface ClientSettings {
+  /** The rules that messages will bring, so that a wrong one fails at the start. */
+  readonly topics: readonly TopicRules[];
+  /** Whether a repeat under another record key is a conflict. */
+  readonly refusesSharedKeys: boolean;
+  /** Whether a tombstone is invalid if the option `key` finds none in it. */
+  readonly refusesKeylessTombstones: boolean;
 }
 
 type Options = DeduplicatorOptions<DedupStore>;
@@ -128,7 +131,7 @@ type Combined = 'store' | 'scope' | 'tenant' | 'originalTopics' | 'onInProgress'
 /** The options with their defaults. `onInProgress: 'report'` is a `waitMs` of 0. */
 export type Settings = { readonly [Name in Exclude<keyof Options, Combined>]: NonNullable<Options[Name]> } & {
   readonly scope: KeyScopeOptions;
-  readonly refusals?: Refusals | undefined;
+  readonly client?: ClientSettings | undefined;
   readonly logger: Options['logger'];
 };
 
@@ -201,10 +204,12 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
   if (onInProgress === 'report' && given(options.waitMs) !== undefined) {
     fail('waitMs', "has no effect with onInProgress: 'report'; remove one of them", 'onInProgress');
   }
+  const client = Reflect.get(options, clientSettings) as ClientSettings | undefined;
+  const hasTopicTenants = client?.topics.some((rules) => rules.tenant !== undefined);
   return {
     namespace,
     key: (given(options.key) ?? { header: idempotencyKeyHeader }) as KeySource,
-    scope: { scope, tenant: tenant as KeySource | undefined, originalTopics },
+    scope: { scope, tenant: tenant as KeySource | undefined, originalTopics, hasTopicTenants },
     legacyKeys: flagOrAuto('legacyKeys', options.legacyKeys),
     fingerprint: (lowerCase(options.fingerprint) ?? 'value') as FingerprintSource,
     retentionMs,
@@ -217,7 +222,7 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
     allowSharedNamespace: flag('allowSharedNamespace', options.allowSharedNamespace),
     hooks,
     logger,
-    refusals: Reflect.get(options, refusals) as Refusals | undefined,
+    client,
   };
 }
 

@@ -6,10 +6,13 @@ import { type ConsumerOptions, resolveOptions } from './options.ts';
 import type { Driver } from './partition/driver.ts';
 
 export { matchingTopics } from './cluster/matching-topics.ts';
+export { isOutage } from './decode/outage.ts';
 export { Coordinator } from './group/coordinator.ts';
 export { groupActionFor } from './group/group-errors.ts';
 export type { JoinedGeneration } from './group/group-member.ts';
+export { markAsOutage } from './middleware/delivery.ts';
 export type { HandlerHost, RunHandler } from './model/handler-host.ts';
+export { type RecordFormat, recordFormatIn } from './model/record-format.ts';
 export type { Driver } from './partition/driver.ts';
 export type { FetchedBatch } from './partition/fetched-batch.ts';
 export type { PartitionFeed } from './partition/partition-feed.ts';

@@ -7,7 +7,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { type ConsumerEvent, createConsumer, retryThenDeadLetter } from '../src/index.ts';
 import { type RegistryState, startRegistry } from './schema-registry.testkit.ts';
 
-// The recipe of docs/reference/typed-values.md, with the real registry client.
+// The option decode with the registry client of KafkaJS.
 
 interface Payment {
   id: string;

@@ -33,4 +33,4 @@ export {
 } from './kafka/topics.ts';
 export { pickPorts } from './ports.ts';
 export { providePythonClient } from './python-client.ts';
-export { cacheFolder } from './repository.ts';
+export { cacheFolder, servicesFolder } from './repository.ts';

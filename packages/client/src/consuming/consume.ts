@@ -15,7 +15,7 @@ import {
   type DedupStore,
   StoreUnavailableError,
 } from '@sendonce/consumer-dedup';
-import { refusals } from '@sendonce/consumer-dedup/internal';
+import { clientSettings } from '@sendonce/consumer-dedup/internal';
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
@@ -28,6 +28,7 @@ import type { Log } from '../model/log.ts';
 import type { Findings } from '../publishing/findings.ts';
 import type { Publisher } from '../publishing/publisher.ts';
 import type { Settings } from '../settings/options.ts';
+import { topicRulesOf } from './defined-topics.ts';
 import { handlerRunner } from './handler-runner.ts';
 import type { ConsumeOptions } from './options.ts';
 import { withReruns } from './reruns.ts';
@@ -110,16 +111,20 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
 }
 
 function deduplicatorFor(
-  { groupId, concurrency = 1, dedup = {}, deadLetterTopic }: ConsumeOptions,
+  { groupId, concurrency = 1, dedup = {}, deadLetterTopic, decode }: ConsumeOptions,
   store: DedupStore,
   { settings, log }: ConsumeParts,
 ): Deduplicator<DedupStore, ConsumerMessage> {
   const ownHooks = dedup.onMissingKey === undefined ? positionWarning(groupId, log) : undefined;
   return createDeduplicator({
     ...dedup,
-    // Without a dead-letter topic, a sender that resends under random record keys would block its partition.
     ...{
-      [refusals]: { sharedKeys: deadLetterTopic !== undefined, keylessTombstones: dedup.onMissingKey === undefined },
+      [clientSettings]: {
+        topics: topicRulesOf(decode),
+        // Without a dead-letter topic, a sender that resends under random record keys would block its partition.
+        refusesSharedKeys: deadLetterTopic !== undefined,
+        refusesKeylessTombstones: dedup.onMissingKey === undefined,
+      },
     },
     store,
     namespace: dedup.namespace ?? groupId,
@@ -139,7 +144,7 @@ function positionWarning(groupId: string, log: Log): DedupHooks {
       if (hasWarned || !key?.includes('position:') || !/(^|\/)position:\d+:\d+:/.test(String(key))) return;
       hasWarned = true;
       log(
-        `Group "${groupId}" got a message of topic "${topic}" without a business key, and deduplicates such messages by position. That catches redelivery, but not an event that was sent twice. Have the sender set an idempotency-key header, or make dedup.key find a key in such messages.`,
+        `Group "${groupId}" got a message of topic "${topic}" without a business key, and deduplicates such messages by position. That catches redelivery, but not an event that was sent twice. A tombstone that is sent twice can undo a later event. Have the sender set an idempotency-key header, or make dedup.key find a key in such messages.`,
         { code: 'SENDONCE_POSITION_KEY', groupId, topic: topic ?? undefined },
       );
     },

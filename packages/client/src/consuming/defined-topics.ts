@@ -1,4 +1,5 @@
 import { type DecodeFunction, type Decoder, decodeFunctionOf } from '@sendonce/consumer';
+import { type RecordFormat, recordFormatIn } from '@sendonce/consumer/internal';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { isTopicDefinition } from '../typed-topics/define-topic.ts';
 import type { AnyTopicDefinition } from '../typed-topics/types.ts';
@@ -7,6 +8,13 @@ interface Given {
   readonly topics: unknown;
   readonly decode?: Decoder<unknown> | undefined;
   readonly unknownTypes?: unknown;
+}
+
+const decodersBehind = new WeakMap<object, readonly unknown[]>();
+
+/** The rules of every definition that the `decode` of {@link withDefinedTopics} uses. */
+export function topicRulesOf(decode: object | undefined): RecordFormat['rules'][] {
+  return (decodersBehind.get(decode ?? {}) ?? [decode]).flatMap((each) => recordFormatIn(each)?.rules ?? []);
 }
 
 /**
@@ -32,5 +40,6 @@ export function withDefinedTopics<Options extends Given>(options: Options): Opti
   const decoders = new Map(Array.from(definitions, ([name, each]) => [name, decodeFunctionOf(each)]));
   const ofOthers = decodeFunctionOf(options.decode ?? ((bytes) => bytes));
   const decode: DecodeFunction<unknown> = (bytes, context) => (decoders.get(context.topic) ?? ofOthers)(bytes, context);
+  decodersBehind.set(decode, [...definitions.values(), options.decode]);
   return { ...options, topics: entries.map((each) => (isTopicDefinition(each) ? each.name : each)), decode };
 }

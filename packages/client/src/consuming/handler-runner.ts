@@ -1,4 +1,5 @@
 import type { HandlerHost, RunHandler } from '@sendonce/consumer/internal';
+import { allEnded } from '@sendonce/kafka-protocol/common';
 import { Attempt } from '@sendonce/postgres';
 import { AttemptCalls, type Thrown } from '../calls/attempt-calls.ts';
 import { afterEnd } from '../calls/errors.ts';
@@ -14,9 +15,16 @@ export function handlerRunner(publisher: Publisher, group: GroupCalls, isDedupli
     attempt.headers = () => headers;
     attempt.topic = host.messages[0]?.sourceTopic ?? null;
     const run = (): Promise<unknown> =>
-      publisher.scoped(attempt, context, (own) =>
-        withCalls(group, attempt, host, (call) => handler(given, Object.assign(own, { call }))),
-      );
+      publisher
+        .scoped(attempt, context, (own) =>
+          withCalls(group, attempt, host, async (call) => {
+            const result = await handler(given, Object.assign(own, { call }));
+            // A batch handler's `messages.map(async …)` is part of its attempt.
+            if (Array.isArray(given) && Array.isArray(result)) await allEnded(result);
+            return result;
+          }),
+        )
+        .catch((error: unknown) => Promise.reject(publisher.failureOf(attempt, error)));
     return claimed === null ? attempt.run(run) : run();
   };
 }

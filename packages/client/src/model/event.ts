@@ -2,13 +2,22 @@ import { checkFields, fail, isPlainObject } from '@sendonce/kafka-protocol/optio
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { OutboxRecord } from '@sendonce/outbox';
 import { Attempt } from '@sendonce/postgres';
-import type { RecordBytes, RecordHeaders } from '@sendonce/producer-core';
+import type { ProducerRecord, RecordBytes, RecordHeaders } from '@sendonce/producer-core';
 import type { HandledHeaders } from '@sendonce/producer-core/transport';
-import { checkRecord, withFixedKey, withIdempotencyKey, withoutCopiedHeaders } from '@sendonce/producer-core/transport';
+import {
+  checkRecord,
+  keyPlaceholder,
+  withFixedKey,
+  withIdempotencyKey,
+  withoutCopiedHeaders,
+} from '@sendonce/producer-core/transport';
 import { jsonOf } from './json.ts';
+import { type WireFormat, wireFormatOf } from './wire-format.ts';
 
 /** An event to publish: a Kafka record whose value may also be an object. */
-export interface OutgoingEvent extends Omit<OutboxRecord, 'value'> {
+export interface OutgoingEvent extends Omit<OutboxRecord, 'value' | 'headers'> {
+  /** Those that are `undefined` are left out. */
+  readonly headers?: RecordHeaders | Readonly<Record<string, RecordBytes | readonly RecordBytes[] | undefined>> | undefined;
   /** Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
   readonly value: RecordBytes | object | number | boolean;
   /** The business key by which consumers deduplicate it. Default: derived from the message being handled, or else random. */
@@ -33,14 +42,12 @@ const fields: readonly (keyof OutgoingEvent)[] = [
 export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
   return (Array.isArray(events) ? events : [events]).map((event: OutgoingEvent) => {
     checkFields('An event', event, fields);
-    const { idempotencyKey, value, delayMs, at, ...rest } = event;
+    const { idempotencyKey, value, delayMs, at, headers: own, ...rest } = event;
     const delay = delayMs === undefined && at === undefined ? null : { delayMs, at };
-    const given = { ...rest, value: bytesOf(value), ...(rest.headers && { headers: definedHeaders(rest.headers) }) };
+    const given = { ...rest, value: bytesOf(value), ...(own !== undefined && { headers: definedHeaders(own) }) };
     checkRecord(given);
-    const record = withoutCopiedHeaders(
-      given,
-      Attempt.find(({ headers }) => headers)?.headers as HandledHeaders | undefined,
-    );
+    const handled = Attempt.find(({ headers }) => headers)?.headers as HandledHeaders | undefined;
+    const record = inFormat(withoutCopiedHeaders(given, handled), wireFormatOf(event), handled);
     if (idempotencyKey === undefined) return delay === null ? record : { ...record, ...delay };
     if (typeof idempotencyKey !== 'string' || idempotencyKey.trim() === '')
       fail('idempotencyKey', 'text that is not blank', idempotencyKey);
@@ -50,10 +57,33 @@ export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
   });
 }
 
+/** Writes the type's header, and the key's unless the application has chosen it. One that it copied identifies another event. */
+function inFormat(
+  record: ProducerRecord,
+  format: WireFormat | undefined,
+  handled: HandledHeaders | undefined,
+): ProducerRecord {
+  if (format === undefined) return record;
+  const { typeHeader, keyHeader } = format;
+  const isKey = (name: string): boolean => name.toLowerCase() === keyHeader?.toLowerCase();
+  const isChosen = (value: RecordBytes): boolean =>
+    value instanceof Uint8Array
+      ? !handled?.()
+          .flat()
+          .some(([name, each]) => isKey(name) && Buffer.from(each ?? '').equals(value))
+      : Boolean(value);
+  const headers = headerPairs(record.headers).filter(([name, value]) =>
+    isKey(name) ? isChosen(value) : name !== typeHeader?.[0],
+  );
+  if (typeHeader !== undefined) headers.push(typeHeader);
+  if (keyHeader !== undefined && !headers.some(([name]) => isKey(name))) headers.push([keyHeader, keyPlaceholder]);
+  return { ...record, headers };
+}
+
 /** Libraries such as the CloudEvents SDK leave unset headers `undefined`. */
-export function definedHeaders(headers: RecordHeaders): RecordHeaders {
+export function definedHeaders(headers: NonNullable<OutgoingEvent['headers']>): RecordHeaders {
   if (Array.isArray(headers)) return headers.filter((pair) => pair?.length !== 2 || pair[1] !== undefined);
-  if (!isPlainObject(headers)) return headers;
+  if (!isPlainObject(headers)) return headers as RecordHeaders;
   return Object.fromEntries(Object.entries(headers).filter(([, value]) => value !== undefined)) as RecordHeaders;
 }
 

@@ -1,4 +1,5 @@
 import type { OutgoingEvent, OutgoingEvents } from './event.ts';
+import { wireFormatOf } from './wire-format.ts';
 
 /** From the global registry, since the module that defines a topic may have its own copy of this package. */
 const mark = Symbol.for('sendonce.validating');
@@ -14,9 +15,10 @@ function isPending(event: OutgoingEvent | undefined): boolean {
   return mark in Object(event?.value);
 }
 
-/** Whether {@link validated} has anything to wait for. */
+/** Whether there is a schema or a codec to wait for. */
 export function isValidating(events: OutgoingEvents): boolean {
-  return Array.isArray(events) ? events.some(isPending) : isPending(events as OutgoingEvent);
+  const waits = (event: OutgoingEvent): boolean => isPending(event) || wireFormatOf(event)?.encode !== undefined;
+  return Array.isArray(events) ? events.some(waits) : waits(events as OutgoingEvent);
 }
 
 /** @throws {ConfigError} for an invalid event. */

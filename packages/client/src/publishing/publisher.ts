@@ -11,6 +11,7 @@ import type { Cancel, CancelOptions, Publish, PublishOptions, TransactionContext
 import { type OutgoingEvents, recordsOf } from '../model/event.ts';
 import type { Log } from '../model/log.ts';
 import { isValidating, validated } from '../model/validating.ts';
+import { encoded } from './encoding.ts';
 import type { Findings } from './findings.ts';
 import { rescheduledKeyWarning } from './rescheduled-keys.ts';
 import { watched } from './watched.ts';
@@ -21,6 +22,9 @@ export class Publisher {
   readonly #postgres: OpenPostgres | null;
   readonly #readKey: IdempotencyKeyReader | undefined;
   readonly #findings: Findings;
+  /** The latest events of each attempt that wait for a schema or a codec. */
+  readonly #waiting = new WeakMap<Attempt, Promise<unknown>>();
+  readonly #codecOutages = new WeakMap<Attempt, unknown>();
   readonly #warnIfRescheduled: ReturnType<typeof rescheduledKeyWarning>;
 
   constructor(
@@ -92,11 +96,29 @@ export class Publisher {
   async #validated(events: OutgoingEvents): Promise<OutgoingEvents> {
     const session = this.#attempt?.session;
     const before = session?.rollbacks;
-    const valid = await validated(events);
+    const valid = await this.#encodedInOrder(events);
     if (session?.rollbacks === before) return valid;
     const message =
       'A savepoint was rolled back while the events were validated, so they were not published. Await publish first.';
     throw new SendonceError(message, { code: 'TRANSACTION_MISUSED' });
+  }
+
+  /** A codec that has to fetch one event's schema must not let the next event overtake it. */
+  #encodedInOrder(events: OutgoingEvents): Promise<OutgoingEvents> {
+    const attempt = this.#attempt;
+    const encode = async () => Promise.all((await validated(events)).map(encoded));
+    if (attempt === null) return encode();
+    const encoding = Promise.resolve(this.#waiting.get(attempt)).then(encode);
+    const noteOutage = (error: unknown): void => {
+      if (Object(error).code === 'ENCODER_UNAVAILABLE') this.#codecOutages.set(attempt, error);
+    };
+    this.#waiting.set(attempt, encoding.catch(noteOutage));
+    return encoding;
+  }
+
+  /** What a handler has failed for. Its service layer may have replaced a codec's outage with an error of its own. */
+  failureOf(attempt: Attempt, thrown: unknown): unknown {
+    return this.#codecOutages.get(attempt) ?? thrown;
   }
 
   async cancel(idempotencyKey: string, options: CancelOptions = {}, client?: OutboxClient): Promise<boolean> {

@@ -93,3 +93,14 @@ it.each([
 ])('defineTopic refuses invalid options (%#)', (name, options, message) => {
   expect(() => defineTopic(name, options as never)).toThrow(message);
 });
+
+it("an event's type follows the options type and tombstones", () => {
+  const events = { paid: z.object({ type: z.enum(['card', 'cash']) }), failed: z.object({ id: z.string() }) };
+  const byHeader = defineTopic('t', { events, type: { header: 'kind' }, key: (event) => event.type });
+  expectTypeOf<EventOf<typeof byHeader>['type']>().toEqualTypeOf<'card' | 'cash' | 'failed'>();
+  expect(byHeader.event('paid', { type: 'card' })).toMatchObject({ key: 'card', value: { type: 'card' } });
+  // @ts-expect-error: the payload's own type is missing
+  expect(() => byHeader.event('paid', {})).toThrow('type: ');
+  const rows = defineTopic('t', { events: { row: events.failed }, type: false, tombstones: 'handle' });
+  expectTypeOf<EventOf<typeof rows>>().toEqualTypeOf<{ id: string } | null>();
+});

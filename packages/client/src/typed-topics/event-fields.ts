@@ -43,6 +43,21 @@ export function copyOf<Value>(value: Value): Value {
   return copy as Value;
 }
 
+/** Includes inherited fields, which is where protobufjs keeps defaults. */
+export function fieldsOf(instance: Fields): Fields {
+  const fields: [string, unknown][] = [];
+  for (const name in instance) if (typeof instance[name] !== 'function') fields.push([name, instance[name]]);
+  return Object.fromEntries(fields);
+}
+
+/** For a codec, whose format may hold more than JSON does. Entities become plain objects; dates, bytes and the like stay. */
+export function plainCopyOf(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(plainCopyOf);
+  if (Object.prototype.toString.call(value) !== '[object Object]') return value;
+  const fields = Object.entries(fieldsOf(value as Fields)).filter(([, field]) => field !== undefined);
+  return Object.fromEntries(fields.map(([name, field]) => [name, plainCopyOf(field)]));
+}
+
 function isAboutType({ path: [first] = [] }: SchemaIssue): boolean {
   return (typeof first === 'object' ? first.key : first) === 'type';
 }

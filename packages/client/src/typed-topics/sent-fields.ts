@@ -7,7 +7,8 @@ import {
   pathId,
   visitParts,
 } from '@sendonce/kafka-protocol/common';
-import { copyOf, type Fields, isFields } from './event-fields.ts';
+import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
+import { copyOf, type Fields, isFields, plainCopyOf } from './event-fields.ts';
 import { byName, differences, FieldProbe, outputFor, type Parts, without } from './field-probe.ts';
 
 export interface SentFields {
@@ -17,8 +18,14 @@ export interface SentFields {
   readonly varying: string | null;
 }
 
+interface Format {
+  readonly isJson: boolean;
+  /** Whether a field named `type` is the payload's. */
+  readonly hasOwnType: boolean;
+}
+
 /** The schema's input as it is sent: without the fields that the schema strips, and with its defaults. */
-export function* sentFields(given: Fields, invalid: (problem: string) => Error): Probing<SentFields> {
+export function* sentFields(given: Fields, invalid: (problem: string) => Error, format: Format): Probing<SentFields> {
   const startMs = Date.now();
   const result = yield given;
   if (result.issues !== undefined) throw invalid(issuesText(result.issues));
@@ -39,7 +46,7 @@ export function* sentFields(given: Fields, invalid: (problem: string) => Error):
     const gone = new Set(stripped);
     level = level.filter((path) => !gone.has(path)).flatMap((path) => fieldsIn(valueAt(given, path), path));
   }
-  const fields = yield* withDefaults(declared, output);
+  const fields = yield* withDefaults(declared, output, format);
   if (isDeepStrictEqual(output, fields)) return { fields, output, varying: null };
   const received = yield* outputFor(fields);
   if (received === null) throw invalid('its schema accepts it only at times, or only with fields that it strips');
@@ -48,8 +55,8 @@ export function* sentFields(given: Fields, invalid: (problem: string) => Error):
 }
 
 /** A default is a field that only the output has, that the schema declares, and that it reads back unchanged. */
-function* withDefaults(given: Fields, output: object): Probing<Fields> {
-  const added = addedFields(given, output, []);
+function* withDefaults(given: Fields, output: object, { isJson, hasOwnType }: Format): Probing<Fields> {
+  const added = addedFields(given, output, []).filter((path) => hasOwnType || path[0] !== 'type');
   if (added.length === 0) return given;
   const probe = new FieldProbe(given, output);
   let fields = given;
@@ -57,7 +64,7 @@ function* withDefaults(given: Fields, output: object): Probing<Fields> {
     const candidate = copyOf(fields);
     const ids = new Set<string>();
     for (const path of paths) {
-      holderOf(candidate, path)[path.at(-1)!] = asJson(valueAt(output, path));
+      holderOf(candidate, path)[path.at(-1)!] = (isJson ? asJson : plainCopyOf)(valueAt(output, path));
       visitParts(valueAt(output, path), (_, below) => ids.add(pathId([...path, ...below])));
     }
     const received = yield* outputFor(candidate);
@@ -70,7 +77,7 @@ function* withDefaults(given: Fields, output: object): Probing<Fields> {
 function addedFields(input: unknown, output: unknown, path: FieldPath): FieldPath[] {
   if (Array.isArray(input) && Array.isArray(output))
     return input.flatMap((each, index) => addedFields(each, output[index], [...path, index]));
-  if (!isFields(input) || !isFields(output)) return [];
+  if (!isPlainObject(input) || !isFields(output)) return [];
   // A schema that turns user_id into userId may accept both.
   const folded = (name: string): string => name.replace(/[_-]/g, '').toLowerCase();
   const renamed = new Set(
@@ -80,8 +87,7 @@ function addedFields(input: unknown, output: unknown, path: FieldPath): FieldPat
   );
   return Object.entries(output).flatMap(([name, value]) => {
     if (Object.hasOwn(input, name)) return addedFields(input[name], value, [...path, name]);
-    const isEventType = path.length === 0 && name === 'type';
-    return value === undefined || isEventType || renamed.has(folded(name)) ? [] : [[...path, name]];
+    return value === undefined || renamed.has(folded(name)) ? [] : [[...path, name]];
   });
 }
 
@@ -107,7 +113,7 @@ function clockReading(output: Parts, fields: Fields, startMs: number): string | 
 
 function fieldsIn(value: unknown, path: FieldPath): FieldPath[] {
   if (Array.isArray(value)) return value.flatMap((each, index) => fieldsIn(each, [...path, index]));
-  return isFields(value) ? Object.keys(value).map((name) => [...path, name]) : [];
+  return isPlainObject(value) ? Object.keys(value).map((name) => [...path, name]) : [];
 }
 
 function isInOutput(value: unknown, path: FieldPath, output: Parts): boolean {

@@ -1,5 +1,7 @@
 import type { ConsumerMessage, SchemaResult, ValueSchema } from '@sendonce/consumer';
+import type { DeduplicatorOptions } from '@sendonce/consumer-dedup';
 import type { OutgoingEvent } from '../model/event.ts';
+import type { CodecContext } from '../model/wire-format.ts';
 
 /** A Standard Schema (https://standardschema.dev) for the fields of an event, other than `type`. */
 export interface EventSchema {
@@ -22,8 +24,12 @@ export type FieldsOf<Schema extends EventSchema, Side extends 'input' | 'output'
     : object;
 
 /** The events of these schemas, which `type` tells apart. */
-export type EventUnion<Events extends EventSchemas> = {
-  [Type in keyof Events & string]: Tagged<Type, FieldsOf<Events[Type], 'output'>>;
+export type EventUnion<Events extends EventSchemas, Source = undefined> = {
+  [Type in keyof Events & string]: Source extends undefined | { readonly jsonPointer: '/type' }
+    ? Tagged<Type, FieldsOf<Events[Type], 'output'>>
+    : Source extends false
+      ? FieldsOf<Events[Type], 'output'>
+      : TaggedUnlessOwn<Type, FieldsOf<Events[Type], 'output'>>;
 }[keyof Events & string];
 
 /** Distributes over a schema that is a union. Unlike an intersection, it also suits `Record<string, never>`, the type of an empty object. */
@@ -34,17 +40,67 @@ export type Tagged<Type, Fields> =
       : { readonly type: Type } & Fields
     : { readonly type: Type } & Fields;
 
+/** A payload's own `type` is kept. */
+export type TaggedUnlessOwn<Type, Fields> = Fields extends unknown
+  ? 'type' extends keyof { [Name in keyof Fields as string extends Name ? never : Name]: 0 }
+    ? Fields
+    : Tagged<Type, Fields>
+  : never;
+
 /** What `event` takes for a schema. `type` may be left out even if the schema declares it. */
 export type EventFields<Fields> = Fields extends { readonly type: unknown } ? Omit<Fields, 'type'> : Fields;
 
-export interface DefineTopicOptions<Events extends EventSchemas> {
+/** Where a record has its event type. `false`: nowhere, since the topic has one kind of event. */
+export type TypeSource = { readonly header: string } | { readonly jsonPointer: string } | false;
+
+/** Converts between a schema's input and a record's value. It never sees a tombstone. */
+export interface TopicCodec {
+  /** Without it, the topic can only be read. */
+  encode?(value: object, context: CodecContext): Uint8Array | string | PromiseLike<Uint8Array | string>;
+  /** May be async. Without it, values are read as JSON. */
+  decode?(bytes: Buffer, context: CodecContext): unknown;
+}
+
+/** The options of `dedup` that can differ between a group's topics. */
+export type TopicDedup = Pick<
+  DeduplicatorOptions<never, ConsumerMessage & { readonly decodedValue?: unknown }>,
+  'key' | 'tenant' | 'fingerprint'
+>;
+
+export interface DefineTopicOptions<
+  Events extends EventSchemas,
+  Source extends TypeSource | undefined = undefined,
+  Tombstones extends 'skip' | 'handle' = 'skip',
+> {
   /** A schema for each event type. */
   readonly events: Events;
   /**
    * The record key of an event. Events with one key stay in order.
    * @defaultValue none
    */
-  readonly key?: ((event: EventUnion<NoInfer<Events>>) => string | number | Uint8Array | null) | undefined;
+  readonly key?:
+    | ((event: EventUnion<NoInfer<Events>, NoInfer<Source>>) => string | number | Uint8Array | null)
+    | undefined;
+  /**
+   * The format of the values.
+   * @defaultValue JSON
+   */
+  readonly codec?: TopicCodec | undefined;
+  /**
+   * Where the event type is read and written.
+   * @defaultValue `{ jsonPointer: '/type' }`
+   */
+  readonly type?: Source | undefined;
+  /**
+   * Overrides the consumer's options for this topic. A header that is the key is also written.
+   * @defaultValue `{}`
+   */
+  readonly dedup?: TopicDedup | undefined;
+  /**
+   * With `'handle'`, a handler gets a tombstone as the value `null`.
+   * @defaultValue none: a tombstone is invalid
+   */
+  readonly tombstones?: Tombstones | undefined;
 }
 
 /** The other fields of an event to publish, such as `idempotencyKey` and `headers`. */
@@ -56,15 +112,21 @@ export interface AnyTopicDefinition<Name extends string = string, Event = unknow
 }
 
 /** The result of `defineTopic`. */
-export interface TopicDefinition<Name extends string, Events extends EventSchemas>
-  extends AnyTopicDefinition<Name, EventUnion<Events>> {
+export interface TopicDefinition<
+  Name extends string,
+  Events extends EventSchemas,
+  Source = undefined,
+  Tombstones = 'skip',
+> extends AnyTopicDefinition<Name, EventUnion<Events, Source> | (Tombstones extends 'handle' ? null : never)> {
   /**
    * An event to pass to `publish`.
    * @throws {ConfigError} if it is invalid. With an asynchronous schema, `publish` rejects instead.
    */
   event<Type extends keyof Events & string>(
     type: Type,
-    value: EventFields<FieldsOf<Events[NoInfer<Type>], 'input'>>,
+    value: Source extends undefined
+      ? EventFields<FieldsOf<Events[NoInfer<Type>], 'input'>>
+      : FieldsOf<Events[NoInfer<Type>], 'input'>,
     options?: EventOptions,
   ): OutgoingEvent;
 }

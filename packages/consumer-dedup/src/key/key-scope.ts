@@ -9,6 +9,8 @@ import { createKeyReader, type KeySource } from './key.ts';
 export interface KeyScopeOptions {
   readonly scope: 'topic' | 'namespace';
   readonly tenant: KeySource | undefined;
+  /** Whether some topic's definition has a `tenant`. */
+  readonly hasTopicTenants?: boolean | undefined;
   readonly originalTopics: Readonly<Record<string, OriginalTopic>>;
 }
 

@@ -1,5 +1,6 @@
 import { isSamePayload, type Payload } from '../key/fingerprint.ts';
 import type { KeyScopeOptions } from '../key/key-scope.ts';
+import { rulesOf } from '../key/topic-rules.ts';
 import type { MessageSource } from '../model/message.ts';
 import type { StoredRecord } from '../model/store.ts';
 import { type Alias, nameOf, noAliases } from './alias.ts';
@@ -33,8 +34,8 @@ function scopedFormerKey({ key, businessKey, formerKey }: Keyed): Buffer {
 }
 
 /** Matches the start of a stored key with a scope, in JavaScript and in PostgreSQL. `null` where keys have no scope. */
-export function scopedKeyPattern({ scope, tenant }: KeyScopeOptions): string | null {
-  if (tenant !== undefined) return '^[A-Za-z0-9_.%-]*/[^/]*/';
+export function scopedKeyPattern({ scope, tenant, hasTopicTenants }: KeyScopeOptions): string | null {
+  if (tenant !== undefined || (hasTopicTenants && scope === 'topic')) return '^[A-Za-z0-9_.%-]*/[^/]*/';
   return scope === 'topic' ? '^[A-Za-z0-9_.%-]*//' : null;
 }
 
@@ -81,7 +82,7 @@ function isSameEvent(
   looksScoped: boolean,
   { tenant, originalTopics }: KeyScopeOptions,
 ): boolean {
-  if (tenant !== undefined) return false;
+  if ((rulesOf(keyed.message).tenant ?? tenant) !== undefined) return false;
   const topic = keyed.key.toString('latin1', 0, keyed.key.indexOf('/'));
   const readFrom = record.source.topic ?? '';
   const original = Object.hasOwn(originalTopics, readFrom) ? originalTopics[readFrom] : readFrom;

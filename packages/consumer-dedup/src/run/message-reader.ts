@@ -4,6 +4,7 @@ import { jsonDocument } from '../key/json-text.ts';
 import { createKeyReader, idempotencyKeyHeader, positionKey } from '../key/key.ts';
 import { originalTopicReader } from '../key/key-scope.ts';
 import { traitsOf } from '../key/record-traits.ts';
+import { rulesOf } from '../key/topic-rules.ts';
 import type { FormerKey } from '../legacy/alias-reader.ts';
 import { DedupConfigError, KeyError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
@@ -18,7 +19,7 @@ import { fail } from '../model/option-values.ts';
 import type { Failed } from '../model/outcome.ts';
 import type { Settings } from '../options.ts';
 import { type Entry, isEntry, type Read } from './batch-plan.ts';
-import { rulesOf, topicReaders } from './topic-readers.ts';
+import { topicReaders } from './topic-readers.ts';
 
 const readDefaultKey = createKeyReader({ header: idempotencyKeyHeader });
 
@@ -89,7 +90,7 @@ export class MessageReader {
     source: MessageSource,
     at: TopicPartition | undefined,
   ): Pick<Entry<unknown>, 'businessKey' | 'formerKey'> {
-    const { onMissingKey, refusals } = this.#settings;
+    const { onMissingKey, client } = this.#settings;
     const rules = rulesOf(message);
     const { key: readKey, hasOwnKey } = this.#readersFor(rules);
     const usesPosition = onMissingKey === 'use-position';
@@ -111,7 +112,7 @@ export class MessageReader {
     const fallback = hasOwnKey && formerKey === null ? readDefaultKey(message) : null;
     if (fallback !== null)
       return { businessKey: fallback, formerKey: { key: position, isBlank: false, isFallback: true } };
-    if (message.value === null && hasOwnKey && refusals?.keylessTombstones && rules.tombstones !== 'handle') {
+    if (message.value === null && hasOwnKey && client?.refusesKeylessTombstones && rules.tombstones !== 'handle') {
       throw new KeyError(
         "dedup.key finds no key in this tombstone. If it is a resend, it would delete what a later event wrote, and that event's resend would be skipped. If deletions also come as events, set tombstones: 'skip' in defineTopic. Otherwise remove dedup.key for this topic, or accept the risk with dedup.onMissingKey: 'use-position'",
         'MISSING_KEY',

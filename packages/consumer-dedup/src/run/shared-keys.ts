@@ -10,11 +10,11 @@ export class SharedKeys {
   readonly #reportedTopics = new Set<string | null>();
 
   constructor(settings: Settings) {
-    const { key, refusals, fingerprint, scope } = settings;
+    const { key, client, fingerprint, scope } = settings;
     const parts = [key, 'record-key'].flat().map(asCode).join(', ');
     this.advice = `If these are separate events, as when a stream processor copies headers to each output, set dedup.key to [${parts}]`;
     // With a fingerprint of its own, or one scope for all topics, the application has said what counts as the same event.
-    this.areConflicts = refusals?.sharedKeys === true && fingerprint === 'value' && scope.scope === 'topic';
+    this.areConflicts = client?.refusesSharedKeys === true && fingerprint === 'value' && scope.scope === 'topic';
     this.#settings = settings;
   }
 

@@ -1,26 +1,9 @@
-import { createFingerprintReader, type FingerprintReader, type FingerprintSource } from '../key/fingerprint.ts';
-import { createKeyReader, idempotencyKeyHeader, type KeyReader, type KeySource } from '../key/key.ts';
+import { createFingerprintReader, type FingerprintReader } from '../key/fingerprint.ts';
+import { createKeyReader, idempotencyKeyHeader, type KeyReader } from '../key/key.ts';
 import { createKeyScope, type KeyScope } from '../key/key-scope.ts';
-import type { ConsumedMessage } from '../model/message.ts';
+import { noRules, type TopicRules } from '../key/topic-rules.ts';
 import type { Settings } from '../options.ts';
 import { SharedKeys } from './shared-keys.ts';
-
-/** What a topic's definition says. `@sendonce/consumer` sets it as `topicRules` on each message that the definition has decoded. */
-export interface TopicRules {
-  readonly key?: KeySource | undefined;
-  readonly tenant?: KeySource | undefined;
-  readonly fingerprint?: FingerprintSource | undefined;
-  readonly typeHeader?: string | undefined;
-  readonly tombstones?: 'skip' | 'handle' | undefined;
-  /** What the codec returned, so that a change of the event's schema changes no key or fingerprint. */
-  readonly payloadOf?: ((decodedValue: unknown) => unknown) | undefined;
-}
-
-const noRules: TopicRules = {};
-
-export function rulesOf(message: ConsumedMessage): TopicRules {
-  return (message as { readonly topicRules?: TopicRules }).topicRules ?? noRules;
-}
 
 /** The deduplicator's options, overridden by one topic's. */
 export interface TopicReaders {
@@ -39,7 +22,9 @@ export interface TopicReaders {
 
 /** This and the function that it returns throw {@link DedupConfigError}. */
 export function topicReaders(settings: Settings): (rules: TopicRules) => TopicReaders {
-  const known = new WeakMap([[noRules, readersFor(noRules, settings)]]);
+  const known = new WeakMap(
+    [noRules, ...(settings.client?.topics ?? [])].map((rules) => [rules, readersFor(rules, settings)]),
+  );
   return (rules) => known.get(rules) ?? known.set(rules, readersFor(rules, settings)).get(rules)!;
 }
 

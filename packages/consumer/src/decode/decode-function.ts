@@ -1,6 +1,7 @@
 import { issuesText, type ProbeResult, runProbes } from '@sendonce/kafka-protocol/common';
 import { type FieldReader, fail } from '@sendonce/kafka-protocol/option-reader';
 import type { DecodeContext, DecodeFunction, Decoder, ValueSchema } from '../model/decoder.ts';
+import { type RecordFormat, recordFormatIn } from '../model/record-format.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { longNumbersIn, withExactNumbers } from './long-numbers.ts';
@@ -19,8 +20,16 @@ const utf16be = new TextDecoder('utf-16be', { fatal: true });
  */
 export const longNumberModes: WeakMap<DecodeContext, 'exact' | 'rounded'> = new WeakMap();
 
+/** Likewise: the rules of the topic definition that has decoded the value. */
+export const rulesByContext: WeakMap<DecodeContext, object> = new WeakMap();
+
+/** Thrown for a record that no handler is to get. */
+export const skippedTombstone: Error = new Error("The topic's definition skips tombstones. Let this error propagate.");
+
 /** Reads the `decode` option. Some libraries' schemas are functions too, so a schema is looked for first. */
 export const decodeFunction: FieldReader<DecodeFunction<unknown>> = (given, field) => {
+  const format = recordFormatIn(given);
+  if (format !== null) return inFormat(format);
   if (typeof fieldOf(fieldOf(given, '~standard'), 'validate') === 'function')
     return validating(given as ValueSchema<unknown>);
   if (typeof given === 'function') return given as DecodeFunction<unknown>;
@@ -43,13 +52,29 @@ export function invalidValueError(thrown: unknown): UnprocessableError {
   return invalid(`is invalid: ${Array.isArray(issues) ? issuesText(issues) : messageOf(thrown)}`, thrown);
 }
 
+function inFormat({ rules, readerFor }: RecordFormat): DecodeFunction<unknown> {
+  const hasRules = Object.values(rules).some((rule) => rule !== undefined);
+  return (bytes, context) => {
+    if (hasRules && context) rulesByContext.set(context, rules);
+    if (bytes === null && rules.tombstones === 'skip') throw skippedTombstone;
+    if (bytes === null && rules.tombstones === 'handle') return null;
+    const { parse, validate } = readerFor(bytes, context);
+    if (parse === undefined) return validating({ '~standard': { version: 1, validate } })(bytes, context);
+    return Promise.resolve(parse())
+      .then(validate)
+      .then((result) => validValueOf(result, bytes));
+  };
+}
+
+function validValueOf(result: ProbeResult, bytes: Buffer | null): unknown {
+  if (result.issues === undefined) return result.value;
+  const what = bytes === null ? 'is a tombstone (null), which the schema does not allow' : 'is invalid';
+  throw invalid(`${what}: ${issuesText(result.issues)}`);
+}
+
 function validating({ '~standard': schema }: ValueSchema<unknown>): DecodeFunction<unknown> {
   return (bytes, context) => {
-    const outputOf = (result: ProbeResult): unknown => {
-      if (result.issues === undefined) return result.value;
-      const what = bytes === null ? 'is a tombstone (null), which the schema does not allow' : 'is invalid';
-      throw invalid(`${what}: ${issuesText(result.issues)}`);
-    };
+    const outputOf = (result: ProbeResult): unknown => validValueOf(result, bytes);
     const { text, json } = bytes === null ? { text: '', json: null } : parsedJson(bytes);
     const numbers = longNumberModes.get(context) === 'rounded' ? [] : longNumbersIn(text);
     if (numbers.length > 0 && context) longNumberModes.set(context, 'exact');

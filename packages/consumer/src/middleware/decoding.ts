@@ -1,11 +1,11 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { invalidValueError, longNumberModes } from '../decode/decode-function.ts';
+import { invalidValueError, longNumberModes, rulesByContext, skippedTombstone } from '../decode/decode-function.ts';
 import { isOutage } from '../decode/outage.ts';
 import { type DecodedMessage, deepCopyOf } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { ResolvedOptions } from '../options.ts';
-import { AttemptFailure, type Step } from './delivery.ts';
+import { AttemptFailure, markAsOutage, type Step } from './delivery.ts';
 
 /**
  * Decodes the values for each attempt. An invalid value is a poison message; during an outage the message waits. An event of an unknown
@@ -24,6 +24,7 @@ export function decoding(next: Step, options: ResolvedOptions): Step {
         await decodeValue(message, options);
         messages.push(message);
       } catch (cause) {
+        if (cause === skippedTombstone) continue;
         if (!isUnknownType(cause) || options.unknownTypes === 'wait') throw failureOf(cause, message);
       }
     }
@@ -41,12 +42,14 @@ function isUnknownType(thrown: unknown): boolean {
 
 function failureOf(cause: unknown, message: DecodedMessage): unknown {
   if (isUnknownType(cause)) return AttemptFailure.outage(cause, message);
-  if (!isOutage(cause)) return invalidValueError(cause);
+  return isOutage(cause) ? AttemptFailure.outage(unavailable(cause), message) : invalidValueError(cause);
+}
+
+function unavailable(cause: unknown): SendonceError {
   const what = `Waiting for a service that decode needs, such as a schema registry: ${textOf(cause)}`;
-  return AttemptFailure.outage(
-    new SendonceError(what, { code: 'DECODER_UNAVAILABLE', retriable: true, cause }),
-    message,
-  );
+  const error = new SendonceError(what, { code: 'DECODER_UNAVAILABLE', retriable: true, cause });
+  markAsOutage(error, 0);
+  return error;
 }
 
 /** A deduplicator may retry a transaction or a failed batch within one attempt. The handler may have changed the values by then. */
@@ -55,7 +58,10 @@ export function renewedValues(next: Step, options: ResolvedOptions): Step {
   const delivered = new WeakSet<DecodedMessage>();
   return async (delivery) => {
     for (const message of delivery.messages) {
-      if (delivered.has(message)) await decodeValue(message, options);
+      if (delivered.has(message))
+        await decodeValue(message, options).catch((cause) =>
+          Promise.reject(isOutage(cause) ? unavailable(cause) : cause),
+        );
       delivered.add(message);
     }
     await next(delivery);
@@ -78,4 +84,5 @@ export async function decodeValue(message: DecodedMessage, { decode, dedup }: Re
     }
   }
   message.decodedValue = decoded;
+  if (rulesByContext.has(context)) message.topicRules = rulesByContext.get(context);
 }

@@ -61,6 +61,8 @@ export interface DecodedMessage extends ConsumerMessage {
   decodedValue?: unknown;
   /** What the handler gets if the value has long numbers. They are rounded in `decodedValue`, since stored keys and fingerprints derive from it. */
   exactValue?: unknown;
+  /** From the topic's definition, for the deduplicator. */
+  topicRules?: object | undefined;
 }
 
 export function handledValueOf(message: DecodedMessage): unknown {
@@ -113,6 +115,7 @@ export function copyWithDecodedValue(message: DecodedMessage): DecodedMessage {
   const copy: DecodedMessage = shallowCopyOf(message);
   if ('decodedValue' in message) copy.decodedValue = message.decodedValue;
   if ('exactValue' in message) copy.exactValue = message.exactValue;
+  if ('topicRules' in message) copy.topicRules = message.topicRules;
   return copy;
 }
 
@@ -131,7 +134,7 @@ function deepCopyWith<Value>(message: ConsumerMessage, value: Value): ConsumerMe
   for (const [name, bytes] of message.headers) headers.push([name, copied(bytes)]);
   const copy = new Message(message, copied(message.key), value, headers);
   for (const name in message)
-    if (!Object.hasOwn(copy, name) && name !== 'decodedValue' && name !== 'exactValue')
+    if (!Object.hasOwn(copy, name) && name !== 'decodedValue' && name !== 'exactValue' && name !== 'topicRules')
       Reflect.set(copy, name, Reflect.get(message, name));
   return copy;
 }

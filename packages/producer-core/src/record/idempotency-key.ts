@@ -9,6 +9,9 @@ const headerName = 'idempotency-key';
 /** Reads a record's business key; `undefined` when it has none. Called synchronously, once per record. */
 export type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Array | undefined;
 
+/** As a header's value, it stands for the record's business key, which may not be known until the record is written. */
+export const keyPlaceholder: Uint8Array = new Uint8Array(0);
+
 /**
  * The record with the header `idempotency-key` added after its own headers. An existing header of that name, in any letter case,
  * gives the key unless it is blank. Earlier consumers read only the lower-case name, so that is always present.
@@ -16,6 +19,14 @@ export type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Arr
  * @throws {ConfigError} when `read` throws or returns what can't be a key.
  */
 export function withIdempotencyKey(record: ProducerRecord, read: IdempotencyKeyReader): ProducerRecord {
+  const keyed = withKeyHeader(record, read);
+  const pairs = headerPairs(keyed.headers);
+  if (!pairs.some(([, value]) => value === keyPlaceholder)) return keyed;
+  const key = pairs.findLast(([name]) => name === headerName)?.[1] ?? null;
+  return { ...keyed, headers: pairs.map(([name, value]) => [name, value === keyPlaceholder ? key : value] as const) };
+}
+
+function withKeyHeader(record: ProducerRecord, read: IdempotencyKeyReader): ProducerRecord {
   const pairs = headerPairs(record.headers);
   const own = pairs.filter(([name]) => name.toLowerCase() === headerName);
   const usable = own.filter(([, value]) => value === null || !isBlank(value));

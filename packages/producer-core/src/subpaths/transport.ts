@@ -52,5 +52,5 @@ export {
 export { RecordRun } from '../accumulator/record-run.ts';
 export { type HandledHeaders, markReceivedKey, withoutCopiedHeaders } from '../record/copied-headers.ts';
 export { forwarded, isForwarded, withFixedKey } from '../record/forwarded.ts';
-export { withIdempotencyKey } from '../record/idempotency-key.ts';
+export { keyPlaceholder, withIdempotencyKey } from '../record/idempotency-key.ts';
 export { checkRecord } from '../record/record.ts';

@@ -1,0 +1,42 @@
+import { isOutage, markAsOutage } from '@sendonce/consumer/internal';
+import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
+import { checkRecord } from '@sendonce/producer-core/transport';
+import { definedHeaders, type OutgoingEvent } from '../model/event.ts';
+import { type CodecContext, wireFormatOf } from '../model/wire-format.ts';
+
+/**
+ * Applies the codec of the event's topic. That is left to `publish`, so that the same event can be published again after an outage.
+ * @throws {ConfigError | SendonceError} if the codec refuses the event, or `ENCODER_UNAVAILABLE`.
+ */
+export async function encoded(event: OutgoingEvent): Promise<OutgoingEvent> {
+  const { encode, typeHeader } = wireFormatOf(event) ?? {};
+  if (encode === undefined) return event;
+  const { topic } = event;
+  const given = definedHeaders(event.headers ?? []);
+  checkRecord({ topic, value: null, headers: given });
+  // A schema ID that was copied from another record would override the one in the value.
+  const pairs = headerPairs(given).filter(([name]) => name !== '__value_schema_id');
+  const before: CodecContext['headers'] = Object.fromEntries(
+    [...pairs, ...(typeHeader ? [typeHeader] : [])].map(([name, value]) => [
+      name,
+      value instanceof Uint8Array ? Buffer.from(value) : (value ?? undefined),
+    ]),
+  );
+  const headers = { ...before };
+  try {
+    const value = await encode(event.value as object, { topic, headers });
+    if (typeof value !== 'string' && !(value instanceof Uint8Array))
+      throw new TypeError('encode must return text or bytes');
+    const isKept = ([name]: readonly [string, unknown]): boolean => headers[name] === before[name];
+    const changed = Object.entries(headers).filter((pair) => !isKept(pair)) as [string, Buffer | string][];
+    return { ...event, value, headers: [...pairs.filter(isKept), ...changed] };
+  } catch (cause) {
+    const what = `The codec of topic "${topic}" failed: ${reasonOf(cause)}. Nothing was published.`;
+    if (!isOutage(cause)) throw new ConfigError(what, ['value'], { cause });
+    const advice = 'It needs a service that is unavailable, such as a schema registry. Try again later.';
+    const outage = new SendonceError(`${what} ${advice}`, { code: 'ENCODER_UNAVAILABLE', retriable: true, cause });
+    markAsOutage(outage, 0);
+    throw outage;
+  }
+}

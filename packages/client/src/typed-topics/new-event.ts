@@ -1,0 +1,64 @@
+import { ConfigError, log, runProbes } from '@sendonce/kafka-protocol/common';
+import { fail } from '@sendonce/kafka-protocol/option-reader';
+import type { OutgoingEvent } from '../model/event.ts';
+import { jsonOf } from '../model/json.ts';
+import { validating } from '../model/validating.ts';
+import { type WireFormat, wireFormat } from '../model/wire-format.ts';
+import { andThen, type Fields, isFields, plainCopyOf } from './event-fields.ts';
+import { sentFields } from './sent-fields.ts';
+import type { Topic } from './topic-options.ts';
+import { fieldAt, inTypeField } from './type-location.ts';
+
+export function newEvent(topic: Topic, type: string, value: unknown, options: unknown): OutgoingEvent {
+  const schema = topic.schemas.get(type);
+  if (schema === undefined)
+    fail('type', `an event type of "${topic.name}" (${[...topic.schemas.keys()].join(', ')})`, type);
+  if (!isFields(options) || 'topic' in options || 'value' in options)
+    fail('options', 'an object without topic and value', options);
+  const invalid = (problem: string): ConfigError =>
+    new ConfigError(`The event "${type}" of topic "${topic.name}" is invalid: ${problem}. Nothing was published.`, [
+      'value',
+    ]);
+  const { codec, location, keyHeader } = topic;
+  const isJson = codec.decode === undefined;
+  if (!isJson && codec.encode === undefined) throw invalid('its codec has no encode');
+  // Consumers apply the schema to the JSON. So that is what is validated, and what is sent is the schema's input, not its output.
+  const given: unknown = isJson ? JSON.parse(jsonOf(value) ?? 'null') : plainCopyOf(value);
+  if (!isFields(given)) throw invalid('its value must be an object');
+  const ownType = location.path && fieldAt(given, location.path);
+  if (ownType !== undefined && ownType !== type)
+    throw invalid(
+      `the field "${location.path!.join('.')}" holds the event type, so rename yours, or set the option type`,
+    );
+  const fields = location.inputOf(location.valueOf(type, given));
+  const probing = sentFields(fields, invalid, { isJson, hasOwnType: location !== inTypeField });
+  const sending = runProbes(probing, (input) => location.validate(schema, type, input as Fields));
+  const content = andThen(sending, (sent) => {
+    if (sent.varying !== null) warnOfVarying(topic, type, sent.varying);
+    return andThen(location.eventOf(schema, type, sent.output), (received) => ({
+      key: options.key === undefined ? keyOf(topic, received) : options.key,
+      value: location.valueOf(type, sent.fields),
+    }));
+  });
+  const typeHeader = location.header === undefined ? undefined : ([location.header, type] as const);
+  const format: WireFormat = { typeHeader, keyHeader, encode: codec.encode?.bind(codec) };
+  const event = { ...options, topic: topic.name, ...(Object.values(format).some(Boolean) && { [wireFormat]: format }) };
+  return (
+    content instanceof Promise ? { ...event, value: validating(content) } : { ...event, ...content }
+  ) as OutgoingEvent;
+}
+
+/** A definition belongs to no client, so this is a process warning. */
+function warnOfVarying({ name, warnedTypes }: Topic, type: string, field: string): void {
+  if (warnedTypes.has(type)) return;
+  warnedTypes.add(type);
+  const message = `Each reader of the event "${type}" of topic "${name}" will see another ${JSON.stringify(field)}: the schema computes it anew, and does not accept the result as its input. If it is a default, pass the field to event().`;
+  log(undefined, 'warn', message, { code: 'SENDONCE_VALUE_VARIES', topic: name });
+}
+
+function keyOf({ key: read }: Topic, event: object): string | Uint8Array | null {
+  const key = read === undefined ? null : read(event);
+  if (typeof key === 'string' || key === null || key instanceof Uint8Array) return key;
+  // Without its key, an event would silently lose its order.
+  return Number.isFinite(key) ? String(key) : fail('key', 'a function that returns text, a number, bytes or null', key);
+}

@@ -1,0 +1,57 @@
+import { ConfigError, isTopicName } from '@sendonce/kafka-protocol/common';
+import { callback, checkFields, fail, isPlainObject, optional } from '@sendonce/kafka-protocol/option-reader';
+import { readTypeLocation, type TypeLocation } from './type-location.ts';
+import type { DefineTopicOptions, EventSchema, EventSchemas, TopicCodec, TopicDedup, TypeSource } from './types.ts';
+
+export interface Topic {
+  readonly name: string;
+  readonly schemas: ReadonlyMap<string, EventSchema>;
+  readonly key: ((event: object) => unknown) | undefined;
+  readonly codec: TopicCodec;
+  readonly location: TypeLocation;
+  readonly dedup: TopicDedup;
+  /** The header that gets an event's idempotency key. */
+  readonly keyHeader: string | undefined;
+  readonly tombstones: 'skip' | 'handle' | undefined;
+  readonly warnedTypes: Set<string>;
+}
+
+/** @throws {ConfigError} */
+export function readTopic(
+  name: string,
+  options: DefineTopicOptions<EventSchemas, TypeSource, 'skip' | 'handle'>,
+): Topic {
+  if (typeof name !== 'string' || !isTopicName(name))
+    fail('name', 'a topic name of at most 249 letters, digits, ".", "_" and "-"', name);
+  checkFields('defineTopic', options, ['key', 'events', 'codec', 'type', 'dedup', 'tombstones']);
+  const { codec = {}, dedup = {}, tombstones } = options;
+  const key = optional(callback<(event: object) => unknown>('(event) => event.id'))(options.key, 'key');
+  const schemas = readSchemas(options.events);
+  const functions = [codec?.encode, codec?.decode].filter((each) => each !== undefined);
+  if (options.codec !== undefined && (functions.length === 0 || functions.some((each) => typeof each !== 'function')))
+    fail('codec', 'an object with the functions encode and decode', codec);
+  checkFields('dedup', dedup, ['key', 'tenant', 'fingerprint']);
+  if (![undefined, 'skip', 'handle'].includes(tombstones)) fail('tombstones', "'skip' or 'handle'", tombstones);
+  const parts: { header?: unknown; jsonPointer?: unknown }[] = [dedup.key].flat().map(Object);
+  const isKeyInValue = parts.some((part) => 'jsonPointer' in part);
+  if (tombstones === 'handle' && isKeyInValue) {
+    throw new ConfigError(
+      "Options tombstones and dedup.key conflict: a tombstone has no value to read a key from, so its resend would delete what a later event wrote. If deletions also come as events, set tombstones: 'skip'. Otherwise remove dedup.key.",
+      ['tombstones', 'dedup'],
+    );
+  }
+  const header = isKeyInValue ? undefined : parts.findLast((part) => 'header' in part)?.header;
+  const keyHeader = typeof header === 'string' && header.toLowerCase() !== 'idempotency-key' ? header : undefined;
+  const location = readTypeLocation(options.type, schemas.size);
+  return { name, schemas, key, codec, location, dedup, keyHeader, tombstones, warnedTypes: new Set() };
+}
+
+function readSchemas(events: EventSchemas): ReadonlyMap<string, EventSchema> {
+  if (!isPlainObject(events) || '~standard' in events || Object.keys(events).length === 0)
+    fail('events', 'an object with a schema for each event type', events);
+  for (const [type, schema] of Object.entries(events)) {
+    if (typeof schema?.['~standard']?.validate !== 'function')
+      fail(`events.${type}`, 'a Standard Schema, such as one from Zod or Valibot', schema);
+  }
+  return new Map(Object.entries(events));
+}
