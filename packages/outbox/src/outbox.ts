@@ -1,6 +1,6 @@
 import { Attempt, type Claim, noTransactionError, type OutboxClient, sessionOf } from '@sendonce/postgres';
 import { digestOf, dueOf, type OutboxRecord, readIdempotencyKey } from './model/delay.ts';
-import { type AddOptions, derivedKey, readMessages } from './model/derived-key.ts';
+import { type AddOptions, derivedKey, readMessages, withKeyBasis } from './model/derived-key.ts';
 import { unconfirmedError } from './model/errors.ts';
 import { type NewRow, newRow } from './model/record.ts';
 import type { OutboxSchema, OutboxStats, RowSelector } from './model/rows.ts';
@@ -87,7 +87,9 @@ export function createOutbox(options: OutboxOptions): Outbox {
       const messages = readMessages(addOptions, records.length);
       const rowsFor = (owner: Claim | null): NewRow[] =>
         records.map((record, index) =>
-          newRow(record, settings, (checked) => derivedKey(checked, messages[index], owner, dueOf(record))),
+          newRow(record, settings, (checked) =>
+            derivedKey(withKeyBasis(checked, record), messages[index], owner, dueOf(record)),
+          ),
         );
       const use = sessionOf(client);
       await (use

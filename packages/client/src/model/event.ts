@@ -12,12 +12,16 @@ import {
   withoutCopiedHeaders,
 } from '@sendonce/producer-core/transport';
 import { jsonOf } from './json.ts';
+import { keyBasis } from './key-basis.ts';
 import { type WireFormat, wireFormatOf } from './wire-format.ts';
 
 /** An event to publish: a Kafka record whose value may also be an object. */
 export interface OutgoingEvent extends Omit<OutboxRecord, 'value' | 'headers'> {
   /** Those that are `undefined` are left out. */
-  readonly headers?: RecordHeaders | Readonly<Record<string, RecordBytes | readonly RecordBytes[] | undefined>> | undefined;
+  readonly headers?:
+    | RecordHeaders
+    | Readonly<Record<string, RecordBytes | readonly RecordBytes[] | undefined>>
+    | undefined;
   /** Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
   readonly value: RecordBytes | object | number | boolean;
   /** The business key by which consumers deduplicate it. Default: derived from the message being handled, or else random. */
@@ -46,6 +50,8 @@ export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
     const delay = delayMs === undefined && at === undefined ? null : { delayMs, at };
     const given = { ...rest, value: bytesOf(value), ...(own !== undefined && { headers: definedHeaders(own) }) };
     checkRecord(given);
+    const basis: unknown = (value as { readonly [keyBasis]?: string } | null)?.[keyBasis];
+    if (basis !== undefined) Object.assign(given, { [keyBasis]: basis });
     const handled = Attempt.find(({ headers }) => headers)?.headers as HandledHeaders | undefined;
     const record = inFormat(withoutCopiedHeaders(given, handled), wireFormatOf(event), handled);
     if (idempotencyKey === undefined) return delay === null ? record : { ...record, ...delay };

@@ -108,3 +108,25 @@ describe('a long number', () => {
     expect((await handled({ decode })).warnings).toEqual([expect.stringContaining('The field "id" of topic "orders"')]);
   });
 });
+
+it('with a lease store, defaults and stripped fields leave the keys that release 47dc6800 derived', async () => {
+  const { sendonce, kafka } = await start();
+  const { event } = defineTopic('invoices', {
+    events: {
+      random: fields.extend({ n: z.number().default(Math.random) }),
+      fixed: fields.extend({ n: z.number().default(1) }),
+      renamed: fields.transform(({ id }) => ({ order: id })),
+    },
+  });
+  const row = { id: 'a', hash: 'x' };
+  const handle = (_, { publish }) =>
+    publish([event('random', { id: 'a' }), event('fixed', row), event('renamed', row)]);
+  await sendonce.consume({ ...billing, topics: ['orders'], dedup: { store: memoryStore() }, handle });
+  await sendonce.publish({ topic: 'orders', value: 'a', idempotencyKey: 'a' });
+  await sendonce.idle();
+  expect(kafka.records('invoices').map(({ headers }) => headers['idempotency-key'])).toEqual([
+    '7f4f7581-3601-8072-808d-0b7bfc431666',
+    'c4a30c45-eaac-832f-8aa6-88c8fa2abdda',
+    'b39941c3-dc68-8c3c-8313-6f439f711009',
+  ]);
+});

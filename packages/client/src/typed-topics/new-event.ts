@@ -2,6 +2,7 @@ import { ConfigError, log, runProbes } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
 import type { OutgoingEvent } from '../model/event.ts';
 import { jsonOf } from '../model/json.ts';
+import { keyBasis } from '../model/key-basis.ts';
 import { validating } from '../model/validating.ts';
 import { type WireFormat, wireFormat } from '../model/wire-format.ts';
 import { andThen, type Fields, isFields, plainCopyOf } from './event-fields.ts';
@@ -35,9 +36,15 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
   const sending = runProbes(probing, (input) => location.validate(schema, type, input as Fields));
   const content = andThen(sending, (sent) => {
     if (sent.varying !== null) warnOfVarying(topic, type, sent.varying);
+    const sentValue = location.valueOf(type, sent.fields);
+    if (isJson && sent.keyed !== sent.fields) {
+      const [json, basis] = [sentValue, location.valueOf(type, sent.keyed)].map((each) => JSON.stringify(each));
+      // A value that the application has changed since is another event.
+      Object.defineProperty(sentValue, keyBasis, { get: () => (jsonOf(sentValue) === json ? basis : undefined) });
+    }
     return andThen(location.eventOf(schema, type, sent.output), (received) => ({
       key: options.key === undefined ? keyOf(topic, received) : options.key,
-      value: location.valueOf(type, sent.fields),
+      value: sentValue,
     }));
   });
   const typeHeader = location.header === undefined ? undefined : ([location.header, type] as const);

@@ -13,6 +13,8 @@ import { byName, differences, FieldProbe, outputFor, type Parts, without } from 
 
 export interface SentFields {
   readonly fields: Fields;
+  /** What a key is derived from outside a handler's transaction. It has no defaults, which may differ when the handler runs again. */
+  readonly keyed: Fields;
   readonly output: object;
   /** A field of the output that each reader will compute differently. */
   readonly varying: string | null;
@@ -30,7 +32,7 @@ export function* sentFields(given: Fields, invalid: (problem: string) => Error, 
   const result = yield given;
   if (result.issues !== undefined) throw invalid(issuesText(result.issues));
   const output = result.value as object;
-  if (isDeepStrictEqual(output, given)) return { fields: given, output, varying: null };
+  if (isDeepStrictEqual(output, given)) return { fields: given, keyed: given, output, varying: null };
   let declared = given;
   const probe = new FieldProbe(given, output);
   // From the outside in, since the fields of a stripped object need no probe.
@@ -47,11 +49,14 @@ export function* sentFields(given: Fields, invalid: (problem: string) => Error, 
     level = level.filter((path) => !gone.has(path)).flatMap((path) => fieldsIn(valueAt(given, path), path));
   }
   const fields = yield* withDefaults(declared, output, format);
-  if (isDeepStrictEqual(output, fields)) return { fields, output, varying: null };
+  // Stored keys depend on this choice of fields, which is coarser than that of the fields to send.
+  const kept = shared(given, output) as Fields;
+  const keyed = isDeepStrictEqual(kept, declared) || (yield* probe.isUnchanged(yield* outputFor(kept))) ? kept : given;
+  if (isDeepStrictEqual(output, fields)) return { fields, keyed, output, varying: null };
   const received = yield* outputFor(fields);
   if (received === null) throw invalid('its schema accepts it only at times, or only with fields that it strips');
   const varying = differences(probe.output, received)[0] ?? clockReading(received, fields, startMs);
-  return { fields, output, varying: varying?.replaceAll('"', '').slice(0, -1) ?? null };
+  return { fields, keyed, output, varying: varying?.replaceAll('"', '').slice(0, -1) ?? null };
 }
 
 /** A default is a field that only the output has, that the schema declares, and that it reads back unchanged. */
@@ -109,6 +114,14 @@ function clockReading(output: Parts, fields: Fields, startMs: number): string | 
   let isSent = false;
   visitParts(fields, (part) => (isSent ||= isNow(part)));
   return isSent ? undefined : [...output].find(([, part]) => isNow(part))?.[0];
+}
+
+/** The part of `input` that has a counterpart in `output`. */
+function shared(input: unknown, output: unknown): unknown {
+  if (Array.isArray(input) && Array.isArray(output)) return input.map((each, index) => shared(each, output[index]));
+  if (!isPlainObject(input) || !isPlainObject(output)) return input;
+  const names = Object.keys(input).filter((name) => Object.hasOwn(output, name));
+  return Object.fromEntries(names.map((name) => [name, shared(input[name], output[name])]));
 }
 
 function fieldsIn(value: unknown, path: FieldPath): FieldPath[] {

@@ -25,7 +25,14 @@ export function deriveIdempotencyKey(
   record: ProducerRecord,
   options: { readonly message?: object | null | undefined } = {},
 ): string | null {
-  return derivedKey(record, options.message, null);
+  return derivedKey(withKeyBasis(record, record), options.message, null);
+}
+
+const keyBasis = Symbol.for('sendonce.key-basis');
+
+/** The client marks a typed event with its JSON before the schema's defaults, which a repeat would compute anew. */
+export function withKeyBasis(record: ProducerRecord, given: object): ProducerRecord {
+  return keyBasis in given ? { ...record, value: given[keyBasis] as string } : record;
 }
 
 /** `owner` is the claim of the handler whose transaction the record is written in, if any. */
