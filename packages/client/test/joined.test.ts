@@ -1,6 +1,6 @@
 /** Service code that reaches the database by itself, through `pg`. The ORMs are in joined-orms.long.test.ts. */
 import { Client } from 'pg';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { currentContext, joined, outside } from '../src/index.ts';
 import { order } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
@@ -66,6 +66,32 @@ describe('a joined pool', () => {
     });
     await Promise.all([asked(), running]);
     expect(await contexts.promise).toEqual([null, null, undefined]);
+  });
+
+  it('can have its query wrapped or spied on', async () => {
+    const { sendonce, db, add, legs, warnings } = await startService(newDatabase, open);
+    const spy = vi.spyOn(db, 'query');
+    await sendonce.transaction(() => add('a', '1'));
+    expect(spy).toHaveBeenCalledOnce();
+    spy.mockRestore();
+    const { query } = db;
+    db.query = (sql, [run]) => query(sql, [run, 'wrapped']);
+    await add('b', '1');
+    await sendonce.transaction(() => add('c', '1'));
+    expect([await legs(), warnings()]).toEqual([['a1', 'bwrapped', 'cwrapped'], []]);
+  });
+
+  it('refuses the remaining branches of a failed transaction, without a warning', async () => {
+    const { sendonce, add, legs, warnings } = await startService(newDatabase, open);
+    const ended = barrier(2);
+    let branch: Promise<unknown> | undefined;
+    const failing = sendonce.transaction(() => {
+      branch = ended().then(() => add('a', '1'));
+      throw new Error('invalid');
+    });
+    await expect(failing).rejects.toThrow('invalid');
+    await expect(Promise.all([ended(), branch])).rejects.toMatchObject({ code: 'TRANSACTION_CLOSED' });
+    expect([await legs(), warnings()]).toEqual([[], []]);
   });
 
   it('shares a transaction between messages', async () => {

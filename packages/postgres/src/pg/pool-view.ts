@@ -34,12 +34,16 @@ export function poolView<Pool extends object>(
       ? process.nextTick(callback, undefined, connection, () => {})
       : Promise.resolve(connection),
   );
+  // A wrapper that is assigned to one of these stays on the view. On the pool, it would call itself.
+  const own = { connect, query };
+  const holderOf = (name: PropertyKey): object => (name === 'connect' || name === 'query' ? own : pool);
   const view: Pool = new Proxy(pool, {
+    defineProperty: (_, name, descriptor) => Reflect.defineProperty(holderOf(name), name, descriptor),
+    getOwnPropertyDescriptor: (_, name) => Reflect.getOwnPropertyDescriptor(holderOf(name), name),
     get(_, name) {
       const value: unknown = Reflect.get(pool, name);
       if (typeof value !== 'function') return value;
-      if (name === 'connect') return connect;
-      if (name === 'query') return query;
+      if (name === 'connect' || name === 'query') return own[name];
       if (name === 'constructor' || name === 'Client' || name === 'Promise') return value;
       return (...args: unknown[]): unknown => {
         onCall?.(args);
