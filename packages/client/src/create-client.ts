@@ -16,13 +16,11 @@ import { type ClientOptions, resolveOptions, type Settings } from './settings/op
 /** The type of `client` in a transaction of this database. */
 export type SqlClientOf<Database> = [Database] extends [undefined]
   ? never
-  : [Database] extends [DataSource]
-    ? SqlClient
-    : [Database] extends [PostgresPool]
-      ? ClientOf<Database>
-      : [Database] extends [PGliteDatabaseLike<infer Transaction>]
-        ? Transaction
-        : SqlClient;
+  : [Database] extends [PostgresPool]
+    ? ClientOf<Database>
+    : [Database] extends [PGliteDatabaseLike<infer Transaction>]
+      ? Transaction
+      : SqlClient;
 
 /** Where a client with these options keeps its keys. */
 export type KeyStoreOf<Database, Redis> = Redis extends undefined
