@@ -461,5 +461,17 @@ test.each([{}, { key: { jsonPointer: '/id' } }])(
       .poll(() => out('find orders:0:1'), pollOptions)
       .toMatch(/handled at .*\n +call "charge" .*may have had an effect; unsettled/);
     expect(await out('find bad')).toMatch(/call "charge" .*\(succeeded\)/);
+    expect(await out('dead-letters list failures')).toMatch(/No account\n {2}call "charge" recorded at \S+ for orders/);
+    expect(await json('dead-letters list failures')).toMatchObject({
+      calls: [{ name: 'charge', outcome: 'succeeded' }],
+    });
+    expect(
+      await sendonce(`dead-letters list failures --postgres ${environment.DATABASE_URL}_absent`, environment),
+    ).toMatchObject({ code: 0, err: expect.stringContaining('Recorded calls are unknown') });
+    expect(await sendonce('dead-letters discard failures --force', environment)).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('does not undo its call "charge"'),
+    });
+    expect(await out('find bad')).toMatch(/then discarded at .*call "charge"/s);
   },
 );

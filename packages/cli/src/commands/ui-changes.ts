@@ -1,8 +1,11 @@
 import { Writable } from 'node:stream';
 import { type ConnectionFlags, runDeadLetters } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { callLine } from '../model/key-text.ts';
 import { exitCodes } from '../model/session.ts';
+import type { RecordedCall } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
+import { callLookupOf } from '../reports/dead-letter-calls.ts';
 import type { SourceFlags, Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
 import type { Change, Changes, DeadLetterSelector, Preview } from '../ui/routes.ts';
@@ -12,6 +15,7 @@ import { discardRows, retryRows } from './outbox.ts';
 const leastReplayTimeoutSeconds = 30;
 /** An exit code of `dead-letters`. */
 const someWithoutOrigin = 3;
+const callsShown = 5;
 
 /** Makes the page's changes by running `outbox` and `dead-letters`, so that both ways have the same checks. */
 export class ChangesByCommand implements Changes, AsyncDisposable {
@@ -44,15 +48,22 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
   async preview(action: 'replay' | 'discard', selector: DeadLetterSelector, signal: AbortSignal): Promise<Preview> {
     const ends = new Map<number, number>();
     const notes: string[] = [];
+    const calls: RecordedCall[] = [];
     let count = 0;
     const onLetter = (line: string): void => {
-      const { partition, offset } = JSON.parse(line);
+      const { partition, offset, calls: own = [] } = JSON.parse(line);
+      calls.push(...own);
       ends.set(partition, Number(offset) + 1);
       count++;
     };
     await this.#run(action, { ...selector, 'dry-run': true }, signal, onLetter, (line) => notes.push(line));
     const summary = notes.pop();
     if (count === 0) throw new Refusal(409, `No dead letter matches. It may be resolved already. ${summary}`);
+    if (calls.length > 0)
+      notes.push(
+        `This does not undo ${counted(calls.length, 'recorded call')}:`,
+        ...calls.slice(0, callsShown).map(callLine),
+      );
     return { count, before: Array.from(ends, (end) => end.join(':')).join(), notes };
   }
 
@@ -101,7 +112,9 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       if (/^error: /i.test(line)) error = line.slice('error: '.length);
       else onReport(line);
     });
-    const surroundings = { environment, stdout: onEachLine(onResult), stderr, interrupt };
+    const callsOf =
+      action === 'discard' && flags['dry-run'] ? callLookupOf(async () => this.#sources.databases) : undefined;
+    const surroundings = { callsOf, environment, stdout: onEachLine(onResult), stderr, interrupt };
     const exitCode = await runDeadLetters([...options, '--', action, topic], surroundings);
     if (exitCode !== exitCodes.done && exitCode !== someWithoutOrigin)
       throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error);

@@ -17,6 +17,12 @@ export async function unsettledCalls(database: InspectedDatabase): Promise<CallR
   return (await readCalls(database, 'k.found', [], false)).filter(({ isUnsettled }) => isUnsettled);
 }
 
+export async function hasCalls(database: InspectedDatabase): Promise<boolean> {
+  const { pool } = database;
+  const table = `${(await database.tables()).keys}_v7_calls`;
+  return (await hasTable(pool, table)) && (await pool.query(`SELECT FROM ${quoted(table)} LIMIT 1`)).rows.length > 0;
+}
+
 async function readCalls(
   database: InspectedDatabase,
   condition: string,

@@ -5,7 +5,7 @@ import type { Session } from '../model/session.ts';
 import { isToolName } from '../model/topic-names.ts';
 import { type Cluster, type ClusterIdentity, nameOf } from './cluster.ts';
 import { type Group, readGroups } from './groups.ts';
-import { boundsOf, type LogBounds, type Offsets } from './offsets.ts';
+import { boundsOf, type LogBounds } from './offsets.ts';
 import { concurrentReads } from './records.ts';
 import { roleOf, type TopicRole } from './topic-roles.ts';
 
@@ -14,8 +14,6 @@ export interface SurveyedTopic {
   readonly topicId: string | undefined;
   readonly role: TopicRole;
   readonly partitions: readonly PartitionLayout[];
-  /** How far its dead letters are replayed or discarded. */
-  readonly resolved: Offsets;
 }
 
 /** The topics and groups of a cluster. Commits are read first, so whatever a group has passed or moved is within the bounds. */
@@ -89,8 +87,7 @@ export async function survey(
   const topics = await mapConcurrently(layouts, concurrentReads, async (layout): Promise<SurveyedTopic> => {
     const { name, topicId } = layout;
     const partitions = partitionsOf(layout);
-    const resolved = all.get(replayGroupOf(name))?.commits ?? new Map();
-    return { name, topicId, role: await knownRoleOf(layout), partitions, resolved };
+    return { name, topicId, role: await knownRoleOf(layout), partitions };
   });
   return { ...bounds, cluster: identity, groups, topics: new Map(topics.map((topic) => [topic.name, topic])) };
 }

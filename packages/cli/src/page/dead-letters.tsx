@@ -7,7 +7,7 @@ import { DeadLetterButtons } from './changes.tsx';
 import { Pending } from './notices.tsx';
 import { live, useReport } from './requests.ts';
 import { type Row, Table } from './table.tsx';
-import { errorText, figure, Key, Time, Value, visible } from './text.tsx';
+import { Calls, errorText, figure, Key, Time, Value, visible } from './text.tsx';
 
 interface DeadLettersProps {
   readonly topics: readonly DeadLetterStatus[];
@@ -130,6 +130,7 @@ function rowOf({
   error,
   key,
   value,
+  calls,
 }: ListedDeadLetter): Row {
   const from =
     origin?.partition == null || origin.offset === null ? null : `${origin.topic}:${origin.partition}:${origin.offset}`;
@@ -148,6 +149,7 @@ function rowOf({
       </>,
       <>
         {errorText(code, error)}
+        <Calls calls={calls} />
         {value !== undefined && <Value bytes={value} />}
       </>,
       <Time iso={time} />,

@@ -1,5 +1,12 @@
 import { readSchema } from '@sendonce/client/tables';
-import { jsonLine, kafkaFlagsOf, printable, type Surroundings, withKafkaOptions } from '@sendonce/consumer/program';
+import {
+  defineDeadLetters,
+  jsonLine,
+  kafkaFlagsOf,
+  printable,
+  type Surroundings,
+  withKafkaOptions,
+} from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { listFromText, longestTimerMs, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import { type Command, Option } from 'commander';
@@ -10,9 +17,12 @@ import { migrate } from '../commands/migrate.ts';
 import { discardRows, outboxStatus, retryRows } from '../commands/outbox.ts';
 import type { Log } from '../commands/relay.ts';
 import { status } from '../commands/status.ts';
+import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import type { Report, Session } from '../model/session.ts';
 import { readDuration, readTime } from '../model/time-arguments.ts';
+import { callLookupOf } from '../reports/dead-letter-calls.ts';
 import { defaultLimit, maxLimit } from '../reports/find.ts';
+import { openDatabases } from '../reports/sources.ts';
 
 /** Runs a command's work and prints its report. */
 export type Execute = (command: Command, work: (session: Session) => Promise<Report>) => Promise<void>;
@@ -174,4 +184,24 @@ export function addCommands(program: Command, execute: Execute): void {
     .option('--topic <name>', 'every row of this topic; needs --force')
     .option('--force', 'also delete rows that have not failed')
     .action((id, flags, command) => execute(command, (session) => discardRows(id, flags, session)));
+}
+
+export function addDeadLetters(
+  program: Command,
+  surroundings: Surroundings,
+  setExitCode: (code: number) => void,
+): void {
+  const command = withKeys(withTables(program.command('dead-letters'))).option(
+    '--postgres <url>',
+    'to show recorded calls; default: DATABASE_URL, or the PG* variables',
+    (url) => [url],
+  );
+  // Well within the command's own timeout.
+  const session = { environment: surroundings.environment, timeoutMs: 5_000, onProgress: () => {} };
+  let databases: Promise<InspectedDatabase[]> | undefined;
+  const callsOf = callLookupOf(() => (databases ??= openDatabases(command.opts(), session)));
+  defineDeadLetters(command, 'sendonce dead-letters', { ...surroundings, callsOf }, setExitCode);
+  command.hook('postAction', async () => {
+    for (const { pool } of (await databases?.catch(() => [])) ?? []) await pool.end();
+  });
 }

@@ -1,10 +1,10 @@
-import { defineDeadLetters, printable, runProgram, type Surroundings } from '@sendonce/consumer/program';
+import { printable, runProgram, type Surroundings } from '@sendonce/consumer/program';
 import { defineBroker } from '@sendonce/transport-memory/program';
 import { Command } from 'commander';
 import { exitCodes, isInvalidInput } from '../model/session.ts';
 import { reasonOf } from '../model/text.ts';
 import { packageVersion } from '../version.ts';
-import { addCommands, addRelay, addUi } from './commands.ts';
+import { addCommands, addDeadLetters, addRelay, addUi } from './commands.ts';
 import { loadEnvFile } from './env-file.ts';
 import { execute } from './execute.ts';
 
@@ -22,7 +22,7 @@ export async function run(argv: readonly string[], surroundings: Surroundings): 
     return await runProgram(program, argv, surroundings, (setExitCode) => {
       addCommands(program, async (command, work) => setExitCode(await execute(work, command.opts(), surroundings)));
       addUi(program, surroundings);
-      defineDeadLetters(program.command('dead-letters'), 'sendonce dead-letters', surroundings, setExitCode);
+      addDeadLetters(program, surroundings, setExitCode);
       addRelay(program, surroundings);
       defineBroker(program.command('broker'), 'sendonce broker', surroundings);
     });

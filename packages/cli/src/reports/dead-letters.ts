@@ -1,3 +1,4 @@
+import type { ConsumerMessage } from '@sendonce/consumer';
 import { type DeadLetter, deadLetterOf, filterOf, type JsonBytes, type Resolutions } from '@sendonce/consumer/program';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
@@ -5,10 +6,15 @@ import type { LogBounds, Offsets } from '../kafka/offsets.ts';
 import { type LedRange, pagesOf } from '../kafka/records.ts';
 import { resolutionsOf } from '../kafka/resolutions.ts';
 import { type PartitionLayout, partitionsOf } from '../model/facts.ts';
-import type { Sources } from './sources.ts';
+import type { RecordedCall } from '../model/sightings.ts';
+import { callsOfLetters } from './dead-letter-calls.ts';
+import { Gaps, type Sources } from './sources.ts';
 
 /** An entry of `dead-letters list --json`, without headers, and with its value only if that was asked for. */
-export type ListedDeadLetter = Omit<DeadLetter, 'value' | 'headers'> & { readonly value?: JsonBytes };
+export type ListedDeadLetter = Omit<DeadLetter, 'value' | 'headers'> & {
+  readonly value?: JsonBytes;
+  readonly calls?: readonly RecordedCall[];
+};
 
 export interface Cursor {
   readonly partition: number;
@@ -42,7 +48,16 @@ export async function deadLettersOf(
       code: 'TOPIC_UNKNOWN',
     });
   const resolutions = await resolutionsOf(cluster, topic);
-  return readDeadLetters(cluster, openRangesOf(resolutions, layout), resolutions, options);
+  const letters: ConsumerMessage[] = [];
+  const page = await readDeadLetters(cluster, openRangesOf(resolutions, layout), resolutions, options, (each) =>
+    letters.push(each),
+  );
+  // The status, which the page shows above, reports a database that cannot be read.
+  const calls = await callsOfLetters(sources.databases, letters, new Gaps());
+  return {
+    ...page,
+    messages: page.messages.map((each, index) => (calls[index]?.length ? { ...each, calls: calls[index] } : each)),
+  };
 }
 
 export function openRangesOf({ openRanges }: Resolutions, layout: readonly PartitionLayout[]): LedRange[] {
@@ -64,6 +79,7 @@ export async function readDeadLetters(
   ranges: readonly LedRange[],
   resolutions: Resolutions,
   { limit, code, group, from = { partition: 0, offset: 0 }, showsValues }: DeadLetterOptions,
+  onListed?: (letter: ConsumerMessage) => void,
 ): Promise<DeadLetterPage> {
   const messages: ListedDeadLetter[] = [];
   const isWanted = filterOf({ code, group });
@@ -73,6 +89,7 @@ export async function readDeadLetters(
       for (const message of page.messages.filter((each) => isWanted(each) && resolutions.of(each) === null)) {
         if (messages.length === limit)
           return { messages, next: { partition: message.partition, offset: Number(message.offset) } };
+        onListed?.(message);
         const { value, headers, ...entry } = deadLetterOf(message);
         messages.push(showsValues ? { ...entry, value } : entry);
       }

@@ -110,9 +110,7 @@ async function searchKafka(
   const rows = [...keyRows, ...(await gaps.readEach(databases, (database) => rowsWithKeys(database, keys)))];
   const calls: CallRow[] = [];
   const eventsSoFar = (): FoundEvent[] =>
-    shown.map((each) =>
-      eventOfRecord(each, { survey, records, moves, rows, calls, isComplete: gaps.parts.length === 0 }),
-    );
+    shown.map((each) => eventOfRecord(each, { survey, records, moves, rows, calls }));
 
   const unexplained = eventsSoFar().filter(({ groups }) => groups.some(({ state }) => state === 'unknown'));
   if (unexplained.length > 0) {

@@ -57,7 +57,7 @@ function blockages({ blocked }: GroupStatus): Finding[] {
     const others = all.length > 1 ? ` Also at ${listed(all.slice(1).map(headText))}.` : '';
     const duration = durationText(Math.max(0, Date.now() - Date.parse(first.since)));
     return {
-      reason: `Partition ${first.position.partition} of ${first.position.topic} has been ${what} for ${duration}, at ${headText(first)}.${others}`,
+      reason: `Partition ${first.position.partition} has been ${what} for ${duration}, at ${headText(first)}.${others}`,
       remedy: blockageRemedy(first),
       position: first.position,
     };

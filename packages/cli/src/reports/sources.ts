@@ -19,17 +19,23 @@ export interface Sources extends AsyncDisposable {
   kafka(): Promise<Cluster>;
 }
 
-/**
- * Connects to nothing yet.
- * @throws {ConfigError}
- */
-export async function openSources(flags: SourceFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Sources> {
+/** The caller ends their pools. */
+export async function openDatabases(flags: SourceFlags, session: Session): Promise<InspectedDatabase[]> {
   const { postgres: urls = [undefined], ...tables } = flags;
   const databases: InspectedDatabase[] = [];
   for (const url of urls) {
     const pool = await openPostgres(url === undefined ? {} : { postgres: url }, session);
     if (pool !== null) databases.push(databaseOf(pool, tables));
   }
+  return databases;
+}
+
+/**
+ * Connects to nothing yet.
+ * @throws {ConfigError}
+ */
+export async function openSources(flags: SourceFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Sources> {
+  const databases = await openDatabases(flags, session);
   const { createTransport } = await connectionOf(kafkaFlags, session.environment, 'sendonce-command');
   let cluster: Cluster | null = null;
   let connected: Promise<Cluster> | null = null;

@@ -83,8 +83,6 @@ export interface Sightings {
   readonly moves: readonly SeenMove[];
   readonly rows: readonly KeyRow[];
   readonly calls: readonly CallRow[];
-  /** Whether every part could be read. */
-  readonly isComplete: boolean;
 }
 
 export function eventOfRecord(record: SeenRecord, sightings: Sightings): FoundEvent {
@@ -112,10 +110,7 @@ function groupsOf({ namespace, groups }: KeyRow | CallRow, position: Position, s
 
 const isFor = ({ replayFor }: SeenRecord, group: string | null): boolean => (replayFor ?? group) === group;
 
-function outcomesOf(
-  record: SeenRecord,
-  { survey, records, moves, rows: allRows, calls, isComplete }: Sightings,
-): Outcome[] {
+function outcomesOf(record: SeenRecord, { survey, records, moves, rows: allRows, calls }: Sightings): Outcome[] {
   const { position } = record;
   const rows = allRows.map((row) => ({ ...row, groups: groupsOf(row, position, survey) }));
   const ownMoves = moves.filter((move) => isMoveOf(move, record)).sort(byTime);
@@ -140,7 +135,6 @@ function outcomesOf(
       },
       moves: ownMoves.filter(({ move }) => move.group === id),
       rows: rows.filter(({ groups }) => id !== null && groups.includes(id)),
-      areReplaysKnown: isComplete && record.impliedBy === undefined,
       blockage: group?.blockages.get(nameOf(position)),
       committedAt: (each) => withinLog(group?.commits, each, survey),
     });

@@ -67,8 +67,6 @@ export interface Evidence {
   readonly keys: readonly Buffer[];
   /** The later records that replays have made of it. */
   readonly replays: readonly SeenRecord[];
-  /** Whether everything after the record is still in the log and was read, so that no replay was missed. */
-  readonly areReplaysKnown: boolean;
   /** What the group reports about the record's partition. */
   readonly blockage: Blockage | undefined;
   /** The group's commit in the partition of a position. */
@@ -117,7 +115,6 @@ export function outcomeOf(evidence: Evidence): Outcome {
     if (action !== 'unknown')
       return { ...moved(action, last), resolvedAt: new Date(atMs!).toISOString(), ...(to && { replayedTo: to.topic }) };
     if (evidence.replays.length > 0 || moves.at(-1)!.replayFor) return moved('replayed', last);
-    if (evidence.areReplaysKnown) return moved('discarded', last);
     return outcome('unknown', { reason: noResolution });
   }
   const retry = retries.findLast(({ position }) => !isPassed(position));

@@ -16,11 +16,12 @@ try {
   await using shop = await startShop(address.brokers, postgres.url.replace(/postgres$/, 'shop'));
   await shop.causeTrouble('order-42');
   await using ui = await startUi(['--allow-changes'], shop.environment);
-  const page = await browser.newPage({ viewport: { width: 1_240, height: 704 } });
+  const page = await browser.newPage({ viewport: { width: 1_240, height: 796 } });
   await page.goto(ui.url);
   // Long enough for the charts to show something.
   for (let order = 100; order < 180; order++) await Promise.all([shop.place(`order-${order}`), delay(200)]);
   await page.getByRole('heading', { name: 'Failed outbox rows' }).waitFor();
+  await page.getByRole('link', { name: 'Show the event' }).waitFor();
   await page.screenshot({ path: join(import.meta.dirname, '../../../../docs/images/ui.png') });
 } finally {
   await Promise.all([browser.close(), address.close(), postgres.close()]);

@@ -113,6 +113,7 @@ test('a poison message, a failed row and a new event type are found by a hostile
     expect.arrayContaining(['postgres', 'billing.dlq']),
   );
   await page.getByRole('region', { name: 'Dead letters' }).getByText(markup).last().waitFor();
+  await page.getByRole('region', { name: 'Dead letters' }).getByText('Call charge was recorded').waitFor();
   for (const press of ['Tab', 'Tab']) await page.keyboard.press(press);
   await page.keyboard.insertText(key);
   await page.keyboard.press('Enter');
@@ -133,12 +134,17 @@ test('a poison message, a failed row and a new event type are found by a hostile
   await page.keyboard.press('Enter');
   await page.getByRole('dialog').waitFor({ state: 'detached' });
 
+  await page.getByRole('button', { name: /^Discard the dead letter/ }).click();
+  await page.getByRole('dialog').getByText('This does not undo 1 recorded call').waitFor();
+  await page.getByRole('button', { name: 'Cancel' }).click();
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+
   shop.fixBilling();
   await confirm(page, /^Replay the dead letter/, 'Replayed 1 dead letter.');
   await limitInvoices(1_000_000);
   await confirm(page, /^Retry row/, 'The relay will send 1 row again.');
   await shop.deployNewType();
-  await expectStates(page, ['Replayed', ...Array(5).fill('Handled'), 'Duplicate', 'Scheduled']);
+  await expectStates(page, ['Replayed', ...Array(5).fill('Handled'), 'Scheduled']);
   await page.getByRole('link', { name: 'The path' }).click();
   await page.getByText('No problems.').waitFor();
 

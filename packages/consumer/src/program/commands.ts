@@ -1,6 +1,7 @@
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
+import type { ConsumerMessage } from '../model/message.ts';
 import { DeadLetterTopic } from '../tools/dead-letters/dead-letter-topic.ts';
 import { retryReporter } from '../tools/dead-letters/run.ts';
 import { countsWith, isSelected, noCounts, Selector } from '../tools/dead-letters/selector.ts';
@@ -8,6 +9,7 @@ import { type ReturnedCounts, resolveDeadLetters } from '../tools/replay-dead-le
 import type { Arguments } from './arguments.ts';
 import { audienceReporter } from './audience.ts';
 import { jsonLines, table } from './format.ts';
+import type { CallLookup } from './surroundings.ts';
 
 /** What a command works with. */
 export interface Session {
@@ -16,6 +18,7 @@ export interface Session {
   print(lines: readonly string[]): Promise<boolean>;
   /** Writes a line for the operator, apart from the results. */
   report(line: string): void;
+  callsOf(letters: readonly ConsumerMessage[]): ReturnType<CallLookup>;
   /** Restarts the timeout. */
   onProgress(): void;
   readonly signal: AbortSignal;
@@ -46,7 +49,7 @@ export async function list(args: Arguments, session: Session): Promise<ReturnedC
       const choices = await selector.choose(page);
       counts = countsWith(counts, choices);
       const shown = choices.filter(isSelected).map(({ letter }) => letter);
-      if (shown.length > 0 && !(await session.print(format(shown)))) return counts;
+      if (shown.length > 0 && !(await session.print(format(shown, await session.callsOf(shown))))) return counts;
     }
   } finally {
     await transport.close();
@@ -91,7 +94,8 @@ export async function resolve(args: Arguments, session: Session): Promise<Return
   try {
     const access = { transport: session.createTransport(), runtime: platformRuntime, signal };
     const onRoute = audienceReporter(access, session.report);
-    const counts = await resolveDeadLetters({ ...args, ...access, producer, onRoute, onProgress, logger });
+    const onSelected = action === 'discard' ? callReporter(session) : undefined;
+    const counts = await resolveDeadLetters({ ...args, ...access, producer, onRoute, onSelected, onProgress, logger });
     const { returned: discarded, ...others } = counts;
     await session.print([
       isJson ? JSON.stringify(action === 'discard' ? { discarded, ...others } : counts) : summaryOf(done, counts),
@@ -101,6 +105,14 @@ export async function resolve(args: Arguments, session: Session): Promise<Return
     if (unreported !== null) session.report(summaryOf(soFar, unreported));
     throw error;
   }
+}
+
+function callReporter({ callsOf, report }: Session): (letters: readonly ConsumerMessage[]) => Promise<void> {
+  return async (letters) => {
+    const calls = await callsOf(letters);
+    for (const [index, { partition, offset }] of letters.entries())
+      for (const { line } of calls[index] ?? []) report(`Discarding ${partition}:${offset} does not undo its ${line}.`);
+  };
 }
 
 function summaryOf(verb: string, { returned, left, withoutOrigin }: ReturnedCounts): string {

@@ -3,9 +3,10 @@ import { inOneLine } from '@sendonce/kafka-protocol/common';
 import type { ConsumerMessage } from '../model/message.ts';
 import { deadLetterOf, timeOf } from './entries.ts';
 import { deadLetterHeader } from './filter.ts';
+import type { CallLookup } from './surroundings.ts';
 
 /** Turns each page of messages into lines. Any producer chooses their text, so nothing in it may control a terminal. */
-export type Format = (messages: readonly ConsumerMessage[]) => string[];
+export type Format = (messages: readonly ConsumerMessage[], calls: Awaited<ReturnType<CallLookup>>) => string[];
 
 /** `JSON.stringify` escapes only the ASCII control characters. */
 const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu;
@@ -20,7 +21,13 @@ export function jsonLine(value: object): string {
   );
 }
 
-export const jsonLines: Format = (messages) => messages.map((message) => jsonLine(deadLetterOf(message)));
+export const jsonLines: Format = (messages, calls) =>
+  messages.map((message, index) =>
+    jsonLine({
+      ...deadLetterOf(message),
+      ...(calls[index]?.length && { calls: calls[index].map(({ json }) => json) }),
+    }),
+  );
 
 /** Pads cells into columns. `widths` is updated, so that the next rows line up with these. */
 export function alignedRows(rows: readonly (readonly string[])[], widths: number[] = []): string[] {
@@ -38,10 +45,14 @@ export function alignedRows(rows: readonly (readonly string[])[], widths: number
 /** Rows are printed as they are read, so a column may widen from one page to the next. */
 export function table(): Format {
   const widths: number[] = [];
-  return (messages) => {
+  return (messages, calls) => {
     const rows = messages.map(rowOf);
     if (widths.length === 0) rows.unshift('POSITION TIME ORIGIN GROUP ATTEMPTS KEY CODE ERROR'.split(' '));
-    return alignedRows(rows, widths);
+    const heads = rows.length - messages.length;
+    return alignedRows(rows, widths).flatMap((row, index) => [
+      row,
+      ...(calls[index - heads] ?? []).map(({ line }) => `  ${line}`),
+    ]);
   };
 }
 

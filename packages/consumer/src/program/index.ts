@@ -29,4 +29,4 @@ export { alignedRows, jsonLine } from './format.ts';
 export { kafkaFlagsOf, printable, runProgram, withKafkaOptions } from './parser.ts';
 export { runAsProcess } from './process.ts';
 export { defineDeadLetters, print, run as runDeadLetters } from './run.ts';
-export type { Surroundings } from './surroundings.ts';
+export type { CallLookup, Surroundings } from './surroundings.ts';

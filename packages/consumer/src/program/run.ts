@@ -53,7 +53,7 @@ export function defineDeadLetters(
 
 async function execute(
   args: Arguments,
-  { environment, stdout, interrupt }: Surroundings,
+  { environment, stdout, interrupt, callsOf = async () => [] }: Surroundings,
   report: Session['report'],
 ): Promise<number> {
   const { createTransport } = await connectionOf(args.connection, environment, 'sendonce-dead-letters');
@@ -78,6 +78,7 @@ async function execute(
       return isRead;
     },
     report,
+    callsOf: (letters) => callsOf(letters, report),
     onProgress: () => void timer.refresh(),
     signal,
   };

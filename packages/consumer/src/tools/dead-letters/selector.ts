@@ -24,6 +24,8 @@ export interface Selection {
   readonly forGroup?: string | undefined;
   /** Awaited before the first dead letter of each group and destination is selected. */
   readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
+  /** Awaited before these are resolved. */
+  readonly onSelected?: ((letters: readonly ConsumerMessage[]) => Promise<void>) | undefined;
 }
 
 export interface Choice {
@@ -64,6 +66,8 @@ export class Selector {
     const choices: Choice[] = [];
     for (const letter of letters)
       choices.push((await this.#selection.select(letter)) ? await this.#take(letter) : { letter, count: 'left' });
+    const selected = choices.filter(isSelected).map(({ letter }) => letter);
+    if (selected.length > 0) await this.#selection.onSelected?.(selected);
     return choices;
   }
 

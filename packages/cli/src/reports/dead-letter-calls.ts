@@ -1,0 +1,51 @@
+import type { ConsumerMessage } from '@sendonce/consumer';
+import type { CallLookup } from '@sendonce/consumer/program';
+import { callsWithKeys, hasCalls } from '../databases/calls.ts';
+import type { InspectedDatabase } from '../databases/inspected-database.ts';
+import { fieldsOf, sightingOf } from '../kafka/matching.ts';
+import { callLine } from '../model/key-text.ts';
+import { originOf, type RecordedCall } from '../model/sightings.ts';
+import { reasonOf } from '../model/text.ts';
+import { callsFor, possibleKeysOf } from '../timeline/calls.ts';
+import { Gaps } from './sources.ts';
+
+/** For each dead letter, the calls that its handler made before it failed. */
+export async function callsOfLetters(
+  databases: readonly InspectedDatabase[],
+  letters: readonly ConsumerMessage[],
+  gaps: Gaps,
+): Promise<RecordedCall[][]> {
+  if (letters.length === 0) return [];
+  const withCalls = await gaps.readEach(databases, async (each) => ((await hasCalls(each)) ? [each] : []));
+  if (withCalls.length === 0) return letters.map(() => []);
+  const failures = letters.map((letter) => {
+    const seen = sightingOf(letter, { role: 'dead-letters', topicId: undefined });
+    if (!('move' in seen)) return null;
+    const record = { ...originOf(seen), fields: fieldsOf(letter) };
+    return { record, group: seen.move.group, keys: possibleKeysOf(record) };
+  });
+  const keys = failures.flatMap((failure) => failure?.keys ?? []);
+  const calls = await gaps.readEach(withCalls, (database) => callsWithKeys(database, keys));
+  const byKey = Map.groupBy(calls, ({ key }) => key.toString('latin1'));
+  return failures.map((failure) => {
+    if (failure === null) return [];
+    const { record, group } = failure;
+    const own = [...new Set(failure.keys.flatMap((key) => byKey.get(key.toString('latin1')) ?? []))].filter(
+      ({ namespace, groups }) => group === null || namespace === group || groups.includes(group),
+    );
+    return callsFor(record, own, false);
+  });
+}
+
+/** For one run of `dead-letters`, which must work while a database is down. */
+export function callLookupOf(databases: () => Promise<readonly InspectedDatabase[]>): CallLookup {
+  const gaps = new Gaps();
+  return async (letters, report) => {
+    const reported = gaps.parts.length;
+    const opened = await databases().catch((error: unknown) => void gaps.add('Postgres', { reason: reasonOf(error) }));
+    const calls = await callsOfLetters(opened ?? [], letters, gaps);
+    for (const { subject, reason } of gaps.parts.slice(reported))
+      report(`Recorded calls are unknown: ${subject}: ${reason}.`);
+    return calls.map((own) => own.map((call) => ({ json: call, line: callLine(call) })));
+  };
+}
