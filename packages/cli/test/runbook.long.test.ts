@@ -18,7 +18,7 @@ afterAll(() => Promise.all([kafka?.stop(), postgres?.close()]));
 
 /** Runs the shell block under a heading of the runbook. */
 async function follow(heading: string, environment: Record<string, string>): Promise<void> {
-  const runbook = await readFile(new URL('../../../docs/reference/runbook.md', import.meta.url), 'utf8');
+  const runbook = await readFile(join(import.meta.dirname, '..', '..', '..', 'docs/reference/runbook.md'), 'utf8');
   const script = /```sh\n(.*?)```/s.exec(runbook.split(`# ${heading}\n`)[1]!)![1]!;
   const tool = [...(await kafkaToolArgs()), 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand'];
   const cwd = await mkdtemp(join(tmpdir(), 'runbook-'));
