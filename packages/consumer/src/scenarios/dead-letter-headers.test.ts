@@ -143,7 +143,7 @@ test("the sender's headers survive a retry topic, dead-lettering and replays, wh
   expect(pairsOf(seen[4]!).slice(own.length)).toEqual([
     ['sendonce-positions', expect.any(String)],
     ['returned-times', '2'],
-    ['sendonce-replay-for', expect.stringMatching(/:ledger$/)],
+    ['sendonce-replay-for', '70840ed6:ledger'],
   ]);
 });
 
