@@ -48,6 +48,8 @@ interface Case {
   readonly failures: number;
   replays: number;
   isDiscarded: boolean;
+  /** Its last replay went to the retry topic, and so is no event of its own. */
+  isRetried?: boolean;
 }
 
 const nameOf = ({ key, group }: Pick<DeadLetter, 'key' | 'group'>): string => `${key} ${group}`;
@@ -156,6 +158,7 @@ async function startShop() {
         const resolved = cases.get(nameOf(letter))!;
         if (action === 'discard') resolved.isDiscarded = true;
         else resolved.replays++;
+        resolved.isRetried = isToRetry;
       }
       await check();
     },
@@ -196,7 +199,7 @@ async function startShop() {
           const states = events.flatMap((event) =>
             event.groups.filter(({ group }) => group === each.group).map(({ state }) => state),
           );
-          const last = stateOf(each) === 'handled' ? `(handled|unknown)` : stateOf(each);
+          const last = stateOf(each) === 'handled' ? `(handled|unknown${each.isRetried ? '|replayed' : ''})` : stateOf(each);
           expect(states.join(' '), nameOf(each)).toMatch(new RegExp(`^(replayed ){0,${each.replays}}${last}$`));
         }
       }
