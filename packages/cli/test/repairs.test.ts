@@ -199,7 +199,8 @@ async function startShop() {
           const states = events.flatMap((event) =>
             event.groups.filter(({ group }) => group === each.group).map(({ state }) => state),
           );
-          const last = stateOf(each) === 'handled' ? `(handled|unknown${each.isRetried ? '|replayed' : ''})` : stateOf(each);
+          const last =
+            stateOf(each) === 'handled' ? `(handled|unknown${each.isRetried ? '|replayed' : ''})` : stateOf(each);
           expect(states.join(' '), nameOf(each)).toMatch(new RegExp(`^(replayed ){0,${each.replays}}${last}$`));
         }
       }

@@ -199,10 +199,12 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
         {visible(text, 2_000)}
       </p>
       {state === 'asking' && verb === 'Replay' && (
-        <label>
-          To a retry topic{' '}
-          <input type="text" placeholder="optional" onChange={(event) => setTo(event.currentTarget.value.trim())} />
-        </label>
+        <p>
+          <label>
+            To a retry topic{' '}
+            <input type="text" placeholder="optional" onChange={(event) => setTo(event.currentTarget.value.trim())} />
+          </label>
+        </p>
       )}
       {state === 'asking' && hasPreview && (
         <div aria-live="polite">

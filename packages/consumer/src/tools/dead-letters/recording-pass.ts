@@ -104,7 +104,8 @@ export class RecordingPass {
     for (const endMs = runtime.monotonicMs() + creationMs; ; await new Condition(runtime).wait(50)) {
       this.#isRecreated = (await topic.resolutions({ isStable: true })) !== this.#resolutions;
       if (topic.hasLog) return;
-      if (!topic.log.cluster.isMissing(topic.log.topic) || runtime.monotonicMs() > endMs) throw new NotRecordable(`Cannot read topic "${topic.log.topic}".`);
+      if (!topic.log.cluster.isMissing(topic.log.topic) || runtime.monotonicMs() > endMs)
+        throw new NotRecordable(`Cannot read topic "${topic.log.topic}".`);
     }
   }
 

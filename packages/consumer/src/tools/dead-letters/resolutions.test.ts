@@ -13,7 +13,15 @@ const values = [
 function read(topicId: string, timestamp: number, committed: number) {
   const resolutions = new Resolutions('dlq', topicId, 'dlq.return');
   for (const value of values.map((text) => Buffer.from(text)))
-    resolutions.read({ topic: '', partition: 0, offset: 0n, timestamp, key: value, value, headers: new MessageHeaders() });
+    resolutions.read({
+      topic: '',
+      partition: 0,
+      offset: 0n,
+      timestamp,
+      key: value,
+      value,
+      headers: new MessageHeaders(),
+    });
   resolutions.update([{ topic: 'dlq', partition: 0, from: 0, to: 6 }], new Map([[0, committed]]));
   return [0, 1, 2, 3, 4, 5].map((offset) => resolutions.of({ partition: 0, offset, timestamp }));
 }
