@@ -8,7 +8,7 @@ const notCodes = new Set([
   ...['ABORT', 'BEGIN', 'COMMIT', 'ERROR', 'NULL', 'ROLLBACK', 'SDUP1', 'SDUP2', 'SELECT', 'SET'],
   ...['DELETE', 'EXECUTE', 'FUNCTION', 'INSERT', 'SCHEMA', 'SEQUENCE', 'TABLE', 'TRUNCATE', 'UPDATE', 'USAGE'],
   ...['COUNT', 'EVAL', 'INFO', 'MATCH', 'PING'],
-  ...['AAAAAAAAAAAAAAAAAAAAAA', 'JSON', 'OFF', 'PLAIN', 'SASL', 'SIGINT', 'SIGTERM', 'TLS'],
+  ...['AAAAAAAAAAAAAAAAAAAAAA', 'JSON', 'OFF', 'PLAIN', 'SASL', 'SIGHUP', 'SIGINT', 'SIGTERM', 'TLS'],
 ]);
 
 /** Full of variable names and column headings: there, only the value of a `code` property counts. */
