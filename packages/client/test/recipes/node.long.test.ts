@@ -1,0 +1,210 @@
+import { once } from 'node:events';
+import { createServer, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { inspect } from 'node:util';
+import { create, createFileRegistry, toBinary } from '@bufbuild/protobuf';
+import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
+import * as confluent from '@confluentinc/schemaregistry';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { CloudEvent, Kafka } from 'cloudevents';
+import { expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
+import { type Client, defineTopic } from '../../src/index.ts';
+import { reading, recipeFile, until } from './recipes.testkit.ts';
+
+const { VALUE } = confluent.SerdeType;
+const topic = 'payments';
+const setup = 'const payment = z.object({ id: z.string() });';
+const avroSchemas = [['id'], ['id', 'memo']].map((names) => ({
+  schema: JSON.stringify({
+    type: 'record',
+    name: 'Payment',
+    fields: names.map((name) => ({ name, type: 'string', default: '' })),
+  }),
+}));
+
+type Fault = (response: ServerResponse) => unknown;
+
+/** A schema registry and its OAuth server. IDs count from 1, and the first schema counts as the latest. */
+async function startRegistry(schemas: readonly { schema: string }[]) {
+  const faults: Record<string, Fault | undefined> = {};
+  const server = createServer(async (request, response) => {
+    const { url = '' } = request;
+    const posted = await text(request);
+    const send = (status: number, body: object) =>
+      response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(body));
+    const fault = faults[url === '/token' ? 'oauth' : 'registry'];
+    if (fault) return fault(response);
+    if (url === '/token') return send(200, { access_token: 'test', expires_in: 3_600 });
+    if (url.startsWith('/associations')) return send(200, []);
+    const found = schemas.findIndex(({ schema }) => posted.includes(JSON.stringify(schema))) + 1;
+    const id = Number(/\/ids\/(\d+)/.exec(url)?.[1] ?? (found || 1));
+    if (id > schemas.length) return send(404, { error_code: 40403, message: 'Schema not found' });
+    return send(200, { ...schemas[id - 1], id, version: id, guid: `00000000-0000-4000-8000-00000000000${id}` });
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  vi.stubEnv('REGISTRY_URL', url);
+  onTestFinished(() => server.close().closeAllConnections());
+  return { url, faults, registry: new confluent.SchemaRegistryClient({ baseURLs: [url] }) };
+}
+
+async function lastRecordOf(sendonce: Client<never, 'none'>) {
+  const records: { value: Buffer; headers: Record<string, string> }[] = [];
+  await sendonce.consume({
+    groupId: 'plain',
+    topics: topic,
+    handle: ({ value, headers }) =>
+      records.push({ value: value!, headers: Object.fromEntries(headers.map(([name, each]) => [name, String(each)])) }),
+  });
+  await sendonce.idle();
+  return records.at(-1)!;
+}
+
+it('Avro, also with a newer schema, an unknown one, and the schema ID in a header', async () => {
+  const { registry } = await startRegistry(avroSchemas);
+  const { payments } = await import(recipeFile('Avro', setup));
+  const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
+  for (const [config, event] of [
+    [{ useSchemaId: 1 }, { id: 'a' }],
+    [{ useSchemaId: 2 }, { id: 'a', memo: '' }],
+    [{ useSchemaId: 2 }, { id: 'a', memo: 'other' }],
+    [{ useLatestVersion: true, schemaIdSerializer: confluent.HeaderSchemaIdSerializer }, { id: 'b' }],
+  ] as const) {
+    const headers = {};
+    const value = await new confluent.AvroSerializer(registry, VALUE, config).serialize(topic, event, headers);
+    await sendonce.producer.send({ topic, value, headers });
+  }
+  await sendonce.producer.send({ topic, value: Buffer.of(0, 0, 0, 0, 9, 0) });
+  await sendonce.publish(payments.event('payment', { id: 'ours' }));
+  const { value } = await lastRecordOf(sendonce);
+  expect(await new confluent.AvroDeserializer(registry, VALUE, {}).deserialize(topic, value)).toEqual({ id: 'ours' });
+  expect(seen).toEqual([{ id: 'a' }, { id: 'b' }, { id: 'ours' }]);
+  expect(failures).toMatchObject([{ code: 'CONFLICT' }, { code: 'INVALID_VALUE' }]);
+});
+
+it("Avro: a running client does not take a proxy's page for a new schema", async () => {
+  const { faults } = await startRegistry(avroSchemas);
+  const { payments } = await import(recipeFile('Avro', setup));
+  const { sendonce, consumer, seen, failures } = await reading(createMemoryCluster(), payments);
+  await sendonce.publish(payments.event('payment', { id: 'a' }));
+  await sendonce.idle();
+  faults.registry = (response) => response.end('<html>Sign in</html>');
+  await sendonce.producer.send({ topic, value: Buffer.of(0, 0, 0, 0, 2, 2, 0x62, 0) });
+  await until(() => expect(inspect([consumer.health(), failures], { depth: 5 })).toMatch(/schema registry|INVALID/));
+  faults.registry = undefined;
+  await sendonce.idle();
+  expect([seen, failures]).toEqual([[{ id: 'a' }, { id: 'b' }], []]);
+});
+
+it('Protobuf, with 64-bit IDs and a newer schema', async () => {
+  const fields = [
+    { name: 'id', jsonName: 'id', number: 1, type: 3 },
+    { name: 'fee', jsonName: 'fee', number: 2, type: 3 },
+  ];
+  const files = [1, 2].map((count) =>
+    create(FileDescriptorProtoSchema, {
+      name: 'payment.proto',
+      syntax: 'proto3',
+      messageType: [{ name: 'Payment', field: fields.slice(0, count) }],
+    }),
+  );
+  const types = files.map((file) => createFileRegistry(file, () => undefined).getMessage('Payment')!);
+  const { registry } = await startRegistry(
+    files.map((file) => ({
+      schemaType: 'PROTOBUF',
+      schema: Buffer.from(toBinary(FileDescriptorProtoSchema, file)).toString('base64'),
+    })),
+  );
+  vi.stubGlobal('registry', registry).stubGlobal('PaymentSchema', types[0]);
+  const { payments } = await import(recipeFile('Protobuf', 'const payment = z.object({ id: z.bigint() });'));
+  const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
+  const id = 2n ** 60n;
+  for (const [index, type] of types.entries()) {
+    const writer = new confluent.ProtobufSerializer(registry, VALUE, { useSchemaId: index + 1 });
+    writer.registry.add(type);
+    const value = await writer.serialize(topic, create(type, { id }));
+    expect(value.readInt32BE(1)).toBe(index + 1);
+    await sendonce.producer.send({ topic, value });
+  }
+  await sendonce.publish(payments.event('payment', { id: id + 1n }));
+  const { value } = await lastRecordOf(sendonce);
+  expect(await new confluent.ProtobufDeserializer(registry, VALUE, {}).deserialize(topic, value)).toMatchObject({
+    id: id + 1n,
+  });
+  expect([seen, failures]).toEqual([[{ id }, { id: id + 1n }], []]);
+});
+
+it.each<[string, string, Fault]>([
+  ['oauth', 'closes the connection', (response) => response.destroy()],
+  ['registry', "sends a proxy's 404", (response) => response.writeHead(404).end('no backend')],
+  [
+    'registry',
+    'breaks off',
+    (response) => response.writeHead(200, { 'content-length': 99 }).write('{', () => response.socket?.end()),
+  ],
+  ['registry', 'sends a page', (response) => response.end('<html>Sign in</html>')],
+])("Confluent's client has an outage while the %s server %s", async (server, _, fault) => {
+  const { url, faults } = await startRegistry(avroSchemas);
+  faults[server] = fault;
+  const names = {
+    clientId: 'test',
+    clientSecret: 'test',
+    scope: 'test',
+    logicalCluster: 'test',
+    identityPoolId: 'test',
+  };
+  const registry = new confluent.SchemaRegistryClient({
+    baseURLs: [url],
+    bearerAuthCredentials: { credentialsSource: 'OAUTHBEARER', issuerEndpointUrl: `${url}/token`, ...names },
+    maxRetries: 1,
+    retriesWaitMs: 1,
+  });
+  const writer = new confluent.AvroSerializer(registry, VALUE, { useLatestVersion: true });
+  const reader = new confluent.AvroDeserializer(registry, VALUE, {});
+  const payments = defineTopic(topic, {
+    events: { payment: z.object({ id: z.string() }) },
+    type: false,
+    codec: { encode: (value) => writer.serialize(topic, value), decode: (bytes) => reader.deserialize(topic, bytes) },
+  });
+  const { sendonce, consumer, seen, failures } = await reading(createMemoryCluster(), payments);
+  const event = payments.event('payment', { id: 'b' });
+  await expect(sendonce.publish(event)).rejects.toMatchObject({ code: 'ENCODER_UNAVAILABLE' });
+  await sendonce.producer.send({ topic, value: Buffer.of(0, 0, 0, 0, 1, 2, 0x61) });
+  await until(() => expect(inspect(consumer.health(), { depth: 4 })).toContain('schema registry'));
+  faults[server] = undefined;
+  await sendonce.publish(event);
+  await sendonce.idle();
+  expect([seen, failures]).toEqual([[{ id: 'a' }, { id: 'b' }], []]);
+});
+
+const type = 'com.shop.paid';
+const cloudEvents = ['/a', '/b', '/a'].map(
+  (source) => new CloudEvent({ type, source, id: '1', time: '2026-01-01T00:00:00Z', data: { id: source } }),
+);
+
+it('CloudEvents in binary mode', async () => {
+  const { payments } = await import(recipeFile('CloudEvents', setup));
+  const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
+  for (const { headers, body } of cloudEvents.map(Kafka.binary))
+    await sendonce.publish({ topic, headers, value: body as object });
+  await sendonce.publish(payments.event(type, { id: 'ours' }, { idempotencyKey: 'paid-1' }));
+  const { value, headers } = await lastRecordOf(sendonce);
+  const message = { key: '', headers, value: String(value), body: String(value) };
+  const received = Kafka.toEvent(message) as CloudEvent;
+  expect(received).toMatchObject({ type, id: 'paid-1', source: '/billing', data: { id: 'ours' } });
+  expect([received.validate(), seen, failures]).toEqual([true, ['/a', '/b', 'ours'].map((id) => ({ type, id })), []]);
+});
+
+it('CloudEvents in structured mode', async () => {
+  const payments = defineTopic(topic, {
+    events: { [type]: z.object({ data: z.object({ id: z.string() }) }) },
+    dedup: { key: [{ jsonPointer: '/source' }, { jsonPointer: '/id' }] },
+  });
+  const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
+  for (const { headers, body } of cloudEvents.map(Kafka.structured))
+    await sendonce.publish({ topic, headers, value: body as string });
+  await sendonce.idle();
+  expect([seen, failures]).toEqual([['/a', '/b'].map((id) => ({ type, data: { id } })), []]);
+});

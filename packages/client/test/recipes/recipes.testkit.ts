@@ -1,0 +1,49 @@
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { memoryStore } from '@sendonce/consumer-dedup';
+import { repositoryRoot, servicesFolder } from '@sendonce/test-services';
+import { expect, onTestFinished, vi } from 'vitest';
+import { type AnyTopicDefinition, createClient } from '../../src/index.ts';
+
+const page = readFileSync(join(repositoryRoot, 'docs/reference/other-topics.md'), 'utf8');
+
+export const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 240_000, interval: 100 });
+
+export function scratchFolder(): string {
+  mkdirSync(servicesFolder, { recursive: true });
+  const folder = mkdtempSync(join(servicesFolder, 'recipe-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+/** Writes the manual's code under this heading as a module, after the declarations that it takes for granted. */
+export function recipeFile(heading: string, setup = ''): string {
+  const code = page.split(`## ${heading}\n`)[1]!.split(/```(?:ts)?\n/)[1]!;
+  expect(code.trim().split('\n').length).toBeLessThanOrEqual(10);
+  const file = join(scratchFolder(), 'recipe.ts');
+  writeFileSync(
+    file,
+    `import { defineTopic } from '@sendonce/client/topic';\nimport { z } from 'zod';\n${setup}\n${code}`,
+  );
+  return file;
+}
+
+/** A client that collects the topic's events, and the errors of those that fail. */
+export async function reading(kafka: object, topic: AnyTopicDefinition) {
+  const sendonce = await createClient({ kafka, logger() {} });
+  onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
+  await sendonce.ensureTopics({ [topic.name]: {} });
+  const seen: unknown[] = [];
+  const failures: unknown[] = [];
+  const consumer = await sendonce.consume({
+    groupId: topic.name,
+    topics: [topic],
+    dedup: { store: memoryStore() },
+    handle: ({ value }) => void seen.push(value),
+    onFailure({ error }) {
+      failures.push(error);
+      return { outcome: 'skipped' };
+    },
+  });
+  return { sendonce, consumer, seen, failures };
+}
