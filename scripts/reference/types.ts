@@ -121,7 +121,7 @@ export class Types {
       case 'TSTypeReference': {
         const name = file.text.slice(type.typeName.start, type.typeName.end);
         if (name === 'Uppercase') return [];
-        if (['Readonly', 'Record', 'Omit', 'Partial'].includes(name)) return ['object'];
+        if (['Readonly', 'Record', 'Omit', 'Partial', 'Pick'].includes(name)) return ['object'];
         const declared = this.find(name, file);
         const alias = declared?.node.type === 'TSTypeAliasDeclaration' ? declared.node.typeAnnotation : undefined;
         const expanded = declared === undefined ? constraintOf(name, file) : alias;

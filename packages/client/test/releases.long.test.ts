@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import * as current from '@sendonce/consumer-dedup';
 import { createOutbox } from '@sendonce/outbox';
 import { startKafka } from '@sendonce/test-services';
 import { expect, it, onTestFinished, vi } from 'vitest';
@@ -21,7 +22,9 @@ function workerOf(commit: string): string {
   onTestFinished(() => rmSync(folder, { recursive: true }));
   const tree = join(folder, commit);
   mkdirSync(join(tree, 'node_modules/@sendonce'), { recursive: true });
-  execFileSync('git', ['archive', '--output', join(folder, 'packages.tar'), commit, 'packages'], { cwd: root });
+  execFileSync('git', ['archive', '--output', join(folder, 'packages.tar'), commit, 'packages', 'tsconfig.base.json'], {
+    cwd: root,
+  });
   execFileSync('tar', ['-xf', '../packages.tar'], { cwd: tree });
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
   for (const name of readdirSync(join(tree, 'packages')))
@@ -130,3 +133,31 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   warnings.delete(`${earlier}: SENDONCE_OUTBOX_BACKLOG`);
   expect([...warnings]).toEqual([]);
 }, 600_000);
+
+it(`shares keys and fingerprints with release ${earlier}`, async () => {
+  const old: typeof current = await import(join(workerOf(earlier), '../packages/consumer-dedup/src/index.ts'));
+  const avro = (schema: number, decodedValue: object) => ({ value: Buffer.of(0, 0, 0, 0, schema, 1), decodedValue });
+  const byHeader = { value: '{}', headers: { 'idempotency-key': 'a' }, offset: 0 };
+  const pairs = [
+    [{ value: '{"n":1,"id":"a"}' }, { value: '{ "id": "a", "n": 1 }' }],
+    [avro(1, { id: 'a', fee: 0 }), avro(2, { fee: 0, id: 'a' })],
+    [byHeader, byHeader],
+  ];
+  const statusesOf = async (releases: (typeof current)[], messages: object[]) => {
+    const options = {
+      store: current.memoryStore(),
+      namespace: 'n',
+      key: { jsonPointer: '/id' },
+      onMissingKey: 'use-position',
+    } as const;
+    const statuses: string[] = [];
+    for (const [offset, release] of releases.entries()) {
+      const message = { topic: 't', partition: 0, offset, key: 'k', ...messages[offset] };
+      statuses.push((await release.createDeduplicator(options).process(message, () => {})).status);
+    }
+    return statuses;
+  };
+  for (const pair of [...pairs, [avro(1, { id: 'a', fee: 0 }), avro(2, { id: 'a', fee: 0, memo: '' })]])
+    expect(await statusesOf([old, current], pair)).toEqual(['processed', 'duplicate']);
+  for (const pair of pairs) expect(await statusesOf([current, old], pair)).toEqual(['processed', 'duplicate']);
+});

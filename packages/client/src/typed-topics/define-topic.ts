@@ -14,12 +14,12 @@ const definitionMark = Symbol.for('sendonce.topic-definition');
 export function defineTopic<
   const Name extends string,
   Events extends EventSchemas,
-  const Source extends TypeSource | undefined = undefined,
+  const TypeOption extends TypeSource | undefined = undefined,
   Tombstones extends 'skip' | 'handle' = 'skip',
 >(
   name: Name,
-  options: DefineTopicOptions<Events, Source, Tombstones>,
-): TopicDefinition<Name, Events, Source, Tombstones> {
+  options: DefineTopicOptions<Events, TypeOption, Tombstones>,
+): TopicDefinition<Name, Events, TypeOption, Tombstones> {
   const topic = readTopic(name, options as never);
   const definition = {
     name,
@@ -27,7 +27,7 @@ export function defineTopic<
     '~standard': { version: 1, vendor: 'sendonce', validate: (value: unknown) => readEvent(topic, value) },
     [definitionMark]: recordFormatOf(topic),
   };
-  return Object.freeze(definition) as TopicDefinition<Name, Events, Source, Tombstones>;
+  return Object.freeze(definition) as TopicDefinition<Name, Events, TypeOption, Tombstones>;
 }
 
 export function isTopicDefinition(given: unknown): given is AnyTopicDefinition {

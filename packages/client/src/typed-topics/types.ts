@@ -24,10 +24,10 @@ export type FieldsOf<Schema extends EventSchema, Side extends 'input' | 'output'
     : object;
 
 /** The events of these schemas, which `type` tells apart. */
-export type EventUnion<Events extends EventSchemas, Source = undefined> = {
-  [Type in keyof Events & string]: Source extends undefined | { readonly jsonPointer: '/type' }
+export type EventUnion<Events extends EventSchemas, TypeOption = undefined> = {
+  [Type in keyof Events & string]: TypeOption extends undefined | { readonly jsonPointer: '/type' }
     ? Tagged<Type, FieldsOf<Events[Type], 'output'>>
-    : Source extends false
+    : TypeOption extends false
       ? FieldsOf<Events[Type], 'output'>
       : TaggedUnlessOwn<Type, FieldsOf<Events[Type], 'output'>>;
 }[keyof Events & string];
@@ -69,7 +69,7 @@ export type TopicDedup = Pick<
 
 export interface DefineTopicOptions<
   Events extends EventSchemas,
-  Source extends TypeSource | undefined = undefined,
+  TypeOption extends TypeSource | undefined = undefined,
   Tombstones extends 'skip' | 'handle' = 'skip',
 > {
   /** A schema for each event type. */
@@ -79,7 +79,7 @@ export interface DefineTopicOptions<
    * @defaultValue none
    */
   readonly key?:
-    | ((event: EventUnion<NoInfer<Events>, NoInfer<Source>>) => string | number | Uint8Array | null)
+    | ((event: EventUnion<NoInfer<Events>, NoInfer<TypeOption>>) => string | number | Uint8Array | null)
     | undefined;
   /**
    * The format of the values.
@@ -90,7 +90,7 @@ export interface DefineTopicOptions<
    * Where the event type is read and written.
    * @defaultValue `{ jsonPointer: '/type' }`
    */
-  readonly type?: Source | undefined;
+  readonly type?: TypeOption | undefined;
   /**
    * Overrides the consumer's options for this topic. A header that is the key is also written.
    * @defaultValue `{}`
@@ -115,16 +115,16 @@ export interface AnyTopicDefinition<Name extends string = string, Event = unknow
 export interface TopicDefinition<
   Name extends string,
   Events extends EventSchemas,
-  Source = undefined,
+  TypeOption = undefined,
   Tombstones = 'skip',
-> extends AnyTopicDefinition<Name, EventUnion<Events, Source> | (Tombstones extends 'handle' ? null : never)> {
+> extends AnyTopicDefinition<Name, EventUnion<Events, TypeOption> | (Tombstones extends 'handle' ? null : never)> {
   /**
    * An event to pass to `publish`.
    * @throws {ConfigError} if it is invalid. With an asynchronous schema, `publish` rejects instead.
    */
   event<Type extends keyof Events & string>(
     type: Type,
-    value: Source extends undefined
+    value: TypeOption extends undefined
       ? EventFields<FieldsOf<Events[NoInfer<Type>], 'input'>>
       : FieldsOf<Events[NoInfer<Type>], 'input'>,
     options?: EventOptions,

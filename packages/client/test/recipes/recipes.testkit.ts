@@ -1,11 +1,11 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { memoryStore } from '@sendonce/consumer-dedup';
-import { repositoryRoot, servicesFolder } from '@sendonce/test-services';
+import { servicesFolder } from '@sendonce/test-services';
 import { expect, onTestFinished, vi } from 'vitest';
 import { type AnyTopicDefinition, createClient } from '../../src/index.ts';
 
-const page = readFileSync(join(repositoryRoot, 'docs/reference/other-topics.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../../../docs/reference/other-topics.md'), 'utf8');
 
 export const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 240_000, interval: 100 });
 
