@@ -174,6 +174,10 @@ export class TypeComparison {
 
   #isAssignable(source: Type, target: Type): boolean {
     if (membersOf(target).includes(source)) return true;
+    // Each copy of `string & (T extends string ? T : string)` is assignable only to itself.
+    const isDeferred =
+      source.isIntersectionType() && !isObject(source) && source.getTypes().some((part) => part.isConditionalType());
+    if (isDeferred && membersOf(target).some((member) => this.#show(member) === this.#show(source))) return true;
     if (source.isLiteralType() && target.isLiteralType()) return source.value === target.value;
     return this.#checker.isTypeAssignableTo(source, target);
   }
