@@ -36,6 +36,7 @@ export type {
   EventOptions,
   EventSchema,
   EventSchemas,
+  EventsWith,
   EventUnion,
   FieldsOf,
   MessageOf,

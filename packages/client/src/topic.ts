@@ -10,6 +10,7 @@ export type {
   EventOptions,
   EventSchema,
   EventSchemas,
+  EventsWith,
   EventUnion,
   FieldsOf,
   Tagged,

@@ -16,12 +16,10 @@ import { keyBasis } from './key-basis.ts';
 import { type WireFormat, wireFormatOf } from './wire-format.ts';
 
 /** An event to publish: a Kafka record whose value may also be an object. */
-export interface OutgoingEvent extends Omit<OutboxRecord, 'value' | 'headers'> {
-  /** Those that are `undefined` are left out. */
-  readonly headers?:
-    | RecordHeaders
-    | Readonly<Record<string, RecordBytes | readonly RecordBytes[] | undefined>>
-    | undefined;
+export interface OutgoingEvent extends Omit<OutboxRecord, 'value' | 'at'> {
+  // Programs implement `Publish` in their tests, so these types cannot be widened to all that it accepts.
+  /** When to publish it. */
+  readonly at?: Exclude<OutboxRecord['at'], string>;
   /** Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
   readonly value: RecordBytes | object | number | boolean;
   /** The business key by which consumers deduplicate it. Default: derived from the message being handled, or else random. */
@@ -87,9 +85,9 @@ function inFormat(
 }
 
 /** Libraries such as the CloudEvents SDK leave unset headers `undefined`. */
-export function definedHeaders(headers: NonNullable<OutgoingEvent['headers']>): RecordHeaders {
+export function definedHeaders(headers: RecordHeaders): RecordHeaders {
   if (Array.isArray(headers)) return headers.filter((pair) => pair?.length !== 2 || pair[1] !== undefined);
-  if (!isPlainObject(headers)) return headers as RecordHeaders;
+  if (!isPlainObject(headers)) return headers;
   return Object.fromEntries(Object.entries(headers).filter(([, value]) => value !== undefined)) as RecordHeaders;
 }
 

@@ -2,7 +2,14 @@ import { isFields } from './event-fields.ts';
 import { newEvent } from './new-event.ts';
 import { readEvent, recordFormatOf } from './read-event.ts';
 import { readTopic } from './topic-options.ts';
-import type { AnyTopicDefinition, DefineTopicOptions, EventSchemas, TopicDefinition, TypeSource } from './types.ts';
+import type {
+  AnyTopicDefinition,
+  DefineTopicOptions,
+  EventSchemas,
+  EventsWith,
+  TopicDefinition,
+  TypeSource,
+} from './types.ts';
 
 /** From the global registry, since the module that defines a topic may have its own copy of this package. */
 const definitionMark = Symbol.for('sendonce.topic-definition');
@@ -11,6 +18,11 @@ const definitionMark = Symbol.for('sendonce.topic-definition');
  * Describes a topic's events, for its producers and consumers to share. By default their values are JSON objects with a `type`.
  * @throws {ConfigError} naming the invalid option.
  */
+export function defineTopic<const Name extends string, Events extends EventSchemas>(
+  name: Name,
+  options: DefineTopicOptions<Events>,
+): TopicDefinition<Name, Events>;
+/** With the option `type` or `tombstones`, which change what a handler gets. */
 export function defineTopic<
   const Name extends string,
   Events extends EventSchemas,
@@ -18,8 +30,14 @@ export function defineTopic<
   Tombstones extends 'skip' | 'handle' = 'skip',
 >(
   name: Name,
-  options: DefineTopicOptions<Events, TypeOption, Tombstones>,
-): TopicDefinition<Name, Events, TypeOption, Tombstones> {
+  options: DefineTopicOptions<Events, TypeOption, Tombstones, EventsWith<NoInfer<Events>, NoInfer<TypeOption>>>,
+): TopicDefinition<
+  Name,
+  Events,
+  TypeOption,
+  EventsWith<Events, TypeOption> | (Tombstones extends 'handle' ? null : never)
+>;
+export function defineTopic(name: string, options: object): object {
   const topic = readTopic(name, options as never);
   const definition = {
     name,
@@ -27,7 +45,7 @@ export function defineTopic<
     '~standard': { version: 1, vendor: 'sendonce', validate: (value: unknown) => readEvent(topic, value) },
     [definitionMark]: recordFormatOf(topic),
   };
-  return Object.freeze(definition) as TopicDefinition<Name, Events, TypeOption, Tombstones>;
+  return Object.freeze(definition);
 }
 
 export function isTopicDefinition(given: unknown): given is AnyTopicDefinition {

@@ -1,5 +1,6 @@
 import type { ConsumerMessage, SchemaResult, ValueSchema } from '@sendonce/consumer';
 import type { DeduplicatorOptions } from '@sendonce/consumer-dedup';
+import type { RecordBytes } from '@sendonce/producer-core';
 import type { OutgoingEvent } from '../model/event.ts';
 import type { CodecContext } from '../model/wire-format.ts';
 
@@ -24,7 +25,12 @@ export type FieldsOf<Schema extends EventSchema, Side extends 'input' | 'output'
     : object;
 
 /** The events of these schemas, which `type` tells apart. */
-export type EventUnion<Events extends EventSchemas, TypeOption = undefined> = {
+export type EventUnion<Events extends EventSchemas> = {
+  [Type in keyof Events & string]: Tagged<Type, FieldsOf<Events[Type], 'output'>>;
+}[keyof Events & string];
+
+/** The events of these schemas with this option `type`. */
+export type EventsWith<Events extends EventSchemas, TypeOption> = {
   [Type in keyof Events & string]: TypeOption extends undefined | { readonly jsonPointer: '/type' }
     ? Tagged<Type, FieldsOf<Events[Type], 'output'>>
     : TypeOption extends false
@@ -71,6 +77,7 @@ export interface DefineTopicOptions<
   Events extends EventSchemas,
   TypeOption extends TypeSource | undefined = undefined,
   Tombstones extends 'skip' | 'handle' = 'skip',
+  Event = EventUnion<NoInfer<Events>>,
 > {
   /** A schema for each event type. */
   readonly events: Events;
@@ -78,9 +85,7 @@ export interface DefineTopicOptions<
    * The record key of an event. Events with one key stay in order.
    * @defaultValue none
    */
-  readonly key?:
-    | ((event: EventUnion<NoInfer<Events>, NoInfer<TypeOption>>) => string | number | Uint8Array | null)
-    | undefined;
+  readonly key?: ((event: Event) => string | number | Uint8Array | null) | undefined;
   /**
    * The format of the values.
    * @defaultValue JSON
@@ -104,7 +109,14 @@ export interface DefineTopicOptions<
 }
 
 /** The other fields of an event to publish, such as `idempotencyKey` and `headers`. */
-export type EventOptions = Omit<OutgoingEvent, 'topic' | 'value'>;
+export type EventOptions = Omit<OutgoingEvent, 'topic' | 'value' | 'headers' | 'at'> & {
+  /** Those that are `undefined` are left out. */
+  readonly headers?:
+    | OutgoingEvent['headers']
+    | Readonly<Record<string, RecordBytes | readonly RecordBytes[] | undefined>>;
+  /** When to publish it. */
+  readonly at?: OutgoingEvent['at'] | string;
+};
 
 /** A topic with any events. It is also the schema of its values, for the option `decode`. */
 export interface AnyTopicDefinition<Name extends string = string, Event = unknown> extends ValueSchema<Event> {
@@ -116,8 +128,8 @@ export interface TopicDefinition<
   Name extends string,
   Events extends EventSchemas,
   TypeOption = undefined,
-  Tombstones = 'skip',
-> extends AnyTopicDefinition<Name, EventUnion<Events, TypeOption> | (Tombstones extends 'handle' ? null : never)> {
+  Event = EventUnion<Events>,
+> extends AnyTopicDefinition<Name, Event> {
   /**
    * An event to pass to `publish`.
    * @throws {ConfigError} if it is invalid. With an asynchronous schema, `publish` rejects instead.

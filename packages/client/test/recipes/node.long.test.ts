@@ -188,7 +188,7 @@ it('CloudEvents in binary mode', async () => {
   const { payments } = await import(recipeFile('CloudEvents', setup));
   const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
   for (const { headers, body } of cloudEvents.map(Kafka.binary))
-    await sendonce.publish({ topic, headers, value: body as object });
+    await sendonce.publish({ topic, headers: headers as Record<string, string>, value: body as object });
   await sendonce.publish(payments.event(type, { id: 'ours' }, { idempotencyKey: 'paid-1' }));
   const { value, headers } = await lastRecordOf(sendonce);
   const message = { key: '', headers, value: String(value), body: String(value) };
@@ -204,7 +204,7 @@ it('CloudEvents in structured mode', async () => {
   });
   const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
   for (const { headers, body } of cloudEvents.map(Kafka.structured))
-    await sendonce.publish({ topic, headers, value: body as string });
+    await sendonce.publish({ topic, headers: headers as Record<string, string>, value: body as string });
   await sendonce.idle();
   expect([seen, failures]).toEqual([['/a', '/b'].map((id) => ({ type, data: { id } })), []]);
 });
