@@ -2,6 +2,7 @@ import type { Member } from './types.ts';
 
 /** Sets for tests, tools and low-level work. The manual points to their types, so each entry needs a docstring instead of a row. */
 export const commentedSets: ReadonlySet<string> = new Set([
+  'client/EventOptions',
   'consumer-dedup/DedupHooks',
   'consumer/ReplayDeadLettersOptions',
   'consumer/ReturnParkedOptions',

@@ -57,7 +57,7 @@ it('publishes each event when its time has come, and holds back nothing', async 
   await sendonce.publish([
     later('soon', 'soon', 300),
     { ...later('zero', 'zero', 0), ...bytes },
-    { ...now('past'), at: '2020-01-01T00:00:00Z' },
+    { ...now('past'), at: '2020-01-01T00:00:00Z' as never },
   ]);
   await until(() => expect(sent()).toEqual(['plain', 'past', 'zero', 'soon']));
   const [, , zero, soon] = kafka.records('orders', { format: 'bytes' });
@@ -271,7 +271,7 @@ it('refuses invalid delays, a client outside a transaction, and a client without
 it('keeps the order of one time on a logical replica, whose sequence starts anew', async () => {
   const { sendonce, pool, sentInTheEnd } = await setUp();
   const schedule = (...values: string[]) =>
-    sendonce.publish(values.map((value) => ({ ...now(value), at: '2999-01-01T00:00Z' })));
+    sendonce.publish(values.map((value) => ({ ...now(value), at: '2999-01-01T00:00Z' as never })));
   await schedule('1', '2', '3');
   await pool.query(`ALTER TABLE ${delayed} ALTER position RESTART`);
   await sendonce.outbox!.ensureSchema();
