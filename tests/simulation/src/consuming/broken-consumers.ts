@@ -255,7 +255,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: 'consumer/src/middleware/dedup-calls.ts',
-        find: 'const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);',
+        find: 'const expectedOffset = reading === null ? undefined : BigInt(concurrent?.expectedOffset ?? reading.storedTo);',
         replace: 'const expectedOffset = undefined;',
       },
       { file: 'consumer/src/store/store-watch.ts', find: 'if (before.length === 0) return;', replace: 'return;' },
