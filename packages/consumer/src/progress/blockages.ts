@@ -2,6 +2,10 @@ import { causesOf, fieldOf } from '../model/thrown.ts';
 import type { OngoingError } from '../observe/ongoing-errors.ts';
 import { type Blockage, isBlockageCode } from '../partition/blockage.ts';
 import { isBlocked, type PartitionSample } from './stalls.ts';
+import type { StandstillCause } from './standstill.ts';
+
+/** While Kafka itself is slow, a further commit would hold up the heartbeats behind it. */
+const ofKafka = new Set<StandstillCause>(['membership', 'commit', 'throttled', 'slow-link', 'no-response']);
 
 /** What the group's commit should say about a partition; `null` unless it is blocked, or paused with records waiting. */
 export function blockageOf(
@@ -11,7 +15,7 @@ export function blockageOf(
   wallClockMs: number,
 ): Blockage | null {
   const { standstill, position } = sample;
-  if (standstill === null || position < 0) return null;
+  if (standstill === null || position < 0 || ofKafka.has(standstill.cause)) return null;
   const { cause } = standstill;
   if (cause !== 'paused' && !isBlocked(sample, nowMs)) return null;
   const failure = cause === 'error' ? ongoing : undefined;
