@@ -135,6 +135,13 @@ describe('a record', () => {
     expect([await idsIn(db, 'invoices'), work.mock.calls, await records()]).toEqual([['ch_1'], [], []]);
   });
 
+  it('stays under the position of an event in which dedup.key finds nothing, as in release 47dc6800', async () => {
+    const { deliver } = await serve(chargeAndFail, { dedup: { key: { header: 'event-id' } } });
+    await deliver();
+    const { rows } = await db.query(`SELECT encode(key, 'escape') AS key FROM ${table} WHERE name = 'charge'`);
+    expect(rows).toEqual([{ key: expect.stringMatching(/^orders\/\/position:\d:0:/) }]);
+  });
+
   it('is not used for another payload, but for the same JSON in another order', async () => {
     const { deliver, deadLetters } = await serve(chargeAndFail);
     await deliver([keyed(2_000), keyed(20), { ...keyed(), value: { total: 2_000, id: 'a' } }]);

@@ -1,5 +1,6 @@
 import type { CallRecord, CallRecords, CallState, FoundCalls, Transaction } from '@sendonce/postgres';
 import { isSamePayload } from '../key/fingerprint.ts';
+import { derivationKeyOf } from '../legacy/alias-reader.ts';
 import { type CallRow, callsIn, type StoredCallState, statePrefix } from '../model/call-rows.ts';
 import { type CallingTransaction, type CallStore, type EventId, KeyTaken } from '../model/calls.ts';
 import type { Entry } from './batch-plan.ts';
@@ -26,7 +27,7 @@ export class EventCalls implements CallRecords {
   ) {
     this.#store = transaction.calls;
     this.#entry = entry;
-    this.#id = { namespace: forecast.namespace, key: entry.key };
+    this.#id = { namespace: forecast.namespace, key: derivationKeyOf(entry) };
     this.#forecast = forecast;
     this.#transaction = transaction.allowCalls(async () => {
       if (!(await claim())) throw new KeyTaken();
