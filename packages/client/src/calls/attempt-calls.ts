@@ -7,7 +7,7 @@ import { watched } from '../publishing/watched.ts';
 import { afterEnd, misused, unusableResult, waiting } from './errors.ts';
 import type { GroupCalls } from './group-calls.ts';
 import { CallHistory, type Outcome } from './history.ts';
-import { errorsIn, fieldOf, retriableIn, retryAfterMsOf } from './provider-errors.ts';
+import { errorsIn, fieldOf, leavesDoubt, retriableIn, retryAfterMsOf } from './provider-errors.ts';
 import { ReplayOrder } from './replay-order.ts';
 import { after, type Request, send } from './request.ts';
 import { decodeResult, encodeResult } from './result.ts';
@@ -31,6 +31,8 @@ const firstRecordBackoffMs = 50;
 const longestRecordBackoffMs = 2_000;
 /** An open cursor counts as a write, and may be waiting for the result. */
 const longestHoldMs = 5_000;
+/** Limited by default, since a handler that catches an outage means to go on during it. */
+const doubtWaitMs = 30_000;
 /** SQLSTATE classes for invalid data, a violated constraint and an exceeded limit. */
 const refusesValue = /^(22|23|54)/;
 const handlerFault = /^(CALL_MISUSED|CONFIG|TRANSACTION_)/;
@@ -225,6 +227,11 @@ export class AttemptCalls {
       returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, runtime));
     } catch (error) {
       if (abandoned.aborted) throw abandoned.reason;
+      if (this.#mustAskAgain(call, error)) {
+        history.withdraw(name);
+        this.#retryAfterMs = retryAfterMsOf(error);
+        throw error;
+      }
       history.fail(name, error);
       return { error };
     }
@@ -232,6 +239,15 @@ export class AttemptCalls {
     const result = this.#records === null ? json : await this.#record(call, json, this.#records);
     history.succeed(name, result);
     return { result };
+  }
+
+  /** An outage says nothing about an earlier request, but a handler would take it for a refusal, and fall back. */
+  #mustAskAgain({ name, maxWaitMs }: OneCall, error: unknown): boolean {
+    const startedAtMs = this.#history!.inDoubtSince(name);
+    if (startedAtMs === null || retriableIn(error) === null || leavesDoubt(error)) return false;
+    const nowMs = this.#group.settings.runtime.wallClockMs();
+    const endMs = maxWaitMs === undefined ? this.#group.firstTryMs(this.#keyOf(name), nowMs) + doubtWaitMs : startedAtMs + maxWaitMs;
+    return nowMs + retryAfterMsOf(error) < endMs;
   }
 
   /** Only this process has the result, so it waits out an outage of the database for as long as it has the partition. */

@@ -40,7 +40,7 @@ export class GroupCalls {
     }
   }
 
-  /** Without records: when this process first made a call that has failed. */
+  /** When this process first made a call that has failed. */
   firstTryMs(idempotencyKey: string, startedAtMs: number): number {
     const tries = this.#firstTries;
     if (!tries.has(idempotencyKey)) tries.set(idempotencyKey, startedAtMs);

@@ -39,9 +39,11 @@ export interface UnsettledCall {
 export class CallHistory {
   readonly #entries = new Map<string, Entry>();
   readonly #ofOtherPayload: UnsettledCall[] = [];
+  readonly #found: FoundCalls;
   #step = 0;
 
   constructor(found: FoundCalls) {
+    this.#found = found;
     for (const [name, { result, state, isOfOtherPayload }] of found) {
       if (isOfOtherPayload && (result !== undefined || state!.isInDoubt))
         this.#ofOtherPayload.push({ name, hasResult: result !== undefined });
@@ -81,7 +83,13 @@ export class CallHistory {
     return this.#states(({ isChanged }) => isChanged);
   }
 
-  /** The request was not sent after all. */
+  /** The time of its first request if an earlier run has left the call's outcome unknown, which the handler cannot see; otherwise `null`. */
+  inDoubtSince(name: string): number | null {
+    const state = this.#found.get(name)?.state;
+    return state?.isInDoubt ? state.startedAtMs : null;
+  }
+
+  /** The request was not sent after all, or has changed nothing. */
   withdraw(name: string): void {
     this.#entries.get(name)!.isRunning = false;
   }

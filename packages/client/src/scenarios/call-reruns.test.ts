@@ -37,9 +37,9 @@ async function serve(handle, options = {}, clientOptions = { postgres: db }) {
 
 describe('a caught failure', () => {
   const withFallback =
-    (first, isBroken) =>
+    (first, isBroken, options = {}) =>
     async (_, { call, client }) => {
-      const provider = await call('first', first).catch((error) => {
+      const provider = await call('first', first, options).catch((error) => {
         if (!(error instanceof Unavailable && error.status === 503)) throw error;
         return call('second', () => 'second');
       });
@@ -91,6 +91,17 @@ describe('a caught failure', () => {
     );
     await deliver();
     expect([first.mock.calls.length, second.mock.calls.length, reports()]).toEqual([1, 2, []]);
+  });
+
+  it.each([
+    ['is withheld while an earlier request may have acted', undefined, 'first', 0],
+    ['is then delivered after maxWaitMs, and reported', 0, 'second', 1],
+  ])('%s', async (_, maxWaitMs, booked, reported) => {
+    const reset = Object.assign(new Error('reset'), { code: 'ECONNRESET' });
+    const first = vi.fn(() => 'first').mockRejectedValueOnce(reset).mockRejectedValueOnce(new Unavailable());
+    const { deliver, reports } = await serve(withFallback(first, () => false, { maxWaitMs }));
+    await deliver();
+    expect([await idsIn(db, 'invoices'), reports().length]).toEqual([[booked], reported]);
   });
 
   it('is reported if it was a timeout', async () => {
