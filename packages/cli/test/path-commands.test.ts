@@ -216,13 +216,17 @@ test('an event type that is waiting for a deploy is found by its key, and by a k
 });
 
 test('a delayed event and the calls of a failed handler are found, with results only on request', async () => {
+  let providerKey = '';
   const { kafka, pool, url, environment, json, states } = await start();
   await using client = await createClient({ kafka, postgres: pool, logger });
   await client.consume({ groupId: 'audit', topics: ['orders'], handle: () => {} });
   await client.consume({
     ...group,
     async handle(_message, { call }) {
-      await call('charge', async () => ({ card: 'private' }));
+      await call('charge', async ({ idempotencyKey }) => {
+        providerKey = idempotencyKey;
+        return { card: 'private' };
+      });
       throw new UnprocessableError('No account');
     },
   });
@@ -238,6 +242,7 @@ test('a delayed event and the calls of a failed handler are found, with results 
     [
       {
         name: 'charge',
+        providerKey,
         time: expect.any(String),
         outcome: 'succeeded',
         isUnsettled: false,

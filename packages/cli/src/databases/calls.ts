@@ -1,4 +1,4 @@
-import { callSummaries } from '@sendonce/consumer-dedup/internal';
+import { callKeyOf, callSummaries } from '@sendonce/consumer-dedup/internal';
 import type { CallRow } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 import { announcedGroups } from './keys.ts';
@@ -46,11 +46,14 @@ async function readCalls(
   const events = Map.groupBy(rows, ({ namespace, key }) => `${key.toString('hex')} ${namespace}`);
   return [...events.values()].flatMap((own) => {
     const { namespace, key, found, topic, partition, offset } = own[0];
-    return callSummaries(own).map(({ name, outcome, atMs, result }) => ({
-      ...{ namespace, groups: groupsOf(namespace), key, name, outcome, time: new Date(atMs).toISOString() },
-      position: topic === null || partition === null || offset === null ? null : { topic, partition, offset },
-      isUnsettled: found === true && outcome !== 'failed',
-      ...(showsResults && { result }),
-    }));
+    return callSummaries(own)
+      .sort((a, b) => a.atMs - b.atMs)
+      .map(({ name, outcome, atMs, result }) => ({
+        ...{ namespace, groups: groupsOf(namespace), key, name, outcome, time: new Date(atMs).toISOString() },
+        position: topic === null || partition === null || offset === null ? null : { topic, partition, offset },
+        providerKey: callKeyOf(namespace, key, name),
+        isUnsettled: found === true && outcome !== 'failed',
+        ...(showsResults && { result }),
+      }));
   });
 }

@@ -14,6 +14,6 @@ export const shellWord = (text: string): string =>
   /^[\w.-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 
 export function callLine(call: RecordedCall): string {
-  const { name, time, result, storedKey } = call;
-  return `call "${textOf(name)}" recorded at ${time}${result ? `: ${textOf(result, 1_200)}` : ''} for ${textOf(storedKey)} (${callText(call)})`;
+  const { name, time, result, storedKey, providerKey } = call;
+  return `call "${textOf(name)}" recorded at ${time}${result ? `: ${textOf(result, 1_200)}` : ''} for ${textOf(storedKey)}, provider key ${providerKey} (${callText(call)})`;
 }

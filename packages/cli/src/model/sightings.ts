@@ -94,6 +94,8 @@ export interface RecordedCall {
   readonly outcome: 'succeeded' | 'unknown' | 'failed';
   /** It may have had an effect, and its handler has committed without its result. */
   readonly isUnsettled: boolean;
+  /** The `idempotencyKey` that its function got. */
+  readonly providerKey: string;
   /** Its event's key in the table. */
   readonly storedKey: JsonBytes;
   /** JSON, or `null` if the call returned nothing. Only if values were asked for. */

@@ -54,7 +54,8 @@ export function Calls({ calls = [] }: { readonly calls: readonly RecordedCall[] 
     <>
       {calls.map((call, index) => (
         <div key={index} title={`For ${visible(call.storedKey)}`}>
-          Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />. It {callText(call)}.
+          Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />. It {callText(call)}. Provider
+          key: <code>{call.providerKey}</code>
           {call.result && <Value bytes={call.result} />}
         </div>
       ))}

@@ -12,7 +12,8 @@ export function defaultKeysOf({ position, topicId, businessKey, replayOf }: Seen
 /** Call records have no position, so they are looked up by every key that a consumer may have read from the record. */
 export function possibleKeysOf(record: SeenRecord): Buffer[] {
   const { position, fields = [] } = record;
-  return [...defaultKeysOf(record), ...fields.flatMap((field) => storedKeysOf(position.topic, field))];
+  const ofPosition = record.businessKey === null ? [] : defaultKeysOf({ ...record, businessKey: null });
+  return [...defaultKeysOf(record), ...ofPosition, ...fields.flatMap((field) => storedKeysOf(position.topic, field))];
 }
 
 /** Those of one group's calls that were made for a record. Once a handler has committed, its key row says which record that was. */

@@ -246,7 +246,10 @@ export class AttemptCalls {
     const startedAtMs = this.#history!.inDoubtSince(name);
     if (startedAtMs === null || retriableIn(error) === null || leavesDoubt(error)) return false;
     const nowMs = this.#group.settings.runtime.wallClockMs();
-    const endMs = maxWaitMs === undefined ? this.#group.firstTryMs(this.#keyOf(name), nowMs) + doubtWaitMs : startedAtMs + maxWaitMs;
+    const endMs =
+      maxWaitMs === undefined
+        ? this.#group.firstTryMs(this.#keyOf(name), nowMs) + doubtWaitMs
+        : startedAtMs + maxWaitMs;
     return nowMs + retryAfterMsOf(error) < endMs;
   }
 

@@ -98,7 +98,10 @@ describe('a caught failure', () => {
     ['is then delivered after maxWaitMs, and reported', 0, 'second', 1],
   ])('%s', async (_, maxWaitMs, booked, reported) => {
     const reset = Object.assign(new Error('reset'), { code: 'ECONNRESET' });
-    const first = vi.fn(() => 'first').mockRejectedValueOnce(reset).mockRejectedValueOnce(new Unavailable());
+    const first = vi
+      .fn(() => 'first')
+      .mockRejectedValueOnce(reset)
+      .mockRejectedValueOnce(new Unavailable());
     const { deliver, reports } = await serve(withFallback(first, () => false, { maxWaitMs }));
     await deliver();
     expect([await idsIn(db, 'invoices'), reports().length]).toEqual([[booked], reported]);
