@@ -308,7 +308,7 @@ const rows: readonly Row[] = [
       curve(
         'Dead letters and skipped messages',
         'short',
-        'Messages that had no effect.',
+        'Messages that were not handled.',
         [
           recent('sendonce_consumer_dead_letters_total', chosen, `${group}, error_type`),
           `dead-lettered {{${group}}} {{error_type}}`,

@@ -423,7 +423,7 @@ tests:
           - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments, error_type: TypeError }
             exp_annotations:
               summary: 'ledger: messages of payments were dead-lettered with TypeError'
-              description: They have no effect until they are replayed. See docs/reference/runbook.md, "Dead letters".
+              description: They are not handled until they are replayed, but their calls stand. See docs/reference/runbook.md, "Dead letters".
       - alertname: SendonceMessagesSkipped
         eval_time: 6m
         exp_alerts:
@@ -442,6 +442,21 @@ tests:
       - { alertname: SendonceMessagesSkipped, eval_time: 20m, exp_alerts: [] }
       - { alertname: SendoncePartitionsLost, eval_time: 20m, exp_alerts: [] }
       - { alertname: SendonceRebalancesFrequent, eval_time: 20m, exp_alerts: [] }
+
+  - name: the first unsettled call alerts
+    interval: 1m
+    input_series:
+      - series: 'sendonce_calls_unsettled_total{job="ledger", instance="a", messaging_consumer_group_name="ledger"}'
+        values: '_x5 1x20'
+    alert_rule_test:
+      - alertname: SendonceCallsUnsettled
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger }
+            exp_annotations:
+              summary: 'ledger: a handler committed without the result of a call'
+              description: The provider may have acted. See docs/reference/runbook.md, "Unsettled calls".
+      - { alertname: SendonceCallsUnsettled, eval_time: 20m, exp_alerts: [] }
 
   - name: rebalances that outlast a deployment alert
     interval: 1m

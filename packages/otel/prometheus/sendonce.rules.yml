@@ -272,7 +272,17 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: messages of {{ $labels.messaging_destination_name }} were dead-lettered with {{ $labels.error_type }}'
-          description: They have no effect until they are replayed. See docs/reference/runbook.md, "Dead letters".
+          description: They are not handled until they are replayed, but their calls stand. See docs/reference/runbook.md, "Dead letters".
+      - alert: SendonceCallsUnsettled
+        expr: >-
+          sum by (job, messaging_consumer_group_name) (
+          (sendonce_calls_unsettled_total
+          unless sendonce_calls_unsettled_total offset 5m)
+          or increase(sendonce_calls_unsettled_total[5m])) > 0
+        labels: { severity: warn }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: a handler committed without the result of a call'
+          description: The provider may have acted. See docs/reference/runbook.md, "Unsettled calls".
       - alert: SendonceMessagesSkipped
         expr: >-
           sum by (job, messaging_consumer_group_name, messaging_destination_name, error_type) (

@@ -95,6 +95,8 @@ beforeAll(async () => {
     blockedTopics: [],
   };
   telemetry.outboxHooks.aroundRelay(() => {}, { table: 'public.sendonce_outbox', health: () => health });
+  // The client's tests have a real handler.
+  telemetry.countUnsettledCall?.('ledger');
   for (const cause of [allIsWell, ...Object.values(causes)]) await cause(telemetry);
   const recorded = [...ruleText.matchAll(/record: (\S+)/g)].map(([, name]) => name!);
   await until(async () => {
@@ -176,6 +178,7 @@ describe('Prometheus', () => {
       'SendonceDedupConflicts',
       'SendonceLeasesLost',
       'SendonceDeadLetters',
+      'SendonceCallsUnsettled',
       'SendonceMessagesSkipped',
       'SendoncePartitionsLost',
       'SendonceOutboxRowsFailed',
