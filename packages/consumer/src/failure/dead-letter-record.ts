@@ -85,6 +85,8 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
     recordWith(positions, { ...full, error: joinedReasons(reasons, 100) }),
     recordWith([], { ...least, error: joinedReasons(reasons, 100), 'error-code': full['error-code'] }),
     recordWith([], { ...least, error: joinedReasons([rootReason], 30) }),
+    // Its first clause.
+    recordWith([], { ...least, error: joinedReasons(rootReason.split(/[:.,;] /, 1), 30) }),
     recordWith([], least),
     // Its replay is then for every group.
     ...(isDelayed ? [] : [recordWith([], { ...least, group: undefined })]),
