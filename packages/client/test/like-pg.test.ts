@@ -48,6 +48,8 @@ describe('statements behave as in a plain pg transaction', { retry: 0 }, () => {
         (await holder.query("SELECT FROM pg_locks WHERE relation = 'invoices'::regclass AND NOT granted")).rowCount ===
         0
       );
+      // The response to BEGIN was sent before that wait. After another round trip it has also been read.
+      await holder.query('SELECT');
       vi.advanceTimersByTime(20_000).useRealTimers();
       await holder.query('COMMIT').finally(() => holder.release());
       return failing;
