@@ -3,7 +3,8 @@ import { UnprocessableError } from '@sendonce/consumer';
 
 const maxErrors = 1_000;
 const longestRetryAfterMs = 3_600_000;
-const lostResponse = /time_?d?_?out|abort|ConnectionError|^(ECONNRESET|EPIPE|UND_ERR_SOCKET|504)$/i;
+const lostResponse =
+  /time_?d?_?out|abort|ConnectionError|PREMATURE_CLOSE|LENGTH_MISMATCH|^(ECONNRESET|EPIPE|UND_ERR_SOCKET|ERR_CANCELED|SyntaxError|504|524)$/i;
 
 /** Anything can be thrown, and a getter may throw too. */
 export function fieldOf(error: unknown, name: string): unknown {
@@ -42,12 +43,27 @@ export function retryAfterMsOf(error: unknown): number {
   return Math.min(Math.max(0, ...given), longestRetryAfterMs);
 }
 
-/** Whether the provider may have acted all the same: the request timed out or was aborted, or its connection broke. */
+/** Whether the provider may have acted all the same: the request timed out or was aborted, or its response broke off or is unreadable. */
 export function leavesDoubt(error: unknown): boolean {
-  return errorsIn(error).some((each) =>
-    [
-      ...['name', 'code', 'type', 'status', 'statusCode'].map((name) => fieldOf(each, name)),
-      fieldOf(fieldOf(each, 'constructor'), 'name'),
-    ].some((value) => typeof value !== 'object' && lostResponse.test(String(value))),
+  return errorsIn(error).some((each) => {
+    const [code, status] = [fieldOf(each, 'code'), statusOf(each)];
+    // Axios has one code for a 5xx and for a body that breaks off.
+    if (code === 'ERR_BAD_RESPONSE' && Number(status) < 300) return true;
+    // gRPC's codes are numbers.
+    if (code === 4 && String(fieldOf(each, 'message')).includes('DEADLINE_EXCEEDED')) return true;
+    return [code, status, ...['name', 'type', 'statusCode'].map((name) => fieldOf(each, name))]
+      .concat(fieldOf(fieldOf(each, 'constructor'), 'name'))
+      .some((value) => typeof value !== 'object' && lostResponse.test(String(value)));
+  });
+}
+
+/** Wherever its HTTP client puts it. */
+function statusOf(error: unknown): unknown {
+  const response = fieldOf(error, 'response');
+  return (
+    fieldOf(error, 'status') ??
+    fieldOf(response, 'status') ??
+    fieldOf(response, 'statusCode') ??
+    fieldOf(fieldOf(error, '$metadata'), 'httpStatusCode')
   );
 }
