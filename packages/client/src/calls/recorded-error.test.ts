@@ -24,3 +24,19 @@ it('keeps the status of a circular error, the name of an abort, and a thrown str
   expect((recorded(AbortSignal.abort().reason) as Error).name).toBe('AbortError');
   expect(recorded('declined')).toBe('declined');
 });
+
+it('keeps the values of getters, whose private state is lost', () => {
+  class ProviderError extends Error {
+    #body = { reason: 'outage' };
+    get isOutage() {
+      return this.#body.reason === 'outage';
+    }
+    get body() {
+      return this.#body;
+    }
+  }
+  const { isOutage, body } = recorded(new ProviderError()) as ProviderError;
+  expect([isOutage, body]).toEqual([true, undefined]);
+  const response = recorded(new Response(null, { status: 503 })) as Response;
+  expect([response.ok, response.status, response.headers]).toEqual([false, 503, undefined]);
+});

@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { UnprocessableError } from '@sendonce/consumer';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { inheritedMembersOf } from '../model/json.ts';
 import { fieldOf } from './provider-errors.ts';
 
 /** Other nested objects are left out: they hold requests, with their credentials. */
@@ -26,7 +27,7 @@ const classes = new Map<string, WeakRef<object>>(everywhere.map(([id, { prototyp
 /** A failure in a form that JSON can hold. */
 export function encodeError(error: unknown, depth = 0): unknown {
   if (typeof error !== 'object' || error === null) return scalarOf(error);
-  const names = [...usualFields, ...Object.keys(error)].slice(0, maxFields);
+  const names = [...new Set([...usualFields, ...Object.keys(error), ...inheritedMembersOf(error)])].slice(0, maxFields);
   const fields = Object.fromEntries(names.map((name) => [name, scalarOf(fieldOf(error, name))]));
   const response = fieldOf(error, 'response');
   if (response)
@@ -49,12 +50,15 @@ export function decodeError(recorded: unknown): unknown {
   if (typeof recorded !== 'object' || recorded === null) return recorded;
   const { class: id, fields, cause, errors } = recorded as RecordedError;
   const error = new Error(String(fields.message ?? ''), cause === undefined ? {} : { cause: decodeError(cause) });
-  // Defined, since the class may have getters of these names.
-  Object.defineProperties(
-    error,
-    Object.getOwnPropertyDescriptors({ ...fields, ...(errors && { errors: errors.map(decodeError) }) }),
-  );
-  return Object.setPrototypeOf(error, classes.get(id)?.deref() ?? Error.prototype);
+  Object.setPrototypeOf(error, classes.get(id)?.deref() ?? Error.prototype);
+  // The getters of its class would throw without their state, so own fields hide them all.
+  const hidden = inheritedMembersOf(error).filter((name) => !Object.hasOwn(error, name));
+  const own = {
+    ...Object.fromEntries(hidden.map((name) => [name, undefined])),
+    ...fields,
+    ...(errors && { errors: errors.map(decodeError) }),
+  };
+  return Object.defineProperties(error, Object.getOwnPropertyDescriptors(own));
 }
 
 function classIdOf(prototype: object): string {

@@ -1,4 +1,5 @@
-import { refuseLossy } from '../model/json.ts';
+import { types } from 'node:util';
+import { inheritedMembersOf, refuseLossy } from '../model/json.ts';
 import { unusableResult } from './errors.ts';
 import { fieldOf } from './provider-errors.ts';
 
@@ -33,7 +34,7 @@ function withHiddenMembers(): (this: unknown, name: string, value: unknown) => u
     const value: unknown = refuseLossy.call(this, name, given);
     if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
     const hidden = hiddenMembersOf(value);
-    if (hidden.length === 0) return value;
+    if (hidden.length === 0 || types.isStringObject(value)) return value;
     copies ??= new Map();
     if (!copies.has(value))
       copies.set(value, { ...value, ...Object.fromEntries(hidden.map((each) => [each, fieldOf(value, each)])) });
@@ -50,12 +51,5 @@ function hiddenMembersOf(value: object): string[] {
       (isError ? name !== 'stack' : typeof fieldOf(value, name) !== 'object'),
   );
   if (isError) names.push('name', 'message');
-  // Up to Object.prototype, of whichever realm.
-  for (
-    let at = Object.getPrototypeOf(value);
-    at !== null && Object.getPrototypeOf(at) !== null;
-    at = Object.getPrototypeOf(at)
-  )
-    for (const [name, { get }] of Object.entries(Object.getOwnPropertyDescriptors(at))) if (get) names.push(name);
-  return names;
+  return names.concat(inheritedMembersOf(value));
 }

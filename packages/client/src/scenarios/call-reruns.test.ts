@@ -61,6 +61,17 @@ describe('a caught failure', () => {
     ]);
   });
 
+  it('may have text that jsonb refuses, as may a result', async () => {
+    const text = `a\0b\ud83d`;
+    const seen = [];
+    const { deliver } = await serve(async (_, { call }) => {
+      const { message } = await call('first', fail(new Error(text))).catch((error) => error);
+      if (seen.push(message, await call('second', () => text)) === 2) throw new Error('once');
+    });
+    await deliver();
+    expect(seen).toEqual([text, text, text, text]);
+  });
+
   it('is not tried again if another process fails to recognise it', async () => {
     const first = vi.fn(() => 'first').mockRejectedValueOnce(new Unavailable());
     const { deliver, deadLetters } = await serve(withFallback(first, vi.fn().mockReturnValueOnce(true)));
