@@ -4,6 +4,7 @@ import { type } from 'arktype';
 import * as v from 'valibot';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
+import { keyBasis } from '../model/key-basis.ts';
 import { defineTopic } from '../topic.ts';
 
 const topicOf = (one) => defineTopic('t', { key: ({ id }) => id ?? null, events: { one } });
@@ -74,6 +75,21 @@ describe('stripped fields', () => {
     ['an untyped field', zod.extend({ user_id: z.any().transform((id) => id.trim()) }).transform(camelCase)],
   ])('are found with %s', (_, schema) => {
     expect(sent(schema, row)).toEqual({ type: 'one', ...declared });
+  });
+
+  it.each([
+    ['copies', z.preprocess((fields) => structuredClone(fields), zod)],
+    ['checks', z.json().pipe(zod)],
+    ['checks, and then renames', z.json().pipe(zod).transform(camelCase)],
+    ['checks with valibot', v.pipe(v.record(v.string(), v.union([v.string(), v.array(v.any()), v.looseObject({})])), valibot)],
+    ['checks with arktype', type({ '[string]': 'string | object' }).pipe((fields) => fields, ark)],
+  ])('are found if the schema first %s every field', (_, schema) => {
+    expect(sent(schema, row)).toEqual({ type: 'one', ...declared });
+  });
+
+  it('do not include a field that a strict schema declares and ignores', () => {
+    const schema = z.strictObject({ note: z.string().optional() }).transform(() => ({}));
+    expect(sent(schema, { note: 'n' })).toEqual({ type: 'one', note: 'n' });
   });
 
   it('are found by an asynchronous schema', async () => {
@@ -164,6 +180,67 @@ describe('defaults', () => {
     for (const _ of [1, 2]) expect(topic.event('one', {}).value).toEqual({ type: 'one' });
     expect(warnings()).toEqual([expect.stringContaining(`another "${field}"`)]);
   });
+});
+
+describe('a getter of a class', () => {
+  class Price {
+    cents = 5;
+    get currency() {
+      return 'USD';
+    }
+    get hash() {
+      return 'x';
+    }
+    get owner() {
+      throw new Error('not loaded');
+    }
+  }
+  class Order {
+    prices = [new Price()];
+    get total() {
+      return new Price();
+    }
+  }
+  const orderOf = (object, list, optional, cents, currency) => {
+    const price = object({ cents, currency });
+    return object({ prices: list(price), total: optional(price) });
+  };
+
+  it.each([
+    ...[z.object, z.strictObject, z.looseObject].map((object) =>
+      orderOf(object, z.array, z.optional, z.number(), z.string().default('EUR')),
+    ),
+    ...[v.object, v.strictObject].map((object) =>
+      orderOf(object, v.array, v.optional, v.number(), v.optional(v.string())),
+    ),
+    orderOf(
+      type,
+      (each) => each.array(),
+      (each) => each.optional(),
+      'number',
+      'string = "EUR"',
+    ),
+  ])('is sent only if the schema declares it (%#)', (schema) => {
+    const price = { cents: 5, currency: 'USD' };
+    expect(sent(schema, new Order())).toEqual({ type: 'one', prices: [price], total: price });
+  });
+
+  it('is validated', () => {
+    expect(() => sent(z.object({ currency: z.enum(['EUR']).optional() }), new Price())).toThrow('currency: Invalid');
+    expect(() => sent(z.object({ owner: z.string().optional() }), new Price())).toThrow('not loaded');
+  });
+
+  it('is no part of a derived key, as in release 47dc6800', () => {
+    const value = sent(z.object({ cents: z.number(), currency: z.string().optional() }), new Price());
+    expect([value.currency, value[keyBasis]]).toEqual(['USD', '{"type":"one","cents":5}']);
+  });
+});
+
+it('raw JSON is refused if its digits would be rounded', () => {
+  const schema = z.object({ id: z.coerce.string() });
+  expect(() => sent(schema, { id: JSON.rawJSON('1800000000000000001') })).toThrow('"id" has more digits');
+  for (const id of [JSON.rawJSON('1.50'), 0.8120414029545044, 2 ** 70])
+    expect(sent(schema, { id }).id).toBe(JSON.parse(JSON.stringify(id)));
 });
 
 it('an invalid date is refused', () => {

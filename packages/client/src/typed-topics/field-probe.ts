@@ -11,6 +11,8 @@ export interface FieldUses {
   readonly undecided: FieldPath[];
 }
 
+const unknownName = 'sendonce probe';
+
 /** Finds out which fields a schema declares: it rejects a nonsensical value for them, or its output depends on them. */
 export class FieldProbe {
   readonly #fields: Fields;
@@ -41,6 +43,29 @@ export class FieldProbe {
       } else uses[read.size > 0 ? 'declared' : 'undecided'].push(group[0]!);
     }
     return uses;
+  }
+
+  /**
+   * A schema may check or copy every field before it strips some, as `z.json().pipe(…)` does, and so reject nonsense in a field that it
+   * does not declare. These are the fields that it treats like one of an unknown name, which it strips.
+   */
+  *strippedLate(paths: readonly FieldPath[]): Probing<FieldPath[]> {
+    let stripped: FieldPath[] = [];
+    if (paths.length === 0 || !(yield* this.rejectsNonsense(paths.map(twinOf)))) return stripped;
+    for (const group of byName(paths)) {
+      const withTwins = copyOf(this.#fields);
+      for (const path of group) holderOf(withTwins, path)[unknownName] = holderOf(withTwins, path)[path.at(-1)!];
+      const isStripped =
+        (yield* this.isUnchanged(yield* outputFor(withTwins))) &&
+        (yield* this.rejectsNonsense(group.map(twinOf))) &&
+        (yield* this.#canOmit(stripped.concat(group)));
+      if (isStripped) stripped = stripped.concat(group);
+    }
+    return stripped;
+  }
+
+  *rejectsNonsense(paths: readonly FieldPath[]): Probing<boolean> {
+    return (yield* this.#withNonsense(paths)).output === null;
   }
 
   /** Ignores the parts that differ for the same input too, such as a random default. */
@@ -85,6 +110,11 @@ export class FieldProbe {
       [pathId(path), markers[index]].some((sign) => signs.has(sign)) || (isEachRejected && read.has(path));
     return { output, noticed: new Set(paths.filter(isNoticed)), read };
   }
+}
+
+/** A field beside this one that no schema declares. */
+export function twinOf(path: FieldPath): FieldPath {
+  return path.with(-1, unknownName);
 }
 
 /** `null` if the schema rejects the input. */

@@ -1,7 +1,7 @@
 import { ConfigError, log, runProbes } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
 import type { OutgoingEvent } from '../model/event.ts';
-import { jsonOf } from '../model/json.ts';
+import { jsonCopyOf, jsonOf } from '../model/json.ts';
 import { keyBasis } from '../model/key-basis.ts';
 import { validating } from '../model/validating.ts';
 import { type WireFormat, wireFormat } from '../model/wire-format.ts';
@@ -24,7 +24,8 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
   const isJson = codec.decode === undefined;
   if (!isJson && codec.encode === undefined) throw invalid('its codec has no encode');
   // Consumers apply the schema to the JSON. So that is what is validated, and what is sent is the schema's input, not its output.
-  const given: unknown = isJson ? JSON.parse(jsonOf(value) ?? 'null') : plainCopyOf(value);
+  const copy = isJson ? jsonCopyOf : plainCopyOf;
+  const given = copy(value);
   if (!isFields(given)) throw invalid('its value must be an object');
   const ownType = location.path && fieldAt(given, location.path);
   if (ownType !== undefined && ownType !== type)
@@ -32,7 +33,7 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
       `the field "${location.path!.join('.')}" holds the event type, so rename yours, or set the option type`,
     );
   const fields = location.inputOf(location.valueOf(type, given));
-  const probing = sentFields(fields, invalid, { isJson, hasOwnType: location !== inTypeField });
+  const probing = sentFields(fields, { value, copy }, invalid, { isJson, hasOwnType: location !== inTypeField });
   const sending = runProbes(probing, (input) => location.validate(schema, type, input as Fields));
   const content = andThen(sending, (sent) => {
     if (sent.varying !== null) warnOfVarying(topic, type, sent.varying);

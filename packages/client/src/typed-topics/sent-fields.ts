@@ -10,6 +10,7 @@ import {
 import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { copyOf, type Fields, isFields, plainCopyOf } from './event-fields.ts';
 import { byName, differences, FieldProbe, outputFor, type Parts, without } from './field-probe.ts';
+import { type Original, withGetters } from './getters.ts';
 
 export interface SentFields {
   readonly fields: Fields;
@@ -26,8 +27,17 @@ interface Format {
   readonly hasOwnType: boolean;
 }
 
-/** The schema's input as it is sent: without the fields that the schema strips, and with its defaults. */
-export function* sentFields(given: Fields, invalid: (problem: string) => Error, format: Format): Probing<SentFields> {
+type Invalid = (problem: string) => Error;
+
+/** The schema's input as it is sent: with the getters that the schema declares, without the fields that it strips, and with its defaults. */
+export function* sentFields(copied: Fields, original: Original, invalid: Invalid, format: Format): Probing<SentFields> {
+  const sent = yield* declaredFields(copied, invalid, format);
+  const given = yield* withGetters(copied, original, format.hasOwnType);
+  // Stored keys were derived without getters.
+  return given === copied ? sent : { ...(yield* declaredFields(given, invalid, format)), keyed: sent.keyed };
+}
+
+function* declaredFields(given: Fields, invalid: Invalid, format: Format): Probing<SentFields> {
   const startMs = Date.now();
   const result = yield given;
   if (result.issues !== undefined) throw invalid(issuesText(result.issues));
@@ -38,14 +48,16 @@ export function* sentFields(given: Fields, invalid: (problem: string) => Error, 
   // From the outside in, since the fields of a stripped object need no probe.
   for (let level = fieldsIn(given, []); level.length > 0; ) {
     const doubtful = level.filter((path) => !isInOutput(valueAt(given, path), path, probe.output));
-    const { stripped, undecided } = yield* new FieldProbe(declared, output).usesOf(doubtful);
+    const { stripped, undecided, declared: noticed } = yield* new FieldProbe(declared, output).usesOf(doubtful);
     if (undecided.length > 0) {
       throw invalid(
         `its schema's output does not show whether the field "${undecided[0]!.join('.')}" is stripped. Leave the field out, or give it a type in the schema`,
       );
     }
     declared = without(declared, stripped);
-    const gone = new Set(stripped);
+    const late = noticed.length === 0 ? [] : yield* new FieldProbe(declared, output).strippedLate(noticed);
+    if (late.length > 0) declared = without(declared, late);
+    const gone = new Set(stripped.concat(late));
     level = level.filter((path) => !gone.has(path)).flatMap((path) => fieldsIn(valueAt(given, path), path));
   }
   const fields = yield* withDefaults(declared, output, format);

@@ -1,0 +1,64 @@
+import { type FieldPath, holderOf, type Probing } from '@sendonce/kafka-protocol/common';
+import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
+import { inheritedMembersOf } from '../model/json.ts';
+import { copyOf, type Fields, isFields } from './event-fields.ts';
+import { byName, FieldProbe, outputFor, twinOf } from './field-probe.ts';
+
+/** The value that an event was given, of which the schema gets a copy. */
+export interface Original {
+  readonly value: unknown;
+  copy(part: unknown): unknown;
+}
+
+/** For getters that return objects with getters. Those may lead back to their owner. */
+const maxDepth = 4;
+
+/**
+ * Adds what a copy leaves out and the schema declares, which would otherwise be lost or replaced by a default. Other getters stay unread
+ * unless the schema is strict, since an entity's may query the database.
+ */
+export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnType: boolean): Probing<Fields> {
+  let fields = copied;
+  let owners = ownersIn(value, copied, []).filter(([path]) => hasOwnType || path[0] !== 'type');
+  for (let depth = 0; depth < maxDepth && owners.length > 0; depth++) {
+    const ownerOf = new Map(owners);
+    owners = [];
+    for (const paths of byName([...ownerOf.keys()])) {
+      const probe = new FieldProbe(fields, null);
+      if (!(yield* probe.rejectsNonsense(paths))) continue;
+      // A strict schema rejects nonsense under any name, and shows a declared field only by accepting its value.
+      const isDeclared = !(yield* probe.rejectsNonsense(paths.map(twinOf)));
+      const candidate = copyOf(fields);
+      let inner: Owner[];
+      try {
+        inner = paths.flatMap((path) => {
+          const part = ownerOf.get(path)![path.at(-1)!];
+          if (part === undefined) return [];
+          holderOf(candidate, path)[path.at(-1)!] = copy(part);
+          return ownersIn(part, holderOf(candidate, path)[path.at(-1)!], path);
+        });
+      } catch (error) {
+        if (isDeclared) throw error;
+        continue;
+      }
+      if ((yield* outputFor(candidate)) !== null) [fields, owners] = [candidate, owners.concat(inner)];
+      // So that the event is refused.
+      else if (isDeclared) return candidate;
+    }
+  }
+  return fields;
+}
+
+type Owner = [getter: FieldPath, owner: Fields];
+
+/** An object with `toJSON` decides for itself. */
+function ownersIn(original: unknown, copied: unknown, path: FieldPath): Owner[] {
+  if (Array.isArray(original) && Array.isArray(copied))
+    return copied.flatMap((each, index) => ownersIn(original[index], each, [...path, index]));
+  if (!isPlainObject(copied) || !isFields(original) || 'toJSON' in original) return [];
+  const missing = [...new Set(inheritedMembersOf(original))].filter((name) => !Object.hasOwn(copied, name));
+  const objects = Object.keys(copied).filter((name) => typeof copied[name] === 'object');
+  return missing
+    .map((name): Owner => [[...path, name], original])
+    .concat(objects.flatMap((name) => ownersIn(original[name], copied[name], [...path, name])));
+}
