@@ -2,6 +2,7 @@ import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { Command } from 'commander';
 import { deadLetterPrefix } from '../failure/dead-letter-record.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import { mayHave } from '../tools/deferred-message.ts';
 
 export function withFilterOptions(command: Command): Command {
   return command
@@ -56,8 +57,11 @@ export function filterOf({
   if (before !== undefined && !/^\d+:\d+(,\d+:\d+)*$/.test(before))
     throw new ConfigError('--before must be PARTITION:OFFSET, or several with commas.', ['before']);
   const ends = before && new Map(before.split(',').map((each) => each.split(':').map(Number) as [number, number]));
+  const exact = [key, offset, code, group, topic].flatMap((text) => (text === undefined ? [] : [Buffer.from(text)]));
+  const mayMatch = mayHave([...exact, ...pairs.map(({ value }) => value)]);
   return (message) =>
     (!ends || message.offset < (ends.get(message.partition) ?? 0)) &&
+    mayMatch(message) &&
     fields.every(([field, wanted]) => wanted === undefined || deadLetterHeader(message, field) === wanted) &&
     (error === undefined || (deadLetterHeader(message, 'error') ?? '').toLowerCase().includes(error.toLowerCase())) &&
     (key === undefined || message.key?.equals(Buffer.from(key)) === true) &&

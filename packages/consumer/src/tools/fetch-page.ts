@@ -12,6 +12,7 @@ import { withoutSession } from '../fetch/fetch-session.ts';
 import { splitBatches } from '../fetch/split-batches.ts';
 import { type ConsumerMessage, headersOf } from '../model/message.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { deferredMessagesOf } from './deferred-message.ts';
 
 /** The offsets of a partition from `from` up to, but not including, `to`. */
 export interface OffsetRange extends TopicPartition {
@@ -27,6 +28,8 @@ export interface PageRequest {
   readonly readsUncommitted?: boolean;
   /** Records that it rejects are never made into messages, which is most of their cost. */
   readonly keep?: (record: DecodedRecord) => boolean;
+  /** Instead of `keep`: decodes a message when it is read. Its fields are then getters, which a spread omits. */
+  readonly isDeferred?: boolean;
   readonly timeoutMs?: number;
 }
 
@@ -45,7 +48,13 @@ export async function fetchPage(
   transport: ProtocolTransport,
   leader: number,
   range: OffsetRange,
-  { maxBytes = 1_048_576, readsUncommitted = false, keep = () => true, timeoutMs = 30_000 }: PageRequest = {},
+  {
+    maxBytes = 1_048_576,
+    readsUncommitted = false,
+    keep = () => true,
+    isDeferred,
+    timeoutMs = 30_000,
+  }: PageRequest = {},
 ): Promise<Page | null> {
   const { topic, partition, from, to } = range;
   if (leader < 0) throw notRead(range, 'it has no leader');
@@ -68,9 +77,21 @@ export async function fetchPage(
   if (next <= from) throw notRead(range, `the broker returned no records from offset ${from}`);
   const codecs = batches.some(({ bytes }) => readBatchHeader(bytes).codecId !== 0) ? await loadAvailableCodecs() : [];
   const isWanted = (record: DecodedRecord): boolean => keep(record) && record.offset >= from && record.offset < to;
-  const messages = batches
-    .flatMap(({ bytes, isSkipped }) => (isSkipped ? [] : decodeRecordBatch(bytes, { codecs }).records.filter(isWanted)))
-    .map((record) => ({ topic, partition, ...record, headers: headersOf(record.headers) }));
+  const decoded = (bytes: Buffer): ConsumerMessage[] =>
+    decodeRecordBatch(bytes, { codecs })
+      .records.filter(isWanted)
+      .map(({ offset, timestamp, key, value, headers }) => ({
+        topic,
+        partition,
+        offset,
+        timestamp,
+        key,
+        value,
+        headers: headersOf(headers),
+      }));
+  const messages = batches.flatMap(({ bytes, isSkipped }) =>
+    isSkipped ? [] : (isDeferred && deferredMessagesOf(bytes, range)) || decoded(bytes),
+  );
   return { messages, next };
 }
 

@@ -86,7 +86,7 @@ export class DeadLetterTopic {
 
   /** Yields the dead letters that are neither replayed nor discarded, a fetch at a time. */
   async *open(resolutions: Resolutions): AsyncGenerator<ConsumerMessage[]> {
-    for await (const page of this.letters.pages(resolutions.openRanges))
+    for await (const page of this.letters.pages(resolutions.openRanges, { isDeferred: true }))
       yield page.filter((letter) => resolutions.of(letter) === null);
   }
 

@@ -76,6 +76,8 @@ export class Resolutions {
   /** By record key. */
   readonly #batches = new Map<string, Batch>();
   readonly #letters = new Map<string, Resolution>();
+  /** Those of `#letters`, in any partition. Others need no timestamp, for which a dead letter must be decoded. */
+  readonly #offsets = new Set<number>();
   /** By replay group. */
   readonly #stored = new Map<string, readonly PartitionProgress[]>();
   #ranges: readonly OffsetRange[] = [];
@@ -88,10 +90,11 @@ export class Resolutions {
   }
 
   /** `null` while the dead letter is open. */
-  of({ partition, offset, timestamp }: LetterPosition): Resolution | null {
-    const recorded = this.#letters.get(`${partition}:${offset}:${timestamp}`);
-    if (recorded !== undefined) return recorded;
-    const at = Number(offset);
+  of(letter: LetterPosition): Resolution | null {
+    const { partition } = letter;
+    const at = Number(letter.offset);
+    const recorded = this.#offsets.has(at) && this.#letters.get(`${partition}:${at}:${letter.timestamp}`);
+    if (recorded) return recorded;
     return this.#progress[partition]?.passed.some(([from, to]) => from <= at && at < to) ? unknown : null;
   }
 
@@ -119,8 +122,10 @@ export class Resolutions {
       if (entry.type === 'progress') this.#stored.set(entry.groupId, [...entry.partitions]);
       if (entry.type !== 'replayed' && entry.type !== 'discarded') return;
       this.#batches.set(String(key), entry);
-      for (const [at, timestamp, to] of entry.letters)
+      for (const [at, timestamp, to] of entry.letters) {
+        this.#offsets.add(at);
         this.#letters.set(`${entry.partition}:${at}:${timestamp}`, { action: entry.type, atMs: entry.atMs, to });
+      }
     } catch (cause) {
       const what = `Offset ${offset} of topic "${this.#topic}" is not a resolution. Delete its key, and let nothing else write there.`;
       throw new SendonceError(what, { code: 'UNREADABLE', cause });
