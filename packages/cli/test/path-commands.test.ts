@@ -428,10 +428,12 @@ test('status judges topics by their records, and groups by what they subscribe t
   kafka.partition('old', 0).deleteRecordsBefore(2);
   for (const each of [await consume('moved', 'orders'), await consume('stuck', 'payment-retries', refuse)])
     await each.ready();
-  expect((await json<Status>('status')).problems).toMatchObject([
+  // By name, since a group moves to the top once it has committed its blockage.
+  const { problems } = await json<Status>('status');
+  expect(problems.toSorted((a, b) => a.name.localeCompare(b.name))).toMatchObject([
     { name: 'lost', reason: expect.stringMatching(/deleted up to 1 message .* old:0:1/) },
-    { name: 'stuck', reason: expect.stringContaining('at payment-retries:0:0 (key k)'), position: { offset: '0' } },
     { name: 'mixed.dlq' },
+    { name: 'stuck', reason: expect.stringContaining('at payment-retries:0:0 (key k)'), position: { offset: '0' } },
   ]);
 });
 

@@ -45,9 +45,13 @@ type Finding = Omit<Problem, 'part' | 'name'>;
 const headText = ({ position, key }: Head): string =>
   `${positionText(position)}${key === null ? '' : ` (key ${textOf(key, 60)})`}`;
 
-export function groupProblems(status: GroupStatus): Problem[] {
-  const findings = [...blockages(status), ...delays(status), ...losses(status)];
-  return findings.map((finding) => ({ part: 'group', name: status.group, ...finding }));
+/** Blockages first: the page shows only a few problems, and a shared cluster has many abandoned groups. */
+export function groupProblems(groups: readonly GroupStatus[]): Problem[] {
+  return [blockages, losses, delays].flatMap((findingsOf) =>
+    groups.flatMap((each) =>
+      findingsOf(each).map((finding): Problem => ({ part: 'group', name: each.group, ...finding })),
+    ),
+  );
 }
 
 /** One for each cause, since an outage blocks every partition. */

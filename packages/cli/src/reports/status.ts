@@ -54,7 +54,7 @@ export async function statusOf(sources: Sources, options: StatusOptions = {}): P
     .map(({ key, groups, ...call }) => ({ ...call, storedKey: jsonBytes(key) }));
   const problems = [
     ...outboxes.flatMap(outboxProblems),
-    ...groups.flatMap(groupProblems),
+    ...groupProblems(groups),
     ...callProblems(unsettled),
     ...deadLetters.flatMap(deadLetterProblems),
   ];
