@@ -336,6 +336,16 @@ test('a replay first names the other groups that read its topic', async () => {
   );
 });
 
+test('a replay says that its group has no member, since a renamed one keeps its offsets', async () => {
+  const { cluster, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
+  const options = { transport: cluster.transport(), groupId: 'ledger', topics: ['payments'], handle() {}, logger };
+  await using consumer = await createConsumer(options);
+  await cluster.untilConsumed('ledger');
+  expect((await command('replay dlq --dry-run', environment)).err).not.toContain('--for-group');
+  await consumer.close();
+  expect((await command('replay dlq --dry-run', environment)).err).toMatch(/ledger has no member.*--for-group/);
+});
+
 test('a replay that another one takes over advises no second replay group', async () => {
   const { cluster, environment } = await start([letter(0)]);
   const held = cluster.faults.holdReplies({ topic: 'payments' });

@@ -100,3 +100,20 @@ test('H3: a replay to a retry topic keeps its key and origin, its headers do not
   expect(keys).toEqual(Array(4).fill(keys[0]));
   expect(keys[0]).toMatch(/^payments.*position:0:0/);
 });
+
+test.for(['classic', 'consumer'] as const)(
+  'H3: a replay is refused for a retry topic that the running members do not read (%s protocol)',
+  async (groupProtocol) => {
+    const to = 'ledger.retry-1';
+    const group = new SimulatedGroup(1, { profile: 'kafka-4', topics: { ...topics, [to]: {} } });
+    await group.play(async () => {
+      await deadLetter(group, 'ledger');
+      const consumer = await group.consume({ groupProtocol, handle: () => {} });
+      await group.pause(10_000);
+      await expect(returnFrom(group, 'dlq', undefined, { to })).rejects.toThrow('No member of group "ledger" reads');
+      // A stopped group may yet be deployed with it.
+      await consumer.close();
+      expect(await returnFrom(group, 'dlq', undefined, { to })).toMatchObject({ returned: 1 });
+    }, 60_000);
+  },
+);

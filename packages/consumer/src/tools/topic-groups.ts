@@ -1,4 +1,11 @@
-import { listGroups, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import {
+  consumerGroupDescribe,
+  consumerSubscription,
+  describeGroups,
+  listGroups,
+  protocolErrorCodes,
+  protocolErrorName,
+} from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Coordinator } from '../group/coordinator.ts';
 import { committedOffsets } from '../partition/start-offsets.ts';
@@ -10,6 +17,32 @@ const concurrentRequests = 16;
 export async function topicsOfGroup({ transport, runtime }: KafkaAccess, groupId: string): Promise<Set<string>> {
   const offsets = await committedOffsets({ coordinator: new Coordinator(transport, groupId, runtime), groupId }, 'all');
   return new Set(Array.from(offsets.values(), ({ topic }) => topic));
+}
+
+/** The topics that a group's members read: empty if it has no member, and `null` if that is unknown. */
+export async function subscriptionOf(
+  { transport, runtime }: KafkaAccess,
+  groupId: string,
+): Promise<Set<string> | null> {
+  const coordinator = new Coordinator(transport, groupId, runtime);
+  const ofConsumerProtocol = async (): Promise<(readonly string[])[] | null> => {
+    const { errorCode, members } = (await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] })).body
+      .groups[0]!;
+    if (errorCode !== protocolErrorCodes.NONE) return null;
+    return members.map(({ subscribedTopicNames, assignment }) => [
+      ...subscribedTopicNames,
+      ...assignment.topicPartitions.map(({ topicName }) => topicName),
+    ]);
+  };
+  const ofClassic = async (): Promise<(readonly string[])[] | null> => {
+    const { errorCode, groupState, members } = (await coordinator.request(describeGroups, { groups: [groupId] })).body
+      .groups[0]!;
+    // A group of the other protocol is described as dead, and during a rebalance a member has no metadata.
+    if (errorCode !== protocolErrorCodes.NONE || !['Stable', 'Empty'].includes(groupState)) return null;
+    return members.map(({ memberMetadata }) => consumerSubscription.decode(memberMetadata).topics);
+  };
+  const members = (await ofClassic().catch(() => null)) ?? (await ofConsumerProtocol().catch(() => null));
+  return members?.every((topics) => topics.length > 0) ? new Set(members.flat()) : null;
 }
 
 /** As {@link topicsOfGroup}, for each group that this user may list. */

@@ -3,7 +3,7 @@ import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { failedGroupOf, originOf, type ReplayRoute } from '../../failure/dead-letter-record.ts';
 import { existingTopics } from '../../failure/missing-topics.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
-import { topicsOfGroup } from '../topic-groups.ts';
+import { subscriptionOf, topicsOfGroup } from '../topic-groups.ts';
 import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
 
 /** The result of a replay. */
@@ -95,6 +95,13 @@ export class Selector {
     if (group === null)
       throw new ConfigError(
         `A dead letter names no group. Name the reader of "${topic}" with --for-group or forGroup.`,
+        ['to'],
+      );
+    // A retry topic and its offsets outlast the removal of its delay.
+    const subscription = await subscriptionOf(this.#access, group);
+    if (subscription?.size && !subscription.has(topic))
+      throw new ConfigError(
+        `No member of group "${group}" reads "${topic}", so it would miss its dead letters there.`,
         ['to'],
       );
     if (isRetryTopicOf(group, topic)) return;
