@@ -4,6 +4,7 @@ import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { checkRecord } from '@sendonce/producer-core/transport';
 import { definedHeaders, type OutgoingEvent } from '../model/event.ts';
 import { type CodecContext, wireFormatOf } from '../model/wire-format.ts';
+import { copyOf } from '../typed-topics/event-fields.ts';
 
 /**
  * Applies the codec of the event's topic. That is left to `publish`, so that the same event can be published again after an outage.
@@ -25,7 +26,8 @@ export async function encoded(event: OutgoingEvent): Promise<OutgoingEvent> {
   );
   const headers = { ...before };
   try {
-    const value = await encode(event.value as object, { topic, headers });
+    // A codec may change its value, as Confluent's field encryption does.
+    const value = await encode(copyOf(event.value as object), { topic, headers });
     if (typeof value !== 'string' && !(value instanceof Uint8Array))
       throw new TypeError('encode must return text or bytes');
     const isKept = ([name]: readonly [string, unknown]): boolean => headers[name] === before[name];

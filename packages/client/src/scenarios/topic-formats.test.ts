@@ -56,6 +56,21 @@ describe('the option type', () => {
     expect([JSON.parse(value), headers.kind, seen]).toEqual([sent, source === header ? 'paid' : undefined, [received]]);
   });
 
+  const renaming = ({ type, ...rest }) => ({ ...rest, method: type ?? 'none' });
+  const ownType = { id: v.string(), type: v.optional(v.picklist(['card'])) };
+
+  it.each([
+    [header, paid.extend({ type: z.enum(['card']).optional() }).transform(renaming)],
+    [header, v.pipe(v.strictObject(ownType), v.transform(renaming))],
+    [header, paid.extend({ type: z.string().optional() }).transform(async (fields) => renaming(fields))],
+    [{ jsonPointer: '/op' }, paid.extend({ type: z.string().optional() }).transform(renaming)],
+  ])("%j reaches the handler and key if the schema renames the payload's own type (%#)", async (source, schema) => {
+    const invoices = invoicesWith({ type: source, events: { paid: schema }, key: (event) => event.type });
+    const { publish, seen } = await consuming(invoices);
+    await publish(invoices.event('paid', { id }), invoices.event('paid', { id, type: 'card' }));
+    expect(seen).toEqual(['none', 'card'].map((method) => ({ id, method, type: 'paid' })));
+  });
+
   it('is part of the payload, is required, and is checked before the codec runs', async () => {
     const invoices = invoicesWith({ type: header, codec, events: { paid, refunded: paid } });
     const { publish, seen, codes } = await consuming(invoices, { unknownTypes: 'skip' });
@@ -127,6 +142,25 @@ describe('the option dedup', () => {
     );
   });
 
+  it.each([{ type: { header: 'Other' } }, { tenant: { header: 'other' } }])(
+    'writes its header, and not one of its parts that holds the %j',
+    async ({ type, tenant }) => {
+      const invoices = invoicesWith({ type, dedup: { key: [{ header: 'event-id' }, { header: 'other' }], tenant } });
+      const { sendonce, kafka } = await start();
+      await sendonce.publish(invoices.event('paid', { id: 'a' }, { idempotencyKey: 'k' }));
+      const { 'event-id': id, other } = kafka.records('invoices')[0].headers;
+      expect([id, other]).toEqual(['k', undefined]);
+    },
+  );
+
+  it('reads a key from JSON as it was sent, as it does without a codec', async () => {
+    const unwrapping = { decode: (bytes) => JSON.parse(bytes).payload };
+    const dedup = { key: { jsonPointer: '/payload/id' } };
+    const { publish, seen } = await consuming(invoicesWith({ codec: unwrapping, type: false, dedup }));
+    await publish(...Array(2).fill({ topic: 'invoices', value: { payload: { id: 'a' } } }));
+    expect(seen).toEqual([{ id: 'a' }]);
+  });
+
   it('is checked when a consumer starts', async () => {
     await expect(consuming(invoicesWith({ dedup: { key: 'id' } }))).rejects.toThrow('key: must be');
   });
@@ -168,6 +202,15 @@ describe('a codec', () => {
       expect([kafka.records('invoices').length, codes()]).toEqual([1, []]);
     },
   );
+
+  it('may change its value, and the event can still be published again', async () => {
+    const encode = ({ user }) => (user.id = `encrypted(${user.id})`);
+    const invoices = invoicesWith({ codec: { encode }, events: { paid: z.object({ user: paid }) } });
+    const event = invoices.event('paid', { user: { id: 'a' } });
+    const { sendonce, kafka } = await start();
+    await sendonce.publish([event, event]);
+    expect(kafka.records('invoices').map(({ value }) => value)).toEqual(Array(2).fill('encrypted(a)'));
+  });
 
   it("keeps the order of a handler's events", async () => {
     const encode = async ({ id }) => (id === 'slow' ? new Promise((resolve) => setImmediate(resolve, id)) : id);

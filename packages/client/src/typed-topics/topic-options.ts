@@ -32,18 +32,22 @@ export function readTopic(
     fail('codec', 'an object with the functions encode and decode', codec);
   checkFields('dedup', dedup, ['key', 'tenant', 'fingerprint']);
   if (![undefined, 'skip', 'handle'].includes(tombstones)) fail('tombstones', "'skip' or 'handle'", tombstones);
-  const parts: { header?: unknown; jsonPointer?: unknown }[] = [dedup.key].flat().map(Object);
-  const isKeyInValue = parts.some((part) => 'jsonPointer' in part);
+  const isKeyInValue = [dedup.key].flat().some((part) => 'jsonPointer' in Object(part));
   if (tombstones === 'handle' && isKeyInValue) {
     throw new ConfigError(
       "Options tombstones and dedup.key conflict: a tombstone has no value to read a key from, so its resend would delete what a later event wrote. If deletions also come as events, set tombstones: 'skip'. Otherwise remove dedup.key.",
       ['tombstones', 'dedup'],
     );
   }
-  const header = isKeyInValue ? undefined : parts.findLast((part) => 'header' in part)?.header;
-  const keyHeader = typeof header === 'string' && header.toLowerCase() !== 'idempotency-key' ? header : undefined;
   const location = readTypeLocation(options.type, schemas.size);
+  const taken = [location, dedup.tenant].flatMap(headersIn).map((each) => each.toLowerCase());
+  const header = headersIn(dedup.key).findLast((each) => !taken.includes(each.toLowerCase()));
+  const keyHeader = isKeyInValue || header?.toLowerCase() === 'idempotency-key' ? undefined : header;
   return { name, schemas, key, codec, location, dedup, keyHeader, tombstones, warnedTypes: new Set() };
+}
+
+function headersIn(source: unknown): string[] {
+  return [source].flat().flatMap((part) => (typeof Object(part).header === 'string' ? Object(part).header : []));
 }
 
 function readSchemas(events: EventSchemas): ReadonlyMap<string, EventSchema> {

@@ -34,12 +34,26 @@ const nowhere: TypeLocation = {
   eventOf: (_, __, output) => output,
 };
 
+/** By a schema's output. */
+const inputs = new WeakMap<object, Fields>();
+
+/** Outside the field `type`, which may be the payload's. */
+const elsewhere: TypeLocation = {
+  ...nowhere,
+  validate: (schema, type, input) =>
+    andThen(nowhere.validate(schema, type, input), (result) => {
+      if (result.issues === undefined) inputs.set(Object(result.value), input);
+      return result;
+    }),
+  eventOf: withTypeUnlessOwn,
+};
+
 /** @throws {ConfigError} */
 export function readTypeLocation(given: unknown, typeCount: number): TypeLocation {
   if (given === undefined) return inTypeField;
   if (given === false && typeCount === 1) return nowhere;
   const { header, jsonPointer }: Fields = isFields(given) && Object.keys(given).length === 1 ? given : {};
-  if (typeof header === 'string' && header !== '') return { ...nowhere, header, eventOf: withTypeUnlessOwn };
+  if (typeof header === 'string' && header !== '') return { ...elsewhere, header };
   if (typeof jsonPointer !== 'string' || !/^\/([^~]|~[01])+$/.test(jsonPointer))
     fail('type', "{ header: 'name' }, { jsonPointer: '/path' }, or false if events has one entry", given);
   const [, ...tokens] = jsonPointer.split('/').map((token) => token.replaceAll('~1', '/').replaceAll('~0', '~'));
@@ -52,19 +66,18 @@ export function fieldAt(value: unknown, path: readonly string[]): unknown {
 
 function atPath(path: readonly string[]): TypeLocation {
   return {
-    ...nowhere,
+    ...elsewhere,
     path,
     valueOf: (type, input) => withField(input, path, type),
     // A strict schema refuses the field unless it declares it.
     validate: (schema, type, input) =>
-      andThen(nowhere.validate(schema, type, input), (whole) =>
+      andThen(elsewhere.validate(schema, type, input), (whole) =>
         whole.issues === undefined
           ? whole
-          : andThen(nowhere.validate(schema, type, withField(input, path, undefined)), (rest) =>
+          : andThen(elsewhere.validate(schema, type, withField(input, path, undefined)), (rest) =>
               (rest.issues?.length ?? 0) < whole.issues.length ? rest : whole,
             ),
       ),
-    eventOf: withTypeUnlessOwn,
   };
 }
 
@@ -80,31 +93,46 @@ function withField(value: unknown, [name, ...below]: readonly string[], text: st
   return Object.defineProperties<object>(Array.isArray(value) ? [] : {}, fields) as Fields;
 }
 
-const declarations = new WeakMap<EventSchema, ReturnType<typeof probeOwnType>>();
+type Answer = { readonly isTrue: boolean } | Promise<{ readonly isTrue: boolean }>;
 
-/** An optional `type` of the payload that is absent stays so. */
+const declarations = new WeakMap<EventSchema, Answer>();
+
+/** An optional `type` of the payload that is absent stays so, unless the schema would have renamed it. */
 function withTypeUnlessOwn(schema: EventSchema, type: string, output: object): object | Promise<object> {
   if ('type' in output) return output;
-  if (!declarations.has(schema)) declarations.set(schema, probeOwnType(schema, output));
-  return andThen(declarations.get(schema)!, ({ isDeclared }) => (isDeclared ? output : withType(type, output)));
+  const input = inputs.get(output)!;
+  if ('type' in input) return withType(type, output);
+  if (!declarations.has(schema)) declarations.set(schema, looksForType(schema, input));
+  const isOwn = andThen(declarations.get(schema)!, (declares) =>
+    declares.isTrue
+      ? ask(schema, copyOf({ ...input, type: undefined }), (value) => value === null || 'type' in value)
+      : declares,
+  );
+  return andThen(isOwn, ({ isTrue }) => (isTrue ? output : withType(type, output)));
 }
 
-/** A schema declares the field if it looks for it. */
-function probeOwnType(schema: EventSchema, sample: object): { isDeclared: boolean } | Promise<{ isDeclared: boolean }> {
-  const found = { isDeclared: false };
+function looksForType(schema: EventSchema, sample: Fields): Answer {
+  let hasLooked = false;
   const seen = (name: PropertyKey): PropertyKey => {
-    found.isDeclared ||= name === 'type';
+    hasLooked ||= name === 'type';
     return name;
   };
   const input = new Proxy(copyOf({ ...sample }), {
     has: (target, name) => seen(name) in target,
     get: (target, name) => Reflect.get(target, seen(name)),
   });
-  const done = () => found;
+  return ask(schema, input, () => hasLooked);
+}
+
+/** `test` gets the schema's output, or `null` if it refuses the input or throws. */
+function ask(schema: EventSchema, input: object, test: (output: object | null) => boolean): Answer {
+  const answer = (result?: SchemaResult<object>) => ({
+    isTrue: test(result === undefined || result.issues !== undefined ? null : result.value),
+  });
   try {
     const result = schema['~standard'].validate(input);
-    return 'then' in result ? Promise.resolve(result).then(done, done) : found;
+    return 'then' in result ? Promise.resolve(result).then(answer, () => answer()) : answer(result);
   } catch {
-    return found;
+    return answer();
   }
 }
