@@ -98,6 +98,30 @@ it("Avro: a running client does not take a proxy's page for a new schema", async
   expect([seen, failures]).toEqual([[{ id: 'a' }, { id: 'b' }], []]);
 });
 
+it("Avro's long, also as a logical type and in a union", async () => {
+  const fields = [
+    { name: 'id', type: 'long' },
+    { name: 'at', type: ['null', { type: 'long', logicalType: 'timestamp-nanos' }] },
+  ];
+  const { registry } = await startRegistry([{ schema: JSON.stringify({ type: 'record', name: 'Payment', fields }) }]);
+  const { typeHook } = await import(recipeFile("Avro's long"));
+  const writer = new confluent.AvroSerializer(registry, VALUE, { useLatestVersion: true, typeHook });
+  const reader = new confluent.AvroDeserializer(registry, VALUE, { typeHook });
+  const payments = defineTopic(topic, {
+    events: { payment: z.object({ id: z.bigint(), at: z.bigint().nullable() }) },
+    type: false,
+    dedup: { key: { jsonPointer: '/id' } },
+    codec: { encode: (value) => writer.serialize(topic, value), decode: (bytes) => reader.deserialize(topic, bytes) },
+  });
+  const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
+  const theirs = { id: 2n ** 60n + 1n, at: -1n };
+  const ours = { id: 2n ** 60n, at: null };
+  await sendonce.producer.send({ topic, value: Buffer.from('00000000018280808080808080200201', 'hex') });
+  await sendonce.publish([theirs, ours].map((each) => payments.event('payment', each)));
+  const { value } = await lastRecordOf(sendonce);
+  expect([value.toString('hex'), seen, failures]).toEqual(['000000000180808080808080802000', [theirs, ours], []]);
+});
+
 it('Protobuf, with 64-bit IDs and a newer schema', async () => {
   const fields = [
     { name: 'id', jsonName: 'id', number: 1, type: 3 },
@@ -197,14 +221,32 @@ it('CloudEvents in binary mode', async () => {
   expect([received.validate(), seen, failures]).toEqual([true, ['/a', '/b', 'ours'].map((id) => ({ type, id })), []]);
 });
 
-it('CloudEvents in structured mode', async () => {
+it('CloudEvents without data', async () => {
   const payments = defineTopic(topic, {
-    events: { [type]: z.object({ data: z.object({ id: z.string() }) }) },
-    dedup: { key: [{ jsonPointer: '/source' }, { jsonPointer: '/id' }] },
+    events: { [type]: z.object({}) },
+    type: { header: 'ce_type' },
+    dedup: { key: [{ header: 'ce_source' }, { header: 'ce_id' }] },
+    tombstones: 'handle',
   });
+  const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
+  const { headers, body = null } = Kafka.binary(new CloudEvent({ type, source: '/a' }));
+  await sendonce.publish(Array(2).fill({ topic, headers, value: body }));
+  await sendonce.idle();
+  expect([seen, failures]).toEqual([[null], []]);
+});
+
+it('CloudEvents in structured mode', async () => {
+  const { payments } = await import(recipeFile('Structured CloudEvents', setup));
   const { sendonce, seen, failures } = await reading(createMemoryCluster(), payments);
   for (const { headers, body } of cloudEvents.map(Kafka.structured))
     await sendonce.publish({ topic, headers: headers as Record<string, string>, value: body as string });
-  await sendonce.idle();
-  expect([seen, failures]).toEqual([['/a', '/b'].map((id) => ({ type, data: { id } })), []]);
+  const time = '2026-01-01T00:00:00.000Z';
+  const ours = { id: 'paid-1', source: '/billing', time, data: { id: 'ours' } };
+  await sendonce.publish(payments.event(type, ours));
+  const { value, headers } = await lastRecordOf(sendonce);
+  const message = { key: '', headers, value: String(value), body: String(value) };
+  const received = Kafka.toEvent(message) as CloudEvent;
+  expect([received, received.validate()]).toMatchObject([{ type, ...ours }, true]);
+  const theirs = ['/a', '/b'].map((source) => ({ id: '1', source, time, data: { id: source } }));
+  expect([seen, failures]).toEqual([[...theirs, ours].map((each) => ({ type, specversion: '1.0', ...each })), []]);
 });
