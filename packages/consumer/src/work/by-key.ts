@@ -181,10 +181,12 @@ export class ByKey implements Handling {
 
   #advance(pass: Pass): void {
     if (!pass.isCounted) return;
-    let done = 0;
-    while (this.#open[done]?.isDone) done++;
-    if (done === 0) return;
-    this.#deps.advanceTo(this.#open[done - 1]!.nextOffset);
-    for (const { memoryBytes } of this.#open.splice(0, done)) this.#openBytes -= memoryBytes;
+    let last: InFlightMessage | undefined;
+    // Unlike `splice`, `shift` does not move the other elements.
+    while (this.#open[0]?.isDone) {
+      last = this.#open.shift()!;
+      this.#openBytes -= last.memoryBytes;
+    }
+    if (last !== undefined) this.#deps.advanceTo(last.nextOffset);
   }
 }

@@ -182,8 +182,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: byKey,
-        find: 'while (this.#open[done]?.isDone) done++;',
-        replace: 'done = this.#open.findLastIndex(({ isDone }) => isDone) + 1;',
+        find: 'while (this.#open[0]?.isDone) {',
+        replace: 'while (this.#open.some(({ isDone }) => isDone)) {',
       },
     ],
   },
