@@ -28,6 +28,8 @@ const messageOf = (key: string, offset: number) => ({ offset, value: key, header
 
 describe.each(['Postgres', 'PgBouncer'])('the next claim in the request that commits, on %s', (target) => {
   let pool: pg.Pool;
+  /** Has one slot for handlers. */
+  let smallPool: pg.Pool;
   let requests: string[] = [];
   beforeAll(async () => {
     // On the prototype, as tracers do. A client whose own `query` is wrapped gets one statement with values per request.
@@ -39,11 +41,15 @@ describe.each(['Postgres', 'PgBouncer'])('the next claim in the request that com
     }
     const connectionString = target === 'Postgres' ? service.url : await service.startPgBouncer();
     pool = new pg.Pool({ connectionString, Client });
+    smallPool = new pg.Pool({ connectionString, Client, max: 2 });
   }, 60_000);
-  afterAll(() => pool.end());
+  afterAll(() => Promise.all([pool.end(), smallPool.end()]));
 
   const untilIdle = () =>
-    vi.waitUntil(() => pool.waitingCount === 0 && pool.idleCount === pool.totalCount, { timeout: 30_000 });
+    vi.waitUntil(
+      () => [pool, smallPool].every((each) => each.waitingCount === 0 && each.idleCount === each.totalCount),
+      { timeout: 30_000 },
+    );
 
   async function setUp(options: Partial<DeduplicatorOptions<PostgresStore<pg.PoolClient>>> = {}) {
     const namespace = options.namespace ?? `ahead-${namespaces++}`;
@@ -152,7 +158,7 @@ describe.each(['Postgres', 'PgBouncer'])('the next claim in the request that com
   it('the connection goes back to the pool from time to time', async () => {
     const { process } = await setUp();
     await process('a', 0, 'b');
-    vi.advanceTimersByTime(50);
+    vi.advanceTimersByTime(target === 'Postgres' ? 1_000 : 50);
     await process('b', 1, 'c');
     expect(requests.at(-1)).toMatch(/COMMIT$/);
   });
@@ -165,6 +171,60 @@ describe.each(['Postgres', 'PgBouncer'])('the next claim in the request that com
     await process('b', 1);
     pool.off(event, listener);
     expect(listener).toHaveBeenCalledTimes(2);
+  });
+
+  describe('for a message that waits for a pool slot', () => {
+    async function setUpWaiting() {
+      const parts = await setUp({ store: postgresStore({ pool: smallPool }) });
+      const all = (keys: string, sqlOf: Record<string, string> = {}) =>
+        [...keys].map((key, offset) => parts.process(key, offset, undefined, sqlOf[key]));
+      return { ...parts, all };
+    }
+    const statusesOf = async (outcomes: Promise<{ status: string }>[]) =>
+      (await Promise.all(outcomes)).map(({ status }) => status[0]).join('');
+
+    it('D3: each takes two round trips, in the order of arrival, and a duplicate runs no handler', async () => {
+      const { all, stored } = await setUpWaiting();
+      expect(await statusesOf(all('abbcd'))).toBe('ppdpp');
+      expect(requests).toHaveLength(1 + 4 * 2 + 1);
+      expect(smallPool.idleCount).toBe(smallPool.totalCount);
+      expect((await stored())[0]).toBe('abcd');
+    });
+
+    it('D7: it begins by itself if the COMMIT before it fails', async () => {
+      const { all, stored } = await setUpWaiting();
+      expect(await statusesOf(all('abc', { a: 'INSERT INTO effects SELECT * FROM effects' }))).toBe('fpp');
+      expect((await stored())[0]).toBe('bc');
+    });
+
+    it('D2: its wait for a key that another consumer holds does not delay the message before it', async () => {
+      const { all, stored, namespace } = await setUpWaiting();
+      const other = createDeduplicator({ store: postgresStore({ pool }), namespace });
+      const [entered, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+      const hold = () => {
+        entered.resolve();
+        return released.promise;
+      };
+      const holding = other.process(messageOf('b', 0), hold, { topic: 'payments', partition: 1 });
+      await entered.promise;
+      const outcomes = all('abc');
+      expect((await outcomes[0]!).status).toBe('processed');
+      released.resolve();
+      expect(await statusesOf([holding, ...outcomes])).toBe('ppdp');
+      expect((await stored())[0]).toBe('ac');
+    });
+
+    it('a batch keeps its turn', async () => {
+      const { dedup, process } = await setUpWaiting();
+      const order: string[] = [];
+      const at = { topic: 'payments', partition: 0 };
+      await Promise.all([
+        process('a', 0),
+        dedup.processBatch([messageOf('b', 1), messageOf('c', 2)], () => void order.push('batch'), { at }),
+        dedup.process(messageOf('d', 3), () => void order.push('single'), at),
+      ]);
+      expect(order).toEqual(['batch', 'single']);
+    });
   });
 
   it('a key function is not called in advance', async () => {

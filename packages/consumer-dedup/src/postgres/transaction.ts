@@ -4,6 +4,7 @@ import {
   type IsolationLevel,
   type Opening,
   type Row,
+  type Statement,
   sqlState,
   type Transaction,
   type Value,
@@ -116,9 +117,8 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   async claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]> {
-    const [row] = await this.#transaction
-      .begin(this.#opening(requests, this.#expectedKey, false))
-      .catch(rethrowExplained);
+    const opening = this.#opening(requests, this.#expectedKey, 'findingKey');
+    const [row] = await this.#transaction.begin(opening).catch(rethrowExplained);
     this.hasExpectedKey = row!.has_key === true;
     const result = row!.claim as ClaimResult | number;
     if (typeof result === 'number') {
@@ -140,24 +140,30 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   expectNext(request: ClaimRequest, previous?: CommittedKey): void {
-    if (this.#hasScalarFunctions) this.#transaction.expectNext(this.#opening([request], previous ?? null, true));
+    // The request that commits the previous key need not look for it: no failover can come between its statements.
+    const { inAdvance } = this.#opening([request], previous ?? null, 'afterKey');
+    if (inAdvance !== undefined) this.#transaction.expectNext(inAdvance());
   }
 
-  #opening(requests: readonly ClaimRequest[], previous: CommittedKey | null, isInAdvance: boolean): Opening {
+  #opening(requests: readonly ClaimRequest[], previous: CommittedKey | null, link: 'findingKey' | 'afterKey'): Opening {
     const { epoch, lock, claim, claimOne } = this.#statements;
     const { waitMs, namespace } = this.#settings;
-    // For `lock_timeout`, where 0 would mean no limit.
-    const lockMs = Math.max(1, isInAdvance ? Math.min(waitMs, advanceWaitMs) : waitMs);
     const only = requests.length === 1 && this.#hasScalarFunctions ? requests[0]! : null;
     const values = only === null ? columnsFor(requests) : valuesFor(only);
     const previousKey = previous?.key.toString('hex');
     // No text in Postgres has a NUL.
     const id = only && `${epoch} ${previousKey} ${previous?.processedAtMs} ${namespace}\0${values.join('\0')}`;
-    values.unshift(epoch, lockMs, namespace);
-    // The request that commits the previous key need not look for it: no failover can come between its statements.
-    const form = previous === null ? 'alone' : isInAdvance ? 'afterKey' : 'findingKey';
+    const form = previous === null ? 'alone' : link;
     if (form === 'findingKey') values.push(previousKey!, previous!.processedAtMs);
-    return { lock, statement: { sql: (only === null ? claim : claimOne)[form], values, isFrequent: true }, id };
+    const sql = (only === null ? claim : claimOne)[form];
+    // For `lock_timeout`, 0 would mean no limit.
+    const waiting = (lockMs: number): Statement => ({
+      sql,
+      values: [epoch, Math.max(1, lockMs), namespace, ...values],
+      isFrequent: true,
+    });
+    const inAdvance = (): Opening => ({ lock, statement: waiting(Math.min(waitMs, advanceWaitMs)), id });
+    return { lock, statement: waiting(waitMs), id, inAdvance: only === null ? undefined : inAdvance };
   }
 
   allowCalls(begin: () => Promise<void>): Transaction<Client> {

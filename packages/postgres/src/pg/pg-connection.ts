@@ -48,8 +48,10 @@ export interface Checkouts extends Preparing {
   readonly stream: unknown;
 }
 
-/** Consecutive transactions keep a connection for this long. PgBouncer's other clients, which cannot be seen, may be waiting for it. */
-const maxHoldMs = 50;
+/** Consecutive transactions keep a connection for this long, so that the pool can retire it or end. */
+const maxHoldMs = 1_000;
+/** A pooler's other clients, which cannot be seen, may be waiting for it. */
+const maxPooledHoldMs = 50;
 /** A connection that can't even roll back in this time is closed instead. */
 const rollbackTimeoutMs = 5_000;
 const keepAlivesPerLease = 3;
@@ -67,7 +69,7 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   readonly #takesPipelines: boolean;
   readonly #checkouts: Checkouts;
   readonly #prepared: PreparedStatements | undefined;
-  readonly #holdUntilMs = performance.now() + maxHoldMs;
+  readonly #checkedOutAtMs = performance.now();
   #ahead: { readonly statements: readonly Statement[]; onResults(results: Results): void } | null = null;
   /** `I`: in no transaction. */
   #status: unknown = null;
@@ -95,7 +97,10 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   }
 
   get mayBeKept(): boolean {
-    return this.#takesPipelines && this.#checkouts.mayKeepConnection && performance.now() < this.#holdUntilMs;
+    const holdMs = this.#checkouts.hasChangingSessions ? maxPooledHoldMs : maxHoldMs;
+    return (
+      this.#takesPipelines && this.#checkouts.mayKeepConnection && performance.now() < this.#checkedOutAtMs + holdMs
+    );
   }
 
   noteBackend(processId: unknown): void {

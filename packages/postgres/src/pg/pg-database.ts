@@ -134,7 +134,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
 
   get mayKeepConnection(): boolean {
     const pool = this.#pool;
-    if (pool.waitingCount !== 0 || this.limiter.hasWaiting || !(pool instanceof EventEmitter)) return false;
+    if (pool.waitingCount !== 0 || !(pool instanceof EventEmitter)) return false;
     // An application that follows checkouts may be setting up or resetting each session. One listener is ours.
     return !Object.hasOwn(pool, 'connect') && pool.listenerCount('acquire') <= 1 && pool.listenerCount('release') === 0;
   }

@@ -8,9 +8,9 @@ import { requestBytes } from './request-bytes.ts';
 // Our statements share round trips with each other and with the application's. That is off with `pg-native`, pg's
 // `pipeline` mode, and a client whose `query` method is replaced.
 //
-// Under a backlog, the request that commits a message also claims the next one, which saves a round trip. Key
-// functions, a `decode` that waits for I/O or reads another format than JSON, tracing and listeners for the pool's
-// `acquire` or `release` event turn that off.
+// Under a backlog, the request that commits a message also claims another, which saves a round trip: one that waits for a
+// pool slot, or else the partition's next. Listeners for the pool's `acquire` or `release` event turn both off. Key
+// functions, a `decode` that waits for I/O or reads another format than JSON, and tracing turn the second off.
 
 /** `pg`'s `Connection`. */
 export interface Wire extends EventEmitter {

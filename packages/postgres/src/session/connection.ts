@@ -24,8 +24,22 @@ export interface SqlDatabase<Client> {
 
 /** A slot is the right to hold a connection while a handler runs. */
 export interface PoolSlots {
-  take(): Promise<void> | undefined;
+  readonly hasWaiting: boolean;
+  take(successor: Successor | null): Promise<void> | undefined;
+  /** Removes the first waiter if it is a successor. The caller must `admit` it instead of giving up its own slot. */
+  reserveNext(): SlotWaiter | null;
   giveUp(): void;
+}
+
+/** A transaction that the request of another's COMMIT may begin. */
+export interface Successor {
+  statements(): readonly Statement[];
+  offer(connection: Connection<unknown>, results: Results): void;
+}
+
+export interface SlotWaiter {
+  readonly successor: Successor | null;
+  admit(): void;
 }
 
 /** One checkout, which ends with `release`. */

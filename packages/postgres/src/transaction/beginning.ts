@@ -20,6 +20,8 @@ export interface Opening {
   readonly statement: Statement;
   /** Equal for openings that do the same; `null` for one that is never sent in advance. */
   readonly id: string | null;
+  /** The same, waiting only briefly for locks. With it, a transaction that waits for a pool slot can be begun by another's COMMIT. */
+  readonly inAdvance?: (() => Opening) | undefined;
 }
 
 interface Plan {

@@ -4,7 +4,7 @@ import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
 import { commit, type Row, resultsOf, type Statement } from '../model/statement.ts';
 import { Attempt } from '../session/attempt.ts';
 import { closeGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
-import type { Connection, PoolSlots, SqlDatabase } from '../session/connection.ts';
+import type { Connection, PoolSlots, SlotWaiter, SqlDatabase, Successor } from '../session/connection.ts';
 import { HandlerSession, type SessionHost, type SettingChanges } from '../session/handler-session.ts';
 import { type Explained, PendingWrites } from '../session/pending-writes.ts';
 import { ReadLog } from '../session/read-log.ts';
@@ -66,6 +66,8 @@ export class Transaction<Client> implements SessionHost {
   #retryCause: unknown = null;
   readonly #closings: Explained[] = [];
   #next: Opening | null = null;
+  /** Gets this transaction's pool slot. */
+  #waiter: SlotWaiter | null = null;
   #limit: NodeJS.Timeout | undefined;
   #expire: ((error: unknown) => void) | undefined;
   #suspension: Suspension | null = null;
@@ -109,14 +111,17 @@ export class Transaction<Client> implements SessionHost {
   }
 
   #giveUpSlot(): void {
-    if (this.holdsPoolSlot) this.#plan.slots!.giveUp();
+    if (this.#waiter !== null) this.#waiter.admit();
+    else if (this.holdsPoolSlot) this.#plan.slots!.giveUp();
     this.holdsPoolSlot = false;
   }
 
   /** Resolves to the rows of the opening's statement. Rejects with the driver's error. */
   async begin(opening: Opening | null): Promise<readonly Row[]> {
     const { database, slots, handovers, timeouts, maxTransactionMs } = this.#plan;
-    const turn = this.holdsPoolSlot ? undefined : slots?.take();
+    const turn = this.holdsPoolSlot
+      ? undefined
+      : slots?.take(opening?.inAdvance ? this.#asSuccessor(opening, opening.inAdvance) : null);
     if (turn !== undefined) await turn;
     this.holdsPoolSlot = slots !== undefined;
     const handed = opening?.id == null ? null : handovers.take(this.#idOf(opening));
@@ -139,6 +144,14 @@ export class Transaction<Client> implements SessionHost {
 
   #idOf({ id }: Opening): string {
     return `${this.#plan.isolationLevel} ${this.#plan.timeouts.leaseMs} ${id}`;
+  }
+
+  #asSuccessor(opening: Opening, inAdvance: () => Opening = () => opening): Successor {
+    return {
+      statements: () => beginStatements(this.#plan, inAdvance()),
+      offer: (connection, results) =>
+        this.#plan.handovers.offer(this.#idOf(opening), { connection: connection as Connection<Client>, results }),
+    };
   }
 
   #startLimit(maxTransactionMs: number): void {
@@ -282,6 +295,16 @@ export class Transaction<Client> implements SessionHost {
     if (this.attempt === 1) this.#next = opening;
   }
 
+  /** A transaction that waits for a pool slot comes before the one that is only expected. */
+  #chooseSuccessor(): Successor | null {
+    const { database, slots } = this.#plan;
+    if (database.limiter?.hasWaiting) {
+      this.#waiter = slots?.reserveNext() ?? null;
+      return this.#waiter?.successor ?? null;
+    }
+    return this.#next !== null && this.#suspension === null ? this.#asSuccessor(this.#next) : null;
+  }
+
   async #commit(connection: Connection<Client>): Promise<void> {
     if (this.fault !== null) throw this.fault;
     const guarding = this.#beginning!.beforeOwn();
@@ -291,14 +314,14 @@ export class Transaction<Client> implements SessionHost {
     const statements = changes === null ? [] : [runDeferred].concat(restoreRole(this.#role, changes));
     const firstOwn = statements.length;
     const committed = statements.push(...own, closeGuard, commit);
-    const next = this.#next !== null && this.#suspension === null && connection.mayBeKept ? this.#next : null;
-    if (next !== null) statements.push(...beginStatements(this.#plan, next));
+    const next = connection.mayBeKept ? this.#chooseSuccessor() : null;
+    if (next !== null) statements.push(...next.statements());
     const { results, error } = await connection.send(statements, this.#plan.timeouts.timeoutMs);
     if (results.length >= committed) {
       // If only the next transaction has failed, its message will find out why.
       if (error !== null) await connection.rollback();
       else if (next === null) connection.release(false);
-      else this.#plan.handovers.offer(this.#idOf(next), { connection, results: results.slice(committed) });
+      else next.offer(connection, results.slice(committed));
       return;
     }
     if (!isRefusal(error) || (!isLeaseLost(error) && (await connection.confirmRefusal?.()) === false)) {

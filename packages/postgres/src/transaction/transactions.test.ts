@@ -70,7 +70,7 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
     isRemote: true,
     connect: async () => connection,
     script: async () => [],
-    limiter: { take: takeSlot, giveUp() {} },
+    limiter: { take: takeSlot, giveUp() {}, hasWaiting: false, reserveNext: () => null },
   };
   const transactions = new Transactions<Client>(database, {
     isolationLevel: null,
