@@ -81,7 +81,10 @@ describe('stripped fields', () => {
     ['copies', z.preprocess((fields) => structuredClone(fields), zod)],
     ['checks', z.json().pipe(zod)],
     ['checks, and then renames', z.json().pipe(zod).transform(camelCase)],
-    ['checks with valibot', v.pipe(v.record(v.string(), v.union([v.string(), v.array(v.any()), v.looseObject({})])), valibot)],
+    [
+      'checks with valibot',
+      v.pipe(v.record(v.string(), v.union([v.string(), v.array(v.any()), v.looseObject({})])), valibot),
+    ],
     ['checks with arktype', type({ '[string]': 'string | object' }).pipe((fields) => fields, ark)],
   ])('are found if the schema first %s every field', (_, schema) => {
     expect(sent(schema, row)).toEqual({ type: 'one', ...declared });
