@@ -8,7 +8,7 @@ import { pgTable, text } from 'drizzle-orm/pg-core';
 import { Kysely, PostgresDialect } from 'kysely';
 import { DataSource, EntitySchema } from 'typeorm';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { joined, typeormManager, withPrisma } from '../src/index.ts';
+import { joined, outside, typeormManager, withPrisma } from '../src/index.ts';
 import { order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
 import { itJoins, legsTable, startService } from './joined.testkit.ts';
@@ -75,6 +75,27 @@ describe('TypeORM', () => {
     });
     expect(await legs()).toEqual(['a1', 'c1']);
     await expect(lock(postgres.manager)).rejects.toThrow('open transaction is required');
+  });
+
+  it('warns of a write through a query runner from before the transaction, but not of a read or in `outside`', async () => {
+    const { sendonce, postgres, add, said } = await startService(newDatabase, open);
+    await postgres.transaction(async (manager) => {
+      await sendonce.transaction(() => manager.find(Leg));
+      await sendonce.transaction(() => outside(() => add('a', '1', manager)));
+      expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
+      await sendonce.transaction(() => add('a', '2', manager));
+    });
+    expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([expect.stringContaining('INSERT INTO "legs"')]);
+  });
+
+  it.each([
+    { url: '', database: 'other' },
+    { url: 'postgres://127.0.0.1/other.db' },
+    { replication: { master: { database: 'other' }, slaves: [] } },
+  ])('refuses a data source of another database: %j', async (options) => {
+    const { sendonce } = await startService(newDatabase, open);
+    const other = joined(new DataSource({ type: 'postgres', ...options }));
+    await expect(sendonce.transaction(() => void other.createQueryRunner())).rejects.toThrow('cannot join');
   });
 
   it('runs nested transactions in a Promise.all', async () => {

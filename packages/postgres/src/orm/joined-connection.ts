@@ -13,7 +13,8 @@ export interface Address {
 
 /** `null` if the options do not name it. */
 export function databaseOf({ database, connectionString, url = connectionString }: Address = {}): string | null {
-  if (typeof url === 'string') return /^postgres(?:ql)?:\/\/[^/?]*\/([\w-]+)(?:\?|$)/.exec(url)?.[1] ?? null;
+  if (typeof url === 'string' && url !== '')
+    return /^postgres(?:ql)?:\/\/[^/?]*\/([\w.-]+)(?:\?|$)/.exec(url)?.[1] ?? null;
   return typeof database === 'string' && database !== '' ? database : null;
 }
 

@@ -1,5 +1,7 @@
+import { reportingWrite } from '../escape/statements.ts';
 import { invalid } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
+import { Attempt } from '../session/attempt.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 
@@ -26,10 +28,11 @@ export function typeormManager<Manager>(dataSource: TypeormDataSource<Manager>, 
 interface QueryRunner {
   isTransactionActive?: boolean;
   connect(): Promise<unknown>;
+  query?(...args: unknown[]): unknown;
 }
 
 interface DataSource {
-  readonly options?: Address & { readonly type?: unknown };
+  readonly options?: Address & { readonly type?: unknown; readonly replication?: { readonly master?: Address } };
   createQueryRunner(...args: unknown[]): QueryRunner;
   createQueryBuilder?(): object;
 }
@@ -50,12 +53,23 @@ export function joinTypeorm(given: object): void {
   joinedSources.add(source);
   allowRowLocks(source);
   const { createQueryRunner } = source;
-  const database = databaseOf(source.options);
+  const database = databaseOf(source.options.replication?.master ?? source.options);
   source.createQueryRunner = (...args) => {
     const connection = joinedConnection(database);
     const runner = createQueryRunner.apply(source, args);
-    if (connection !== null) useConnection(runner, connection);
+    if (connection === null) watchRunner(runner);
+    else useConnection(runner, connection);
     return runner;
+  };
+}
+
+/** A runner that was created elsewhere, as by a `@Transactional` caller, may have its connection already. The pool then sees nothing. */
+function watchRunner(runner: QueryRunner): void {
+  const { query } = runner;
+  runner.query = (...args) => {
+    const attempt = Attempt.observed();
+    const send = (): unknown => query!.apply(runner, args);
+    return attempt === null ? send() : reportingWrite(attempt, args[0], send);
   };
 }
 
