@@ -119,6 +119,31 @@ it('currentContext publishes in the running transaction, and is null outside it'
   expect(warnings()).toEqual([]);
 });
 
+it.each([
+  ['failed', []],
+  ['returned', [expect.stringContaining('joined.test.ts')]],
+])('currentContext refuses work that outlives a run that %s', async (end, reports) => {
+  const { sendonce, kafka, handle, said } = await startService(newDatabase, open);
+  const ended = barrier(2);
+  let late: Promise<unknown> | undefined;
+  const work = async () => {
+    await ended();
+    const published = await (currentContext() ?? sendonce).publish(order('late')).catch(({ code }) => code);
+    const called = await currentContext()
+      ?.call('charge', () => 'charged')
+      .catch(({ code }) => code);
+    return [published, called, await outside(currentContext)];
+  };
+  await handle('a', (_, { attempt }) => {
+    late ??= work();
+    if (end === 'failed' && attempt === 1) throw new Error('another branch failed');
+  });
+  await ended();
+  expect(await late).toEqual(['TRANSACTION_CLOSED', 'CALL_MISUSED', null]);
+  await sendonce.idle();
+  expect([kafka.records('orders').length, said('SENDONCE_LATE_WORK')]).toEqual([1, reports]);
+});
+
 it('warns of a publish in a transaction of any other pool', async () => {
   const { sendonce, handle, connect, said } = await startService(newDatabase, open);
   const other = open({ pool: connect() }, (same) => same);

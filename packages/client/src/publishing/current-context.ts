@@ -4,7 +4,7 @@ import type { HandlerContext } from '../model/context.ts';
 
 /**
  * The `publish`, `cancel` and `call` of the running handler or `sendonce.transaction`, for service code that is not given them. `null`
- * elsewhere, which includes `outside` and the function of a call.
+ * elsewhere, which includes `outside` and the function of a call. For work that outlives the transaction, all three reject.
  *
  * ```ts
  * await (currentContext() ?? sendonce).publish(event);
@@ -19,7 +19,7 @@ export function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'c
 
 async function refuseCall(): Promise<never> {
   throw new SendonceError(
-    'sendonce.transaction cannot use call: a call belongs to an event. Publish one, and make the call in its handler.',
+    'call needs a running handler, since a call belongs to an event. In sendonce.transaction, publish an event and make the call in its handler. In a handler, await the work that calls.',
     { code: 'CALL_MISUSED' },
   );
 }

@@ -160,6 +160,8 @@ export class Publisher {
       return result;
     } finally {
       isOpen = false;
+      // Work that outlives a transaction must be refused, and not find `null` and publish by itself. This retains no message.
+      attempt.context = attempt.session && { publish, cancel };
     }
   }
 }

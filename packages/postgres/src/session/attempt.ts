@@ -150,7 +150,6 @@ export class Attempt {
       // Work that outlives the attempt gets no key, and a timer or socket that inherits the context retains no message.
       this.claim = null;
       this.headers = null;
-      this.context = null;
       this.onPoolUse = null;
     }
   }
