@@ -1,5 +1,7 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { describe, expect, it } from 'vitest';
+import { z } from 'zod';
+import { defineTopic } from '../index.ts';
 import { start, usePGlite } from '../testkit/service.testkit.ts';
 
 const postgres = usePGlite();
@@ -48,6 +50,11 @@ describe('one idempotency key under several record keys', () => {
     },
   );
 
+  it('gets that setting also if dedup.key finds nothing in it', async () => {
+    const { errors } = await read(fanOut, { dedup: { key: { header: 'ce_id' } } });
+    expect(errors).toEqual(Array(2).fill(expect.stringContaining(setting)));
+  });
+
   it('has one effect for each with that setting', async () => {
     const dedup = { key: [{ header: 'idempotency-key' }, 'record-key'] };
     expect(await read([...fanOut, ...fanOut], { dedup })).toMatchObject({
@@ -64,6 +71,18 @@ describe('a resent tombstone', () => {
   it('is refused if only the events around it have keys', async () => {
     const { seen, errors } = await read([...run, ...run], { dedup: { key } });
     expect([seen, errors]).toEqual([['row=1', 'row=2'], Array(2).fill(expect.stringContaining("tombstones: 'skip'"))]);
+  });
+
+  it('is refused also by a definition that handles tombstones', async () => {
+    const dedup = { key: { header: 'event-id' } };
+    const topics = defineTopic('invoices', { events: { row: z.object({}) }, type: false, tombstones: 'handle', dedup });
+    const rows = run.map(({ key, value }) => ({
+      key,
+      value: value && '{}',
+      headers: value ? { 'event-id': value } : {},
+    }));
+    const { seen, errors } = await read([...rows, ...rows], { topics });
+    expect([seen.length, errors]).toEqual([2, Array(2).fill(expect.stringContaining("'use-position'"))]);
   });
 
   it('is a duplicate if it has an idempotency key', async () => {

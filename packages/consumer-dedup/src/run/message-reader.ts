@@ -58,7 +58,7 @@ export class MessageReader {
       const key = readers.scope(businessKey, read, source.topic, at?.originalTopic);
       const { fingerprint, note: digests } = this.#takePayload(message) ?? this.#payloadOf(read);
       const kept = note === null ? digests : joinNotes(note, digests);
-      const { sharedKeys } = readers;
+      const sharedKeys = formerKey?.isFallback ? readers.sharedDefaultKeys : readers.sharedKeys;
       return { message, index, key, businessKey, formerKey, source, fingerprint, note: kept, compared, sharedKeys };
     } catch (error) {
       return unreadable(error);
@@ -91,8 +91,7 @@ export class MessageReader {
     at: TopicPartition | undefined,
   ): Pick<Entry<unknown>, 'businessKey' | 'formerKey'> {
     const { onMissingKey, client } = this.#settings;
-    const rules = rulesOf(message);
-    const { key: readKey, hasOwnKey } = this.#readersFor(rules);
+    const { key: readKey, hasOwnKey } = this.#readersFor(rulesOf(message));
     const usesPosition = onMissingKey === 'use-position';
     let formerKey: FormerKey | null = null;
     const onFormer = (blank: Buffer | null): void => {
@@ -112,7 +111,7 @@ export class MessageReader {
     const fallback = hasOwnKey && formerKey === null ? readDefaultKey(message) : null;
     if (fallback !== null)
       return { businessKey: fallback, formerKey: { key: position, isBlank: false, isFallback: true } };
-    if (message.value === null && hasOwnKey && client?.refusesKeylessTombstones && rules.tombstones !== 'handle') {
+    if (message.value === null && hasOwnKey && client?.refusesKeylessTombstones) {
       throw new KeyError(
         "dedup.key finds no key in this tombstone. If it is a resend, it would delete what a later event wrote, and that event's resend would be skipped. If deletions also come as events, set tombstones: 'skip' in defineTopic. Otherwise remove dedup.key for this topic, or accept the risk with dedup.onMissingKey: 'use-position'",
         'MISSING_KEY',

@@ -13,6 +13,8 @@ export interface TopicReaders {
   /** Whether the key is something else than the default header. */
   readonly hasOwnKey: boolean;
   readonly sharedKeys: SharedKeys;
+  /** For a message in which `key` finds nothing, so that the default header counts. */
+  readonly sharedDefaultKeys: SharedKeys;
   readonly comparesValues: boolean;
   /** Whether reading calls functions of the application, which expect each message once, when it is due. */
   readonly callsApplication: boolean;
@@ -37,6 +39,7 @@ function readersFor(rules: TopicRules, settings: Settings): TopicReaders {
     fingerprint: createFingerprintReader(fingerprint),
     hasOwnKey: Object(key).header !== idempotencyKeyHeader,
     sharedKeys: new SharedKeys({ ...settings, key, fingerprint }),
+    sharedDefaultKeys: new SharedKeys({ ...settings, key: { header: idempotencyKeyHeader }, fingerprint }),
     comparesValues: fingerprint === 'value',
     callsApplication: sources.some((source) => typeof source === 'function'),
     readsDecoded: fingerprint === 'value' || sources.some((source) => 'jsonPointer' in Object(source)),
