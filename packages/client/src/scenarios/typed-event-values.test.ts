@@ -277,6 +277,16 @@ describe('a long number', () => {
     expect(await read(schema, json)).toEqual({ type: 'one', ids: [expected, expected], other: rounded });
   });
 
+  it.each([`${digits}.00`, '-1.800000000000000001E18', '-18000000000000000010e-1'])('may be the integer %s', (text) => {
+    for (const field of [z.coerce.bigint(), z.bigint()])
+      expect(read(zod(field), `{"type":"one","ids":[${text}],"other":1}`).ids).toEqual([exact]);
+  });
+
+  it('may be beyond the range of a double', () => {
+    const json = '{"type":"one","ids":[3e500,1.5E-400,1e300,1e999999999],"other":1}';
+    expect(read(zod(z.union([z.number(), z.string()])), json).ids).toEqual(['3e500', '1.5E-400', 1e300, '1e999999999']);
+  });
+
   it('may be a decimal, but no double', () => {
     const json = '{"type":"one","ids":[1.000000000000000001,0.10000000000000001,1e21],"other":1}';
     expect(read(zod(z.union([z.number(), z.string()])), json).ids).toEqual(['1.000000000000000001', 0.1, 1e21]);

@@ -16,15 +16,17 @@ export interface LongNumber {
 /** How a schema is given a number. */
 type Form = (digits: string) => unknown;
 
-const asBigint: Form = (digits) => (isInteger(digits) ? BigInt(digits) : digits);
+const asBigint: Form = (digits) => integerOf(digits) ?? digits;
 const exactForms: readonly Form[] = [String, asBigint];
 const marker = Symbol('sendonce probe');
 /** Further fields are tried together, which bounds the validations of one message. */
 const fieldsMax = 32;
+/** A few bytes of exponent must not become a huge bigint. */
+const exponentMax = 1000;
 
 /** @param text valid JSON */
 export function longNumbersIn(text: string): LongNumber[] {
-  if (!text.match(/(?<![\w".])\d[\d.]{15,}(e[+-]?\d+)?/gi)?.some(isLong)) return [];
+  if (!text.match(/(?<![\w".])\d([\d.]{15,}(e[+-]?\d+)?|[\d.]*e[+-]?\d{3,})/gi)?.some(isLong)) return [];
   const reviver = (_: string, value: unknown, context?: { readonly source: string }): unknown =>
     typeof value === 'number' && context && isLong(context.source) ? Symbol(context.source) : value;
   const found: LongNumber[] = [];
@@ -36,6 +38,15 @@ export function longNumbersIn(text: string): LongNumber[] {
 
 function isInteger(digits: string): boolean {
   return /^-?\d+$/.test(digits);
+}
+
+/** Also of an integer that is written with a fraction or an exponent, as Java's `BigDecimal` does. */
+function integerOf(digits: string): bigint | null {
+  const [, whole, fraction = '', exponent = '0'] = /^(-?\d+)(?:\.(\d+))?(?:e(.+))?$/i.exec(digits)!;
+  const shift = Number(exponent) - fraction.length;
+  if (Math.abs(shift) > exponentMax) return null;
+  const [scaled, scale] = [BigInt(whole + fraction), 10n ** BigInt(Math.abs(shift))];
+  return shift >= 0 ? scaled * scale : scaled % scale === 0n ? scaled / scale : null;
 }
 
 function isLong(digits: string): boolean {
@@ -100,7 +111,7 @@ function mentions({ value }: ProbeResult, [first]: readonly LongNumber[]): numbe
 /** Those that a decoded value holds rounded, also if it has converted them afterwards. */
 export function roundedIn(decoded: unknown, numbers: readonly LongNumber[]): LongNumber[] {
   const parts = new Set(primitivesIn(decoded));
-  const written = new Set(numbers.map(({ digits }) => digits));
+  const written = new Set(numbers.flatMap(({ digits }) => [digits, String(asBigint(digits))]));
   return numbers.filter(({ digits }) => {
     const value = Number(digits);
     const converted = [String(value), ...(Number.isInteger(value) ? [BigInt(value)] : [])];
