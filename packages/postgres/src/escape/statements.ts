@@ -1,6 +1,7 @@
 /** Watches the statements that an attempt sends on other connections than its own. None is changed or refused. */
 import { callSite } from '../model/call-site.ts';
 import { Attempt } from '../session/attempt.ts';
+import type { Interceptor } from './intercept-methods.ts';
 import { writeIn } from './written.ts';
 
 /** Postgres's default `deadlock_timeout`. */
@@ -19,6 +20,12 @@ function writeOf(query: unknown): string | null {
   const text = typeof query === 'string' ? query : (query as { readonly text?: unknown } | null)?.text;
   return typeof text === 'string' ? writeIn(text) : null;
 }
+
+/** For the `query` method of a pool or of an ORM's connection, which any attempt may call. */
+export const observedQuery: Interceptor = (proceed, args) => {
+  const attempt = Attempt.observed();
+  return attempt === null ? proceed(...args) : reportingWrite(attempt, args[0], () => proceed(...args));
+};
 
 /** Sends a query, and reports it if it is the attempt's first write that escapes. */
 export function reportingWrite(attempt: Attempt, query: unknown, send: () => unknown): unknown {

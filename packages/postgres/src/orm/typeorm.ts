@@ -1,7 +1,6 @@
-import { reportingWrite } from '../escape/statements.ts';
+import { observedQuery } from '../escape/statements.ts';
 import { invalid } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
-import { Attempt } from '../session/attempt.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 
@@ -66,11 +65,7 @@ export function joinTypeorm(given: object): void {
 /** A runner that was created elsewhere, as by a `@Transactional` caller, may have its connection already. The pool then sees nothing. */
 function watchRunner(runner: QueryRunner): void {
   const { query } = runner;
-  runner.query = (...args) => {
-    const attempt = Attempt.observed();
-    const send = (): unknown => query!.apply(runner, args);
-    return attempt === null ? send() : reportingWrite(attempt, args[0], send);
-  };
+  runner.query = (...args) => observedQuery(query!.bind(runner), args);
 }
 
 function useConnection(runner: QueryRunner, connection: PostgresClient): void {

@@ -1,5 +1,5 @@
 import { type Interceptor, interceptMethods } from '../escape/intercept-methods.ts';
-import { reportingWrite } from '../escape/statements.ts';
+import { observedQuery } from '../escape/statements.ts';
 import { Attempt } from '../session/attempt.ts';
 import { type CheckedOut, watchCheckout } from './checkout-watch.ts';
 
@@ -15,7 +15,8 @@ const lastUses = new WeakMap<object, Set<() => Promise<unknown>>>();
 export function watchPool<T>(pool: object, onUse: OnUse, work: () => T): T {
   observePool(pool);
   const attempt = Attempt.current();
-  if (attempt !== null) attempt.onPoolUse = (used) => (used === pool ? onUse() : null);
+  const onPoolUse: Attempt['onPoolUse'] = (used) => (used === pool ? onUse() : null);
+  if (attempt !== null) attempt.onPoolUse = onPoolUse;
   return work();
 }
 
@@ -42,7 +43,7 @@ export function observePool(pool: object): void {
     };
   interceptMethods(pool, () => ({
     connect: asCaller(connect),
-    query: asCaller(query),
+    query: asCaller(observedQuery),
     // A socket's events keep the context in which it was opened.
     newClient: (proceed, args) => Attempt.within(Attempt.noScope, () => proceed(...args)),
     end(proceed, args) {
@@ -51,11 +52,6 @@ export function observePool(pool: object): void {
     },
   }));
 }
-
-const query: Interceptor = (proceed, args) => {
-  const attempt = Attempt.observed();
-  return attempt === null ? proceed(...args) : reportingWrite(attempt, args[0], () => proceed(...args));
-};
 
 const connect: Interceptor = (proceed, args) => {
   const attempt = Attempt.observed();
