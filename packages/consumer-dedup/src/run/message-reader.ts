@@ -4,7 +4,7 @@ import { jsonDocument } from '../key/json-text.ts';
 import { createKeyReader, idempotencyKeyHeader, positionKey } from '../key/key.ts';
 import { originalTopicReader } from '../key/key-scope.ts';
 import { traitsOf } from '../key/record-traits.ts';
-import { rulesOf } from '../key/topic-rules.ts';
+import { rulesOf, type TopicRules } from '../key/topic-rules.ts';
 import type { FormerKey } from '../legacy/alias-reader.ts';
 import { DedupConfigError, KeyError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
@@ -19,7 +19,7 @@ import { fail } from '../model/option-values.ts';
 import type { Failed } from '../model/outcome.ts';
 import type { Settings } from '../options.ts';
 import { type Entry, isEntry, type Read } from './batch-plan.ts';
-import { topicReaders } from './topic-readers.ts';
+import { type TopicReaders, topicReaders } from './topic-readers.ts';
 
 const readDefaultKey = createKeyReader({ header: idempotencyKeyHeader });
 
@@ -53,10 +53,10 @@ export class MessageReader {
       const readers = this.#readersFor(rules);
       const compared = rules.payloadOf && { ...message, decodedValue: rules.payloadOf(message.decodedValue) };
       const read = compared ?? message;
-      const { businessKey, formerKey } = this.#keysOf(read, source, at);
+      const { businessKey, formerKey } = this.#keysOf(read, readers, source, at);
       if (source.topic === null) this.#warnOfMissingTopic();
       const key = readers.scope(businessKey, read, source.topic, at?.originalTopic);
-      const { fingerprint, note: digests } = this.#takePayload(message) ?? this.#payloadOf(read);
+      const { fingerprint, note: digests } = this.#takePayload(message) ?? payloadOf(read, rules, readers);
       const kept = note === null ? digests : joinNotes(note, digests);
       const sharedKeys = formerKey?.isFallback ? readers.sharedDefaultKeys : readers.sharedKeys;
       return { message, index, key, businessKey, formerKey, source, fingerprint, note: kept, compared, sharedKeys };
@@ -87,11 +87,11 @@ export class MessageReader {
 
   #keysOf(
     message: ConsumedMessage,
+    { key: readKey, hasOwnKey }: TopicReaders,
     source: MessageSource,
     at: TopicPartition | undefined,
   ): Pick<Entry<unknown>, 'businessKey' | 'formerKey'> {
     const { onMissingKey, client } = this.#settings;
-    const { key: readKey, hasOwnKey } = this.#readersFor(rulesOf(message));
     const usesPosition = onMissingKey === 'use-position';
     let formerKey: FormerKey | null = null;
     const onFormer = (blank: Buffer | null): void => {
@@ -122,14 +122,6 @@ export class MessageReader {
     return { businessKey: position, formerKey };
   }
 
-  #payloadOf(message: ConsumedMessage): Pick<Entry<unknown>, 'fingerprint' | 'note'> {
-    const rules = rulesOf(message);
-    const readers = this.#readersFor(rules);
-    const fingerprint = readers.fingerprint(message);
-    if (!readers.comparesValues) return { fingerprint, note: traitsOf(message, undefined) };
-    return { fingerprint, note: withJsonDigest(traitsOf(message, rules.typeHeader), message, fingerprint!) };
-  }
-
   /** A moved message's original position, if it can be trusted. */
   #firstPosition(message: ConsumedMessage, own: LogPosition, at: TopicPartition | undefined): LogPosition | undefined {
     const original = this.#originalTopicOf(message, own.topic, at?.originalTopic);
@@ -156,6 +148,16 @@ export class MessageReader {
       `${namespace}: a message was passed without its topic, so its key cannot be distinguished from the same key in another topic. Pass { topic, partition } with the message, or set scope: 'namespace' if keys are unique across topics`,
     );
   }
+}
+
+function payloadOf(
+  message: ConsumedMessage,
+  { typeHeader }: TopicRules,
+  readers: TopicReaders,
+): Pick<Entry<unknown>, 'fingerprint' | 'note'> {
+  const fingerprint = readers.fingerprint(message);
+  if (!readers.comparesValues) return { fingerprint, note: traitsOf(message, undefined) };
+  return { fingerprint, note: withJsonDigest(traitsOf(message, typeHeader), message, fingerprint!) };
 }
 
 function isPosition(source: MessageSource): source is LogPosition {
