@@ -21,7 +21,7 @@ import { subjects } from './subjects.ts';
 
 const usage = `usage: npm run bench:payments -- [--case path|charges] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
   path:    [--turns 5] [--warm-up 40] [--away-ms 0] [--keys 100000,…] [--per-second 200]
-  charges: [--turns 6] [--warm-up 12] [--away-ms 1] [--rounds 2] [--events 150000]`;
+  charges: [--turns 6] [--after 0,12,60] [--away-ms 1] [--rounds 2] [--events 200000]`;
 const { values } = argumentsOr(usage, {
   options: {
     case: { type: 'string' },
@@ -30,11 +30,12 @@ const { values } = argumentsOr(usage, {
     package: { type: 'string', default: join(import.meta.dirname, '../..') },
     turns: { type: 'string' },
     'warm-up': { type: 'string' },
+    after: { type: 'string', default: '0,12,60' },
     'away-ms': { type: 'string' },
     keys: { type: 'string', default: '100000' },
     'per-second': { type: 'string', default: '200' },
     rounds: { type: 'string', default: '2' },
-    events: { type: 'string', default: '150000' },
+    events: { type: 'string', default: '200000' },
   },
 });
 if (![undefined, 'path', 'charges'].includes(values.case)) throw new Error(usage);
@@ -135,25 +136,30 @@ async function createBacklog(topic: string, events: number): Promise<void> {
 
 /** A consumer with a backlog never rests, so the services run one after the other, and each round starts them again. */
 async function measureCharges(): Promise<void> {
-  const [turns, warmUp] = [Number(values.turns ?? 6), Number(values['warm-up'] ?? 12)];
+  const turns = Number(values.turns ?? 6);
+  const starts = values.after.split(',').map(Number);
   const events = Number(values.events);
   proxy.roundTripMs = Number(values['away-ms'] ?? 1);
   await createBacklog('charges', events);
   const names = ['by hand', 'sendonce'].filter(isWanted);
-  const results = names.map((name) => ({ name, cold: [] as ChargeFigures[], warm: [] as ChargeFigures[] }));
+  const results = names.map((name) => ({ name, byStart: starts.map((): ChargeFigures[] => []) }));
   for (let round = 0; round < Number(values.rounds); round++) {
-    for (const { name, cold, warm } of results) {
+    for (const { name, byStart } of results) {
       using service = await TurnTaker.start<ChargeFigures>(await commandFor('run-charges.ts', name, 'charges'));
-      cold.push(await service.measure(turns * turnMs));
-      if (warmUp > turns) await service.measure((warmUp - turns) * turnMs);
-      warm.push(await service.measure(turns * turnMs));
-      // Some partitions end before the others.
-      if (warm.at(-1)!.booked > 0.8 * events) throw new Error(`"${name}" ran short of events. Raise --events.`);
+      for (const [index, start] of starts.entries()) {
+        const gap = start - (index === 0 ? 0 : starts[index - 1]! + turns);
+        if (gap > 0) await service.measure(gap * turnMs);
+        const figures = await service.measure(turns * turnMs);
+        // Some partitions end before the others.
+        if (figures.booked > 0.8 * events) throw new Error(`"${name}" ran short of events. Raise --events.`);
+        byStart[index]!.push(figures);
+      }
     }
   }
   printHead(`Charges: Postgres ${proxy.roundTripMs} ms away`);
-  for (const state of ['cold', 'warm'] as const) {
-    for (const result of results) printRow(`${result.name}, ${state}`, result[state], results[0]![state]);
+  for (const [index, start] of starts.entries()) {
+    for (const { name, byStart } of results)
+      printRow(`${name}, after ${start} s`, byStart[index]!, results[0]!.byStart[index]!);
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { GCProfiler, getHeapStatistics } from 'node:v8';
+import { GCProfiler, getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceStatistics } from 'node:v8';
 import type pg from 'pg';
 import { cpuSeconds } from '../kafka/broker-work.ts';
 
@@ -10,6 +10,8 @@ export interface Costs {
   readonly statements: number;
   /** On the JavaScript heap. */
   readonly allocatedBytes: number;
+  /** Of those, what has reached the old generation, where only a full collection frees it. */
+  readonly promotedBytes: number;
   readonly nodeCpuSeconds: number;
   readonly postgresCpuSeconds: number;
   /** The peak since the process started. */
@@ -38,7 +40,7 @@ export class Meter {
   async measure(turn: () => Promise<void>): Promise<Costs> {
     const postgresBefore = await this.#postgresCpuSeconds();
     this.#roundTrips = this.#statements = 0;
-    const allocatedBytes = countAllocations();
+    const allocations = countAllocations();
     const [nodeBefore, startMs] = [process.cpuUsage(), performance.now()];
     await turn();
     const { user, system } = process.cpuUsage(nodeBefore);
@@ -46,7 +48,7 @@ export class Meter {
       seconds: (performance.now() - startMs) / 1_000,
       roundTrips: this.#roundTrips,
       statements: this.#statements,
-      allocatedBytes: allocatedBytes(),
+      ...allocations(),
       nodeCpuSeconds: (user + system) / 1e6,
       postgresCpuSeconds: (await this.#postgresCpuSeconds()) - postgresBefore,
       rssMiB: process.resourceUsage().maxRSS / 1024,
@@ -62,15 +64,23 @@ export class Meter {
   }
 }
 
-/** The heap's growth plus what each collection has freed, until the result is called. */
-function countAllocations(): () => number {
+/** The growth of the heap, and of its old generation, plus what collections have freed there, until the result is called. */
+function countAllocations(): () => Pick<Costs, 'allocatedBytes' | 'promotedBytes'> {
+  const oldNow = (): number =>
+    getHeapSpaceStatistics().find(({ space_name }) => space_name === 'old_space')!.space_used_size;
+  const oldIn = (spaces: readonly HeapSpaceStatistics[]): number =>
+    spaces.find(({ spaceName }) => spaceName === 'old_space')!.spaceUsedSize;
   const profiler = new GCProfiler();
   profiler.start();
-  const before = getHeapStatistics().used_heap_size;
+  const [before, oldBefore] = [getHeapStatistics().used_heap_size, oldNow()];
   return () => {
-    let bytes = getHeapStatistics().used_heap_size - before;
-    for (const { beforeGC, afterGC } of profiler.stop().statistics)
-      bytes += beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize;
-    return bytes;
+    let allocatedBytes = getHeapStatistics().used_heap_size - before;
+    let promotedBytes = oldNow() - oldBefore;
+    for (const { gcType, beforeGC, afterGC } of profiler.stop().statistics) {
+      allocatedBytes += beforeGC.heapStatistics.usedHeapSize - afterGC.heapStatistics.usedHeapSize;
+      if (gcType === 'MarkSweepCompact')
+        promotedBytes += oldIn(beforeGC.heapSpaceStatistics) - oldIn(afterGC.heapSpaceStatistics);
+    }
+    return { allocatedBytes, promotedBytes };
   };
 }

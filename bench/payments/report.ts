@@ -11,7 +11,7 @@ const rateOf = (turns: readonly Figures[]): number => sum(turns, 'events') / sum
 export const whole = (figure: number): string => Math.round(figure).toLocaleString('en');
 
 export function printHead(title: string, more: readonly string[] = []): void {
-  const costs = ['Round trips', 'Statements', 'Allocated KB', 'Node µs', 'Postgres µs', 'MiB'];
+  const costs = ['Round trips', 'Statements', 'Allocated KB', 'Promoted KB', 'Node µs', 'Postgres µs', 'MiB'];
   console.log(`\n${title}\n\n${tableHead(['Service', 'Events/s', 'Ratio', ...costs, ...more])}`);
 }
 
@@ -30,6 +30,7 @@ export function printRow(
       perEvent('roundTrips').toFixed(1),
       perEvent('statements').toFixed(1),
       whole(perEvent('allocatedBytes') / 1_000),
+      (perEvent('promotedBytes') / 1_000).toFixed(1),
       whole(perEvent('nodeCpuSeconds') * 1e6),
       whole(perEvent('postgresCpuSeconds') * 1e6),
       whole(Math.max(...turns.map(({ rssMiB }) => rssMiB))),
