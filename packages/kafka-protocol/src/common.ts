@@ -43,6 +43,7 @@ export {
   type OutsideCallers,
   outsideCallers,
 } from './runtime/platform-calls.ts';
+export { RunningItems } from './runtime/running-items.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';
 export { AdaptiveTimeout } from './time/adaptive-timeout.ts';
 export { allEnded } from './time/all-ended.ts';

@@ -163,7 +163,7 @@ export class AttemptCalls {
 
   async #run(call: OneCall): Promise<unknown> {
     let outcome: Outcome;
-    this.#host.running.add(call);
+    const forget = this.#host.running.add(call);
     try {
       // A recorded outcome leaves the transaction open.
       outcome = await (this.#replay(call) ??
@@ -175,7 +175,7 @@ export class AttemptCalls {
     } catch (error) {
       throw this.#noteFault(call.name, error);
     } finally {
-      this.#host.running.delete(call);
+      forget();
     }
     if ('error' in outcome) {
       call.hasFailed = true;

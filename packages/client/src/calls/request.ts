@@ -1,5 +1,4 @@
-import { setMaxListeners } from 'node:events';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { RunningItems, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { CallContext } from '../model/call.ts';
 import { timedOut } from './errors.ts';
 import { isPermanent } from './provider-errors.ts';
@@ -22,13 +21,7 @@ export async function send(
     controller.abort(abandoned.aborted ? abandoned.reason : timedOut(name, timeoutMs)),
   );
   try {
-    return await work({
-      idempotencyKey,
-      // Node creates it on first use, at a cost.
-      get signal() {
-        return controller.signal;
-      },
-    });
+    return await work(contextOf(idempotencyKey, controller));
   } catch (cause) {
     const { aborted, reason } = controller.signal;
     // Each library has its own error for an aborted request.
@@ -40,19 +33,42 @@ export async function send(
   }
 }
 
+/** Apart from `send`, since V8 keeps a getter, and the variables of its scope, until a full garbage collection. */
+function contextOf(idempotencyKey: string, controller: AbortController): CallContext {
+  return {
+    idempotencyKey,
+    // Node creates it on first use, at a cost.
+    get signal() {
+      return controller.signal;
+    },
+  };
+}
+
 /** Calls `listener` after the delay, or earlier if the partition is abandoned. Returns a function that cancels it. */
 export function after(delayMs: number, abandoned: AbortSignal, runtime: Runtime, listener: () => void): () => void {
   const stop = (): void => {
     runtime.cancel(timer);
-    abandoned.removeEventListener('abort', end);
+    forget();
   };
   const end = (): void => {
     stop();
     listener();
   };
   const timer = runtime.schedule(delayMs, end);
-  // Each of a partition's concurrent calls listens.
-  setMaxListeners(0, abandoned);
-  abandoned.addEventListener('abort', end);
+  const forget = listenersOf(abandoned).add(end);
   return stop;
+}
+
+const listenersBySignal = new WeakMap<AbortSignal, RunningItems<() => void>>();
+
+/** A partition's calls share one listener on its signal, where each removed listener would keep the next from being collected. */
+function listenersOf(abandoned: AbortSignal): RunningItems<() => void> {
+  if (!listenersBySignal.has(abandoned)) {
+    const listeners = new RunningItems<() => void>();
+    listenersBySignal.set(abandoned, listeners);
+    abandoned.addEventListener('abort', () => {
+      for (const listener of [...listeners]) listener();
+    });
+  }
+  return listenersBySignal.get(abandoned)!;
 }

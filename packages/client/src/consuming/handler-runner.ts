@@ -11,8 +11,7 @@ export function handlerRunner(publisher: Publisher, group: GroupCalls, isDedupli
   return (handler, given, context, host) => {
     const claimed = isDeduplicated ? Attempt.current() : null;
     const attempt = claimed ?? new Attempt();
-    const headers = host.messages.map((message) => message.headers.slice());
-    attempt.headers = () => headers;
+    attempt.headers = headersOf(host);
     attempt.topic = host.messages[0]?.sourceTopic ?? null;
     const run = (): Promise<unknown> =>
       publisher
@@ -27,6 +26,11 @@ export function handlerRunner(publisher: Publisher, group: GroupCalls, isDedupli
         .catch((error: unknown) => Promise.reject(publisher.failureOf(attempt, error)));
     return claimed === null ? attempt.run(run) : run();
   };
+}
+
+function headersOf({ messages }: HandlerHost): () => unknown {
+  const headers = messages.map((message) => message.headers.slice());
+  return () => headers;
 }
 
 async function withCalls(

@@ -1,3 +1,4 @@
+import { RunningItems } from '@sendonce/kafka-protocol/common';
 import { withTimeout } from '@sendonce/postgres';
 import { LegacyMode } from '../legacy/legacy-mode.ts';
 import { DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
@@ -18,7 +19,7 @@ export class StoreLifecycle {
   readonly legacy: LegacyMode;
   readonly #store: DedupStore;
   readonly #settings: Settings;
-  readonly #running = new Set<Promise<unknown>>();
+  readonly #running = new RunningItems<Promise<unknown>>();
   #nextMaintenanceMs = 0;
   #opened: Promise<void> | null = null;
   #closed = false;
@@ -86,8 +87,7 @@ export class StoreLifecycle {
         );
 
   track<T>(work: Promise<T>): Promise<T> {
-    this.#running.add(work);
-    const forget = (): void => void this.#running.delete(work);
+    const forget = this.#running.add(work);
     work.then(forget, forget);
     return work;
   }

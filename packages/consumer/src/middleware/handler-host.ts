@@ -34,7 +34,7 @@ export class DeliveryHost implements HandlerHost {
     );
   }
 
-  get running(): Set<{ readonly description: string }> {
+  get running(): HandlerHost['running'] {
     return this.#delivery.partition.handling.externalCalls;
   }
 

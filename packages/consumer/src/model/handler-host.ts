@@ -1,3 +1,4 @@
+import type { RunningItems } from '@sendonce/kafka-protocol/common';
 import type { ReadPosition } from './deduplicator.ts';
 import type { ConsumerMessage } from './message.ts';
 
@@ -11,7 +12,7 @@ export interface HandlerHost {
   /** Of the retry topics; 0 without any. */
   readonly longestDelayMs: number;
   /** For `health()`: the partition's external calls that have not ended. */
-  readonly running: Set<{ readonly description: string }>;
+  readonly running: RunningItems<{ readonly description: string }>;
   /** If the handler fails with this error, its message waits with back-off, for at least `leastWaitMs`, and uses no attempt. */
   markAsOutage(error: object, leastWaitMs: number): void;
 }

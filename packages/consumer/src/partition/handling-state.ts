@@ -1,3 +1,4 @@
+import { RunningItems } from '@sendonce/kafka-protocol/common';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { BatchBuffer } from './batch-buffer.ts';
 
@@ -30,7 +31,7 @@ export type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler';
 /** How far a partition's messages have been decoded and handled, and what its running calls wait for. */
 export class HandlingState {
   /** Those that handlers are making through the client's `call`. */
-  readonly externalCalls: Set<{ readonly description: string }> = new Set();
+  readonly externalCalls: RunningItems<{ readonly description: string }> = new RunningItems();
   readonly #buffer: BatchBuffer;
   readonly #calls: Record<CallStage, number> = { awaitingSlot: 0, holdingSlot: 0, dedup: 0, handler: 0 };
   #worker: PartitionWorker | null = null;

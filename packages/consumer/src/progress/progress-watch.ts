@@ -147,6 +147,7 @@ export class ProgressWatch {
     const { state, buffer, commits, handling } = partition;
     const { handledTo: position } = handling;
     const { transaction, isWaitingForSlot, isWaitingForStore, externalCalls } = handling.current;
+    const [externalCall] = externalCalls;
     const [source, fetchSource] = [sourceOf(partition), fetchSourceOf(partition)];
     const isWaitingForCommit = commits.holdsMessages || (commits.isInTransactions && commits.committedTo < 0);
     const facts: PartitionFacts = {
@@ -160,7 +161,7 @@ export class ProgressWatch {
       startError: errors.find(startSource)?.reason,
       isInHandler: handling.isBusy || (state === 'running' && handling.readTo > position),
       isWaitingForStore,
-      externalCall: externalCalls.values().next().value?.description,
+      externalCall: externalCall?.description,
       transactionPhase: transaction?.phase,
       producerError: transaction?.phase === 'queued' ? undefined : transaction?.producerError(),
       isWaitingForSlot,

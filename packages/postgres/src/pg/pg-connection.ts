@@ -170,12 +170,11 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   }
 
   clientFor(session: HandlerSession): Client {
-    session.link.attach(this.#client);
-    session.link.send = (query, values) => {
+    session.link.attach(this.#client, (query, values) => {
       const querying = this.#track(this.#query(query, values));
       querying.catch((error: unknown) => this.#supplySync(query, values, error));
       return querying;
-    };
+    });
     return pgHandlerClient(session);
   }
 

@@ -24,7 +24,7 @@ interface Cursor {
 /** What the handler gets: the pool's client, with every query passing through the session, and no way to give up the connection. */
 export function pgHandlerClient<Client extends object>(session: HandlerSession): Client {
   const { link } = session;
-  const send: Send = (given, values) => link.send(given, values);
+  const send: Send = (given, values) => link.send!(given, values);
   const ownQuery = (...args: unknown[]): unknown => query(send, session, proxy, args);
   const proxy: Client = new Proxy(link.client as Client, {
     get(_, name) {

@@ -120,36 +120,38 @@ export class Pipeline implements Submittable {
       onResponse({ results: this.results, error });
     };
     const ours = this;
-    query.submit = function (wire) {
-      // A tracer's copy has lost its other methods.
-      if (this !== query) Object.setPrototypeOf(this, Object.getPrototypeOf(query));
-      wire.stream.cork?.();
-      try {
-        ours.#write(wire, false);
-        // Otherwise our responses wait for the query's, and its timeout looks like a failed BEGIN.
-        if (mayTimeOut) wire.flush();
-        isSubmitting = true;
-        return submit.call(this, wire);
-      } finally {
-        isSubmitting = false;
-        wire.stream.uncork?.();
-      }
-    };
-    query.handleRowDescription = function (message) {
-      return isOver ? handleRowDescription.call(this, message) : ours.handleRowDescription(message);
-    };
-    query.handleDataRow = function (message) {
-      return isOver ? handleDataRow.call(this, message) : ours.handleDataRow(message);
-    };
-    query.handleCommandComplete = function (message, wire) {
-      if (isOver) return handleCommandComplete.call(this, message, wire);
-      ours.handleCommandComplete();
-      if (ours.results.length === ours.#statements.length) end(null);
-    };
-    query.handleError = function (error, wire) {
-      // While it submits, `pg` reports a value that it cannot convert. These statements still run.
-      if (!isOver && !isSubmitting) end(error);
-      handleError.call(this, error, wire);
-    };
+    Object.assign(query, {
+      submit(wire) {
+        // A tracer's copy has lost its other methods.
+        if (this !== query) Object.setPrototypeOf(this, Object.getPrototypeOf(query));
+        wire.stream.cork?.();
+        try {
+          ours.#write(wire, false);
+          // Otherwise our responses wait for the query's, and its timeout looks like a failed BEGIN.
+          if (mayTimeOut) wire.flush();
+          isSubmitting = true;
+          return submit.call(this, wire);
+        } finally {
+          isSubmitting = false;
+          wire.stream.uncork?.();
+        }
+      },
+      handleRowDescription(message) {
+        return isOver ? handleRowDescription.call(this, message) : ours.handleRowDescription(message);
+      },
+      handleDataRow(message) {
+        return isOver ? handleDataRow.call(this, message) : ours.handleDataRow(message);
+      },
+      handleCommandComplete(message, wire) {
+        if (isOver) return handleCommandComplete.call(this, message, wire);
+        ours.handleCommandComplete();
+        if (ours.results.length === ours.#statements.length) end(null);
+      },
+      handleError(error, wire) {
+        // While it submits, `pg` reports a value that it cannot convert. These statements still run.
+        if (!isOver && !isSubmitting) end(error);
+        handleError.call(this, error, wire);
+      },
+    } satisfies Submittable);
   }
 }

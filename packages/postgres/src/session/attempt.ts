@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { CallRecords } from '../model/call-records.ts';
 import { callSite } from '../model/call-site.ts';
-import { type HandlerSession, sessionOf } from './handler-session.ts';
+import { HandlerSession, sessionOf } from './handler-session.ts';
 
 /** The keys that a deduplicator has claimed for an attempt, from which those of its events and calls are derived. */
 export interface Claim {
@@ -41,7 +41,8 @@ export interface Scope {
 
 const current = new AsyncLocalStorage<Scope>();
 let lastId = 0;
-const bySession = new WeakMap<object, Attempt>();
+/** For clients without a session. As a value here, an attempt and all that it refers to would survive until a full garbage collection. */
+const byClient = new WeakMap<object, Attempt>();
 
 /** One run of a handler, or of a transaction's function. The deduplicator creates it if there is one, and otherwise the client. */
 export class Attempt {
@@ -78,7 +79,9 @@ export class Attempt {
     this.client = client;
     this.session = sessionOf(client)?.session ?? null;
     this.claim = claim;
-    if (claim !== null && Object(client) === client) bySession.set(this.session ?? (client as object), this);
+    if (claim === null) return;
+    if (this.session !== null) this.session.attempt = this;
+    else if (Object(client) === client) byClient.set(client as object, this);
   }
 
   /** Timers, queues and pools inherit the async context, so the attempt may have ended, or be another message's. */
@@ -124,7 +127,8 @@ export class Attempt {
 
   /** Of the attempt that was given this client, or that has this session. */
   static claimOf(client: object): Claim | null {
-    return bySession.get(sessionOf(client)?.session ?? client)?.claim ?? null;
+    const session = client instanceof HandlerSession ? client : sessionOf(client)?.session;
+    return (session === undefined ? byClient.get(client) : session.attempt)?.claim ?? null;
   }
 
   /** Whether the caller is the function of a running call of the attempt that has this session. */
@@ -142,8 +146,7 @@ export class Attempt {
     try {
       const result = await current.run({ attempt: this, side: 'inside' }, work);
       // After a failure, late statements are to be expected, as from the rest of a Promise.all.
-      if (this.session !== null)
-        this.session.onLateUse = () => this.report?.({ kind: 'late', what: 'a query or publish', site: callSite() });
+      if (this.session !== null) this.session.onLateUse = this.#reportLateUse.bind(this);
       return result;
     } finally {
       this.#hasReturned = true;
@@ -152,6 +155,10 @@ export class Attempt {
       this.headers = null;
       this.onPoolUse = null;
     }
+  }
+
+  #reportLateUse(): void {
+    this.report?.({ kind: 'late', what: 'a query or publish', site: callSite() });
   }
 
   /** Runs the function of an external call. */

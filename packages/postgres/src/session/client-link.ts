@@ -14,7 +14,7 @@ const listenerMethods = new Set<PropertyKey>(
 export class ClientLink {
   client!: object;
   /** Only with `pg`. */
-  send!: Send;
+  send: Send | undefined;
   #isDetached = false;
   #listenerCalls: (readonly [method: PropertyKey, args: readonly unknown[]])[] | undefined;
 
@@ -22,8 +22,9 @@ export class ClientLink {
     return this.#isDetached;
   }
 
-  attach(client: object): void {
+  attach(client: object, send?: Send): void {
     this.client = client;
+    this.send = send;
     this.#isDetached = false;
     if (this.#listenerCalls === undefined) return;
     for (const [method, args] of this.#listenerCalls) (client as Methods)[method]!(...args);

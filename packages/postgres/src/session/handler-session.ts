@@ -3,6 +3,7 @@ import { misuse, StoreError } from '../model/errors.ts';
 import { wantsRetry } from '../model/sql-state.ts';
 import type { Statement as OwnStatement, Row } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
+import type { Claim } from './attempt.ts';
 import { ClientLink } from './client-link.ts';
 import {
   InnerTransactions,
@@ -132,6 +133,8 @@ export class HandlerSession {
   readonly link: ClientLink = new ClientLink();
   /** Called when a statement or an event is refused because the session is closed. */
   onLateUse: (() => void) | null = null;
+  /** The attempt that a deduplicator runs in this session. */
+  attempt: { readonly claim: Claim | null } | null = null;
   readonly #host: SessionHost;
   readonly #inner = new InnerTransactions();
   #idleSinceMs = performance.now();

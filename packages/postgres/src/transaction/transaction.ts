@@ -114,6 +114,8 @@ export class Transaction<Client> implements SessionHost {
     if (this.#waiter !== null) this.#waiter.admit();
     else if (this.holdsPoolSlot) this.#plan.slots!.giveUp();
     this.holdsPoolSlot = false;
+    // Otherwise whatever retains this transaction would retain all its successors.
+    this.#waiter = null;
   }
 
   /** Resolves to the rows of the opening's statement. Rejects with the driver's error. */

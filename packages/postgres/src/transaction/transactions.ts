@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { RunningItems } from '@sendonce/kafka-protocol/common';
 import { explain } from '../model/classification.ts';
 import { wantsRetry } from '../model/sql-state.ts';
 import { Attempt } from '../session/attempt.ts';
@@ -43,7 +44,7 @@ export class Transactions<Client> {
   #lastTurn: Promise<unknown> = Promise.resolve();
   readonly #rules: TransactionRules;
   readonly #handovers = new Handovers<Client>();
-  readonly #open = new Set<Transaction<Client>>();
+  readonly #open = new RunningItems<Transaction<Client>>();
 
   constructor(database: SqlDatabase<Client>, rules: TransactionRules) {
     this.database = database;
@@ -82,7 +83,7 @@ export class Transactions<Client> {
     for (let attempt = 1; ; attempt++) {
       const plan = { database, slots, handovers: this.#handovers, timeouts, attempt, isolationLevel, maxTransactionMs };
       const transaction = new Transaction(plan);
-      this.#open.add(transaction);
+      const forget = this.#open.add(transaction);
       try {
         return await transaction.run(work);
       } catch (error) {
@@ -98,7 +99,7 @@ export class Transactions<Client> {
         // Jitter, so that two transactions that conflicted do not collide again.
         else await delay(Math.min(retryBackoffMs * 2 ** attempt, retryBackoffMaxMs) * (0.5 + Math.random()));
       } finally {
-        this.#open.delete(transaction);
+        forget();
       }
     }
   }
