@@ -6,6 +6,7 @@
 export { reportEscape } from './escape/statements.ts';
 export { ArrayParameter, columnsOf } from './model/array-parameter.ts';
 export type { CallRecord, CallRecords, CallState, FoundCalls } from './model/call-records.ts';
+export type { Claim } from './model/claim.ts';
 export { explain, missingPrivilege } from './model/classification.ts';
 export {
   DedupConfigError,
@@ -40,7 +41,7 @@ export { observePGlite } from './pglite/pglite-watch.ts';
 export { columnNames, relation, schemaOid } from './schema/catalog.ts';
 export { createSchema, ownRefusal, pinned, type Setup, versionsColumns } from './schema/migration.ts';
 export { bare, isIdentifier, parseTable, safeSearchPath, unqualified, unquoted } from './schema/names.ts';
-export { Attempt, type Claim, type Finding } from './session/attempt.ts';
+export { Attempt, type Finding } from './session/attempt.ts';
 export type { SqlDatabase } from './session/connection.ts';
 export { intercept, type SessionHost, type SessionUse, sessionOf } from './session/handler-session.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';

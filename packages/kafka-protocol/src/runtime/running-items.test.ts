@@ -14,7 +14,7 @@ test('has the items of a Set in its order, also if one is removed twice', () => 
           removers.push(items.add(removers.length));
         } else {
           expected.delete(removed);
-          removers[removed]();
+          removers[removed]!();
         }
         expect([...items]).toEqual([...expected]);
       }

@@ -1,9 +1,9 @@
 import { setImmediate } from 'node:timers/promises';
+import type { Claim } from '../model/claim.ts';
 import { misuse, StoreError } from '../model/errors.ts';
 import { wantsRetry } from '../model/sql-state.ts';
 import type { Statement as OwnStatement, Row } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
-import type { Claim } from './attempt.ts';
 import { ClientLink } from './client-link.ts';
 import {
   InnerTransactions,
