@@ -169,7 +169,7 @@ describe('call', () => {
   });
 
   it('is aborted when the drain time ends, and a handler that catches that commits nothing', async () => {
-    const { sendonce } = await start({ postgres: db });
+    const { sendonce, logs } = await start({ postgres: db });
     const work = vi.fn(untilAborted);
     const ended = Promise.withResolvers<void>();
     const consumer = await sendonce.consume({
@@ -180,6 +180,7 @@ describe('call', () => {
     await sendonce.publish(order('a'));
     await until(() => expect(work).toHaveBeenCalled());
     await consumer.close({ timeoutMs: 50 });
+    expect(logs.find(({ code }) => code === 'SENDONCE_DRAIN_TIMEOUT').message).toContain('The call "charge" has not');
     await ended.promise;
     expect(work.mock.calls[0][0].signal.reason).toMatchObject({ code: 'PARTITION_REVOKED' });
     expect(await idsIn(db, 'invoices')).toEqual([]);

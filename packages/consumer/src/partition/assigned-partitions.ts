@@ -147,9 +147,15 @@ export class AssignedPartitions {
     const busy = released.filter((each) => this.#working.has(each.name) && !this.#undrained.has(each));
     if (busy.length === 0) return;
     for (const partition of busy) this.#undrained.add(partition);
+    const [call] = busy.flatMap(({ handling }) => [...handling.current.externalCalls]);
+    // A running call ignores context.signal, so that its result is not lost.
+    const advice =
+      call !== undefined
+        ? `${call.description}. Give it a shorter timeoutMs`
+        : 'Make handlers observe context.signal, check that a dead-letter or retry topic accepts writes';
     this.#deps.errors.happened(
       groupSource,
-      `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. Make handlers observe context.signal, check that a dead-letter or retry topic accepts writes, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
+      `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. ${advice}, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
       'SENDONCE_DRAIN_TIMEOUT',
     );
   }
