@@ -1,5 +1,5 @@
 import type { Consumer } from '@sendonce/consumer';
-import { outsideCallers, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { outsideCallers, RunningItems, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { callback, duration, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { OutboxRelay } from '@sendonce/outbox';
@@ -50,7 +50,7 @@ export class RunningClient implements Client {
   #creatingTopics: Promise<unknown> = Promise.resolve();
   /** Of calls that may be waiting for brokers. */
   readonly #connecting = new Set<ProtocolTransport>();
-  readonly #calls = new Set<Promise<unknown>>();
+  readonly #calls = new RunningItems<Promise<unknown>>();
   #state: ClientState = 'running';
   /** Stays true while the consumers drain, for their handlers and for requests in flight. */
   #acceptsEvents = true;
@@ -212,8 +212,7 @@ export class RunningClient implements Client {
   async #whileOpen<T>(call: () => Promise<T>): Promise<T> {
     if (!this.#acceptsEvents) throw closedError();
     const running = call();
-    this.#calls.add(running);
-    return running.finally(() => this.#calls.delete(running));
+    return running.finally(this.#calls.add(running));
   }
 
   async #withTransport<T>(use: (transport: ProtocolTransport) => Promise<T>): Promise<T> {
