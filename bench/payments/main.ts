@@ -39,6 +39,7 @@ const { values } = argumentsOr(usage, {
   },
 });
 if (![undefined, 'path', 'charges'].includes(values.case)) throw new Error(usage);
+if (values.case === 'charges' && values['warm-up'] !== undefined) throw new Error(usage);
 const partitions = Number(values.partitions);
 const isWanted = (name: string): boolean => values.only?.split(';').includes(name) ?? true;
 const turnMs = 1_000;
