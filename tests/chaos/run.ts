@@ -21,6 +21,8 @@ export interface ChaosOptions {
   readonly rate: number;
   /** Default: what the client comes with. */
   readonly requestTimeoutMs?: number | undefined;
+  /** Faults begin after the first record. kafka-ts may fail every record if its InitProducerId request is lost. */
+  readonly connectsFirst?: boolean;
   /** For telemetry; only for sendonce. */
   readonly hooks?: ProducerHooks | undefined;
   readonly trace?: Trace | undefined;
@@ -145,11 +147,12 @@ export async function runChaos(cluster: KafkaBehindProxy, options: ChaosOptions)
   const { sent, pending } = ledger;
   const sendNext = () => {
     const record = ledger.next();
-    client.send(record.partition, `${record.serial}`).then(
+    return client.send(record.partition, `${record.serial}`).then(
       () => ledger.settle(record, 'acknowledged'),
       (error: { fate?: string }) => ledger.settle(record, 'failed', error.fate),
     );
   };
+  if (options.connectsFirst) await sendNext();
   const faultsBefore = new Map<string, number>(proxy.faults.counts);
   const over = new AbortController();
   const note = (text: string) => trace?.note(text);
@@ -160,7 +163,7 @@ export async function runChaos(cluster: KafkaBehindProxy, options: ChaosOptions)
   const total = Math.round(minutes * 60 * rate);
   while (sent.length < total) {
     const due = Math.min(total, Math.floor(((performance.now() - startedMs) / 1000) * rate));
-    while (sent.length < due) sendNext();
+    while (sent.length < due) void sendNext();
     await sleep(tickMs);
   }
   over.abort();

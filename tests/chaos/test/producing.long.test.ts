@@ -20,7 +20,8 @@ describe('other people’s clients can be compared', () => {
   test.each(Object.keys(clients).filter((name) => name !== 'sendonce'))(
     '%s sends, and is audited',
     async (client) => {
-      const { audit } = await runChaos(cluster, { client, seed, minutes: 0.1, rate: 100, requestTimeoutMs: 5_000 });
+      const options = { client, seed, minutes: 0.1, rate: 100, requestTimeoutMs: 5_000, connectsFirst: true };
+      const { audit } = await runChaos(cluster, options);
       expect(audit.sent).toBeGreaterThan(500);
       expect(audit.acknowledged).toBeGreaterThan(0);
     },
