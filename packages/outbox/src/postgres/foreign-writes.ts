@@ -104,7 +104,7 @@ export class ForeignWrites {
     };
     let deferred: Promise<void> | undefined;
     const addOwn = async (use: SessionUse): Promise<void> =>
-      this.#own.add(use, rows ?? rowsFor(Attempt.claimOf(use.session)));
+      this.#own.add(use, rows ?? rowsFor(use.session.attempt?.claim ?? null));
     // Hooks read the caller's async context while the rows are made.
     const defer = rows === null ? AsyncLocalStorage.bind(addOwn) : addOwn;
     let added = await intercept(

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { callSite } from '../model/call-site.ts';
 import type { Claim } from '../model/claim.ts';
-import { HandlerSession, sessionOf } from './handler-session.ts';
+import { type HandlerSession, sessionOf } from './handler-session.ts';
 
 /** Work of an attempt that is not in its transaction. */
 export interface Finding {
@@ -109,9 +109,9 @@ export class Attempt {
     return Attempt.find(({ claim }) => claim)?.claim ?? null;
   }
 
-  /** Of the attempt that was given this client, or that has this session. */
+  /** Of the attempt that was given this client. */
   static claimOf(client: object): Claim | null {
-    const session = client instanceof HandlerSession ? client : sessionOf(client)?.session;
+    const session = sessionOf(client)?.session;
     return (session === undefined ? byClient.get(client) : session.attempt)?.claim ?? null;
   }
 
