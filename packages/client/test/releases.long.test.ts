@@ -11,7 +11,7 @@ import { createClient } from '../src/index.ts';
 import { newCluster, useDatabases } from './databases.testkit.ts';
 import type { WorkerCommand, WorkerSettings } from './release-worker.ts';
 
-const earlier = '47dc6800';
+const earlier = 'b19a2fe1';
 const root = join(import.meta.dirname, '../../..');
 const ownWorker = join(import.meta.dirname, 'release-worker.ts');
 const newDatabase = useDatabases();
@@ -114,7 +114,6 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   await first.run('close');
   await upgraded.works();
 
-  // With concurrency, that release stores no offsets.
   const rolledBack = start(earlier, 4);
   await rolledBack.works();
   await upgraded.crash();

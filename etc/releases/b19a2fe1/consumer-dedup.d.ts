@@ -24,6 +24,10 @@ export declare interface BatchRepeatedEvent {
     readonly keys: readonly Buffer[];
     readonly error: unknown;
 }
+export declare interface CheckpointResult {
+    readonly isStored: boolean;
+    readonly lostFrom: bigint | null;
+}
 export declare interface ClaimRequest {
     readonly key: Buffer;
     readonly fingerprint: Buffer | null;
@@ -39,6 +43,10 @@ export declare function committable<R>(outcome: Outcome<R>): Committable<R>;
 export declare interface CommittedKey {
     readonly key: Buffer;
     readonly processedAtMs: number;
+}
+export declare interface ConcurrentCheckpoint {
+    store(offset: NextOffset | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<CheckpointResult>;
+    restart(offset: bigint): void;
 }
 export declare interface Conflict {
     readonly status: 'conflict';
@@ -89,6 +97,7 @@ export declare interface Deduplicator<S extends DedupStore, M extends ConsumedMe
     readonly namespace?: string | undefined;
     offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]>;
     createCheckpoint?(isSuperseded: (stored: StoredOffset) => boolean): OffsetCheckpoint;
+    createConcurrentCheckpoint?(): ConcurrentCheckpoint;
     watchGroup?(groupId: string, topics: readonly string[]): GroupWatch | null;
     maintain(): Promise<MaintenanceStep>;
     close(): Promise<void>;
@@ -153,6 +162,7 @@ export declare interface DedupTransaction<Client> {
     readonly findsKeys?: boolean | undefined;
     expectKey?(key: CommittedKey): void;
     readonly hasExpectedKey?: boolean | undefined;
+    readOffset?(topic: string, partition: number): Promise<bigint>;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
 }
@@ -233,11 +243,12 @@ export declare class KeyError extends DedupError {
     readonly name = "KeyError";
     constructor(message: string, code: 'MISSING_KEY' | 'UNUSABLE_KEY', options?: ErrorOptions);
 }
-export declare type KeySource<M extends ConsumedMessage = ConsumedMessage> = {
+export declare type KeyPart<M extends ConsumedMessage = ConsumedMessage> = {
     readonly header: string;
 } | {
     readonly jsonPointer: string;
 } | 'record-key' | ((message: M) => KeyValue | null | undefined);
+export declare type KeySource<M extends ConsumedMessage = ConsumedMessage> = KeyPart<M> | readonly KeyPart<M>[];
 export declare type KeyValue = string | Uint8Array | number | bigint;
 export declare interface Lease {
     readonly key: Buffer;
@@ -432,7 +443,9 @@ export declare interface TopicPartition {
     originalPosition?(message: ConsumedMessage): LogPosition | null;
     readonly next?: ConsumedMessage | undefined;
     readonly isCopied?: boolean | undefined;
+    readonly assignment?: object | undefined;
     readonly checkpoint?: OffsetCheckpoint | undefined;
+    readonly concurrent?: ConcurrentCheckpoint | undefined;
 }
 export declare interface TopicWithId {
     readonly topic: string;
@@ -453,6 +466,7 @@ export declare interface TransactionSettings {
     readonly storeTimeoutMs: number;
     readonly leaseMs: number;
     readonly onRetry: (attempt: number, error: unknown) => void;
+    readonly onLateLock?: (() => void) | undefined;
 }
 export declare interface TransactionStore<Client> {
     readonly kind: 'transaction';
@@ -467,6 +481,7 @@ export declare interface TransactionStore<Client> {
         readonly offset: NextOffset;
         readonly key: CommittedKey;
     }[], decide: (stored: readonly (StoredOffset | null)[]) => readonly NextOffset[]): Promise<void>;
+    checkpointKeys?(namespace: string, topics: readonly string[], keys: readonly CommittedKey[], decide: (stored: readonly StoredOffset[], missing: ReadonlySet<CommittedKey>) => readonly NextOffset[]): Promise<void>;
     maintain(): Promise<MaintenanceStep>;
 }
 export declare type Uncommittable = Conflict | InProgress | Failed;

@@ -17,6 +17,14 @@ import { Server } from '@nestjs/microservices';
 import type { Transport } from './kafka-protocol.transport.js';
 import { Transport as Transport_2 } from '@nestjs/microservices';
 import type { Verdict } from './consumer.js';
+declare type ConsumeOptionsOf<Client> = Pick<SendonceStrategyOptions, 'parser' | 'deserializer' | 'serializer' | 'producer'> & (Client extends {
+    consume(options: infer Plain): unknown;
+    consume(options: infer WithStore): unknown;
+    consume(options: infer WithoutKeys): unknown;
+} ? Omit<Plain, 'topics' | 'handle' | 'handleBatch'> | Omit<WithStore, 'topics' | 'handle' | 'handleBatch'> | Omit<WithoutKeys, 'topics' | 'handle' | 'handleBatch'> : never);
+declare type LateClientOptions<Client extends SendonceClient> = {
+    readonly client: () => Client;
+} & ConsumeOptionsOf<Client>;
 export declare const SENDONCE_CLIENT: unique symbol;
 export declare interface SendonceClient {
     readonly producer: Producer;
@@ -54,6 +62,7 @@ export declare class SendonceStrategy<Client extends SendonceClient = SendonceCl
     #private;
     transportId: Transport_2 | symbol;
     readonly propagatesEventHandlerErrors: boolean;
+    constructor(given: LateClientOptions<Client>);
     constructor(given: SendonceStrategyOptions<FailureAction> | SendonceStrategyClientOptions<Client>);
     addHandler(pattern: unknown, handler: MessageHandler, isEventHandler?: boolean, extras?: Record<string, unknown>): void;
     listen(callback: (error?: unknown) => void): Promise<void>;
@@ -63,11 +72,7 @@ export declare class SendonceStrategy<Client extends SendonceClient = SendonceCl
 }
 export declare type SendonceStrategyClientOptions<Client extends SendonceClient> = {
     readonly client: Client;
-} & Pick<SendonceStrategyOptions, 'parser' | 'deserializer' | 'serializer' | 'producer'> & (Client extends {
-    consume(options: infer Plain): unknown;
-    consume(options: infer WithStore): unknown;
-    consume(options: infer WithoutKeys): unknown;
-} ? Omit<Plain, 'topics' | 'handle' | 'handleBatch'> | Omit<WithStore, 'topics' | 'handle' | 'handleBatch'> | Omit<WithoutKeys, 'topics' | 'handle' | 'handleBatch'> : never);
+} & ConsumeOptionsOf<Client>;
 export declare interface SendonceStrategyOptions<Action extends FailureAction = Verdict> extends Omit<ConsumerOptions<unknown, unknown, OffsetTransaction, unknown, Action>, 'topics' | 'handle' | 'handleBatch'> {
     readonly parser?: {
         readonly keepBinary?: boolean;

@@ -33,7 +33,9 @@ export declare class ConfigError extends SendonceError {
 export declare const createCallerContext: <Value>() => CallerContext<Value>;
 export declare const emitWarning: (message: string, code: string) => void;
 export declare const endOfTurn: (callback: () => void) => void;
+export declare type FieldPath = readonly (string | number)[];
 export declare function guarded<T>(call: () => T): T | undefined;
+export declare function holderOf(root: unknown, path: FieldPath): Record<string | number, unknown>;
 export declare function ignoreErrorEvents(pool: object): void;
 export declare function inOneLine(text: string, maxCharacters: number): string;
 export declare function isEarlierPosition(entry: Position, own: Omit<Position, 'topicId'> & Partial<Position>): boolean;
@@ -73,6 +75,7 @@ export declare function parsePositions(value: string): {
     entries: readonly Position[];
     digest: string | undefined;
 };
+export declare function pathId(path?: readonly unknown[]): string;
 export declare const platformRuntime: Runtime;
 declare interface Position {
     readonly topic: string;
@@ -81,6 +84,13 @@ declare interface Position {
     readonly topicId: string | undefined;
 }
 export declare const positionsHeader = "sendonce-positions";
+export declare interface ProbeResult {
+    readonly value?: unknown;
+    readonly issues?: readonly {
+        readonly path?: readonly unknown[] | undefined;
+    }[] | undefined;
+}
+export declare type Probing<Result> = Generator<unknown, Result, ProbeResult>;
 export declare class ProtocolError extends SendonceError {
     readonly name = "ProtocolError";
     readonly errorCode: number;
@@ -98,6 +108,12 @@ export declare interface RetryPolicyOptions {
     readonly retryBackoffMs: number;
     readonly retryBackoffMaxMs: number;
 }
+export declare class RunningItems<Item> implements Iterable<Item> {
+    #private;
+    add(item: Item): () => void;
+    [Symbol.iterator](): Iterator<Item>;
+}
+export declare function runProbes<Result>(probing: Probing<Result>, validate: (input: unknown) => ProbeResult | PromiseLike<ProbeResult>, isFatal?: (thrown: unknown) => boolean): Result | Promise<Result>;
 export declare interface Runtime {
     monotonicMs(): number;
     wallClockMs(): number;
@@ -132,6 +148,7 @@ declare interface TransportErrorOptions extends ErrorOptions {
     readonly code?: string | undefined;
     readonly retriable?: boolean | undefined;
 }
+export declare function visitParts(output: unknown, visit: (part: unknown, path: FieldPath) => void): void;
 export declare function within(timeoutMs: number, work: Promise<unknown>, runtime: Runtime): Promise<boolean>;
 export declare function writeLog(logger: AnyLogger, level: LogEntry['level'], message: string, details: LogDetails): unknown;
 export { }

@@ -6,33 +6,86 @@ export declare class ArrayParameter {
     constructor(type: keyof typeof oids, values: readonly Element[]);
     binary(): Buffer | string;
 }
-declare interface Attempt<Client> {
-    readonly database: SqlDatabase<Client>;
-    readonly handovers: Handovers<Client>;
-    readonly timeouts: Timeouts;
-    readonly attempt: number;
-    readonly isolationLevel: IsolationLevel | null;
-    readonly maxTransactionMs: number | null;
+export declare class Attempt {
+    #private;
+    static isAlwaysNeeded: boolean;
+    static readonly noScope: Scope;
+    readonly id: number;
+    readonly client: unknown;
+    readonly session: HandlerSession | null;
+    claim: Claim | null;
+    owner: object | null;
+    headers: (() => unknown) | null;
+    topic: string | null;
+    context: object | null;
+    onPoolUse: ((pool: object) => Error | null) | null;
+    report: ((finding: Finding) => void) | null;
+    hasEscaped: boolean;
+    actions: string[] | null;
+    constructor(client?: unknown, claim?: Claim | null);
+    static current(): Attempt | null;
+    static scope(): Scope;
+    static within<T>(scope: Scope, work: () => T): T;
+    static own<T>(work: () => T): T;
+    static joinable({ attempt, side }?: Scope): Attempt | null;
+    static observed(): Attempt | null;
+    static find(matches: (attempt: Attempt) => unknown): Attempt | null;
+    static currentClaim(): Claim | null;
+    static claimOf(client: object): Claim | null;
+    static isInCallOf(session: HandlerSession): boolean;
+    get isRunning(): boolean;
+    run<T>(work: () => T | Promise<T>): Promise<T>;
+    runCall<T>(work: () => T): Promise<Awaited<T>>;
 }
 export declare const bare: (name: string) => string;
+export declare function beforePoolEnds(pool: object, lastUse: () => Promise<unknown>): () => void;
 declare interface Begun<Client> {
     readonly connection: Connection<Client>;
     readonly results: Results;
 }
+export declare interface CallRecord {
+    readonly result?: string | null;
+    readonly state?: CallState;
+    readonly isOfOtherPayload?: boolean;
+}
 export declare interface CallRecords {
-    readonly isTooLate: boolean;
-    during<T>(work: (found: Promise<ReadonlyMap<string, string | null>>) => Promise<T>): Promise<T>;
+    readonly found: FoundCalls | null;
+    readonly runningWrites: Promise<void> | null;
+    admit(name: string): void;
+    during<T>(name: string, work: (found: FoundCalls) => Promise<T>): Promise<T>;
+    write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void>;
     record(name: string, result: string | null): Promise<string | null>;
+    removeWithCommit(names: readonly string[]): void;
+    onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
+}
+export declare interface CallState {
+    readonly startedAtMs: number;
+    readonly startStep: number;
+    readonly endStep?: number | undefined;
+    readonly isInDoubt: boolean;
+    readonly failures: readonly {
+        readonly step: number;
+        readonly error: unknown;
+    }[];
 }
 declare interface Checkouts extends Preparing {
     readonly mayKeepConnection: boolean;
     readonly stream: unknown;
 }
+export declare interface Claim {
+    readonly hasTransaction: boolean;
+    readonly headers: () => unknown;
+    nextKey(message: object | undefined, subject: string): string | null;
+    readonly eventKey: string;
+    callKey(name: string): string;
+    readonly callRecords: CallRecords | null;
+}
 declare class ClientLink {
     #private;
     client: object;
-    send: Send;
-    attach(client: object): void;
+    send: Send | undefined;
+    get isDetached(): boolean;
+    attach(client: object, send?: Send): void;
     detach(): void;
     invoke(method: PropertyKey, args: readonly unknown[]): unknown;
 }
@@ -60,9 +113,20 @@ declare interface Connection<Client> {
     keepAlive(leaseMs: number, isBusy: () => boolean): void;
     verify(): Promise<void>;
     clientFor(session: HandlerSession): Client;
+    confirmRefusal?(): Promise<boolean>;
     rollback(): Promise<void>;
     release(isBroken: boolean): void;
 }
+declare type Control = {
+    readonly kind: 'begin' | 'set';
+    readonly modes: Modes;
+} | {
+    readonly kind: 'commit' | 'rollback';
+    readonly chain: boolean;
+} | {
+    readonly kind: 'unsupported';
+    readonly name: string;
+};
 export declare function createSchema(schema: string): string;
 export declare class DedupConfigError extends DedupError {
     readonly name = "DedupConfigError";
@@ -81,20 +145,13 @@ export declare function explain(cause: unknown): unknown;
 declare interface Explained extends Statement {
     explain(error: unknown): unknown;
 }
-export declare type ForeignQuery = (sql: string, parameters: string[]) => Promise<unknown>;
-export declare interface HandlerCall {
-    readonly hasTransaction: boolean;
-    readonly headers: () => unknown;
-    nextKey(message: object | undefined, subject: string): string | null;
-    callKey(name: string): string;
-    callRecords(): CallRecords | null;
+export declare interface Finding {
+    readonly kind: 'escaped' | 'late' | 'own-lock' | 'own-connection';
+    readonly what: string;
+    site(): string | null;
 }
-export declare const handlerCalls: {
-    areFollowed: boolean;
-    run<T>(call: HandlerCall, client: unknown, handler: () => T): T;
-    current: () => HandlerCall | undefined;
-    of: (client: object) => HandlerCall | undefined;
-};
+export declare type ForeignQuery = (sql: string, parameters: string[]) => Promise<unknown>;
+export declare type FoundCalls = ReadonlyMap<string, CallRecord>;
 export declare interface HandlerClient {
     query(sql: string, parameters?: never[]): Promise<unknown>;
 }
@@ -105,10 +162,16 @@ declare class HandlerSession {
     changesSettings: boolean;
     rollbacks: number;
     isOver: boolean;
-    isUsed: boolean;
+    readonly reads: ReadLog | null;
     readonly link: ClientLink;
-    constructor(host: SessionHost);
+    onLateUse: (() => void) | null;
+    attempt: {
+        readonly claim: Claim | null;
+    } | null;
+    constructor(host: SessionHost, reads?: ReadLog | null);
     get idleMs(): number;
+    holdsSlotOf(database: object): boolean;
+    get running(): Promise<void> | null;
     get closed(): boolean;
     get failure(): unknown;
     get retryCause(): unknown;
@@ -117,7 +180,9 @@ declare class HandlerSession {
     runOpaque<Result>(sender: Sender, sql: string, send: () => Promise<Result>): Promise<Result>;
     defer<Item>(sender: Sender, writerFor: (host: SessionHost) => Writer<Item> | Promise<Writer<Item>>, items: readonly Item[], bytes: number): Promise<void>;
     runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result>;
+    pause(until: Promise<void>): Promise<void>;
     close(timeoutMs: number): Promise<void>;
+    throwIfFailed(): void;
 }
 declare class Handovers<Client> {
     #private;
@@ -133,24 +198,39 @@ export declare function intercept<T>(mark: string, send: () => Promise<T>, inste
 export declare function isIdentifier(name: unknown, maxLength?: number): name is string;
 export declare type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';
 export declare const isolationLevels: readonly IsolationLevel[];
+export declare function joined<Database extends PostgresPool | {
+    createQueryRunner(): unknown;
+} | {
+    $connect(): unknown;
+}>(database: Database): Database;
 export declare class LeaseLostError extends DedupError {
     readonly name = "LeaseLostError";
     constructor(message: string, options?: ErrorOptions);
 }
 export declare const lockNotAvailable = "55P03";
 export declare function missingPrivilege(cause: unknown): string;
+declare interface Modes {
+    readonly isolationLevel: IsolationLevel | null;
+    readonly readOnly: boolean;
+}
 export declare function networkCode(cause: unknown): string;
 export declare function noTransactionError(): SendonceError;
+export declare function observePGlite(db: object & {
+    isInTransaction?(): boolean;
+}): void;
+export declare function observePool(pool: object): void;
 declare const oids: {
     readonly bytea: 17;
     readonly int8: 20;
     readonly int4: 23;
     readonly text: 25;
 };
+export declare const onPrimary = "/*NO LOAD BALANCE*/";
 export declare interface Opening {
     readonly lock: Statement;
     readonly statement: Statement;
     readonly id: string | null;
+    readonly inAdvance?: (() => Opening) | undefined;
 }
 export declare type OutboxClient = {
     query(sql: string, parameters: string[]): Promise<unknown>;
@@ -169,7 +249,9 @@ export declare type OutboxClient = {
 } | {
     unsafe(sql: string): unknown;
 };
+export declare function outside<T>(work: () => T): Promise<Awaited<T>>;
 export declare const ownRefusal = "SDUP1";
+export declare function ownRequest(database: SqlDatabase<unknown>, statements: readonly Statement[]): Promise<readonly Row[]>;
 export declare function ownTransaction<T>(database: SqlDatabase<unknown>, preamble: string, work: (query: Query, rows: readonly Row[]) => T | Promise<T>, preambleTimeoutMs?: number): Promise<T>;
 export declare function parseTable(given: unknown, maxLength: number): {
     schema: string;
@@ -196,6 +278,7 @@ declare class PgConnection<Client extends PostgresClient> implements Connection<
     clientFor(session: HandlerSession): Client;
     verify(): Promise<void>;
     keepAlive(leaseMs: number, isBusy: () => boolean): void;
+    confirmRefusal(): Promise<boolean>;
     rollback(): Promise<void>;
     release(isBroken: boolean): void;
 }
@@ -206,9 +289,9 @@ export declare class PgDatabase<Client extends PostgresClient> implements SqlDat
     readonly size: number | null;
     readonly limiter: PoolLimiter;
     hasChangingSessions: boolean;
-    static of<Client extends PostgresClient>(pool: PostgresPool<Client>): PgDatabase<Client>;
+    lastConnection: PgConnection<Client> | undefined;
+    static of<Client extends PostgresClient>(given: PostgresPool<Client>): PgDatabase<Client>;
     private constructor();
-    withPoolSlot<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T>;
     watchPool<T>(onUse: () => Error | null, work: () => T): T;
     connect(timeoutMs: number): Promise<PgConnection<Client>>;
     script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
@@ -219,6 +302,7 @@ export declare class PGliteDatabase<Transaction extends PGliteTransaction> imple
     #private;
     readonly name = "pglite";
     readonly isRemote = false;
+    lastConnection: Connection<Transaction> | undefined;
     constructor(db: PGliteDatabaseLike<Transaction> | {
         exec(sql: string): Promise<unknown>;
     });
@@ -234,15 +318,29 @@ export declare interface PGliteTransaction {
     rollback(): Promise<void>;
 }
 export declare function pinned(statements: string, declarations?: string): string;
-declare class PoolLimiter {
+declare interface Plan<Client> {
+    readonly slots: PoolSlots | undefined;
+    readonly database: SqlDatabase<Client>;
+    readonly handovers: Handovers<Client>;
+    readonly timeouts: Timeouts;
+    readonly attempt: number;
+    readonly isolationLevel: IsolationLevel | null;
+    readonly maxTransactionMs: number | null;
+}
+export declare function poolBehind<Pool extends object>(pool: Pool): Pool;
+declare class PoolLimiter implements PoolSlots {
     #private;
     lowerTo(limit: number): void;
     get hasWaiting(): boolean;
-    run<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T>;
+    take(successor: Successor | null): Promise<void> | undefined;
+    reserveNext(): SlotWaiter | null;
+    giveUp(): void;
 }
-declare interface PoolSlot {
-    leave(): void;
-    retake(): Promise<void>;
+declare interface PoolSlots {
+    readonly hasWaiting: boolean;
+    take(successor: Successor | null): Promise<void> | undefined;
+    reserveNext(): SlotWaiter | null;
+    giveUp(): void;
 }
 export declare interface PostgresClient {
     query(sql: string, parameters?: unknown[]): Promise<unknown>;
@@ -265,7 +363,26 @@ export declare interface PrismaTransactions<Transaction> {
 }
 export declare type Query = (sql: string, values?: readonly Value[], timeoutMs?: number) => Promise<readonly Row[]>;
 export declare function queryOf(client: OutboxClient): ForeignQuery;
+declare class ReadLog {
+    #private;
+    obstacle: string | null;
+    constructor(comparesRows: boolean);
+    get isEmpty(): boolean;
+    admit(sql: string): boolean;
+    end(obstacle: string): void;
+    run<Result>(send: () => Promise<Result>): Promise<Result>;
+    repeat(): Promise<boolean>;
+}
 export declare function relation(name: string, column?: string): string;
+declare interface Reopening {
+    begin(): Promise<void>;
+    readonly tables: readonly string[];
+    readonly defaultLevel: IsolationLevel | null;
+}
+export declare function reportEscape(what: string): void;
+export declare class RerunRequested extends Error {
+    readonly message = "rerunHandlers has rolled back this run";
+}
 declare interface Response_2 {
     readonly results: readonly (readonly Row[])[];
     readonly error: unknown;
@@ -282,14 +399,25 @@ declare interface Run extends Timeouts {
 export declare const safeSearchPath = "pg_catalog, pg_temp";
 declare type SavepointAction = 'savepoint' | 'release' | 'rollback to';
 export declare function schemaOid(name: string): string;
+declare interface Scope {
+    readonly attempt: Attempt | null;
+    readonly side: 'inside' | 'outside' | 'own';
+    readonly call?: {
+        readonly isRunning: boolean;
+    };
+    readonly lend?: () => object | null;
+}
 declare type Send = (query: unknown, values?: unknown) => Promise<unknown>;
 declare type Sender = object;
 export declare interface SessionHost {
     readonly database: object;
     readonly writes: PendingWrites;
+    readonly holdsPoolSlot: boolean;
     readonly fault: DedupError | null;
     isolationLevel(): Promise<IsolationLevel>;
-    resume(): Promise<void> | undefined;
+    resume(): Promise<unknown> | undefined;
+    readonly isCallerInCall: boolean;
+    before(statements: readonly Statement_2[]): Promise<void> | undefined;
     noteStatement(changes: SettingChanges): void;
     exec(sql: string): Promise<readonly Row[]>;
     query(statement: Statement): Promise<readonly Row[]>;
@@ -310,12 +438,17 @@ export declare interface Setup {
     readonly sql: string;
     readonly privileges: readonly (readonly [kind: string, name: string, privileges: string])[];
 }
+declare interface SlotWaiter {
+    readonly successor: Successor | null;
+    admit(): void;
+}
 export declare interface SqlDatabase<Client> {
     readonly name: string;
     readonly isRemote: boolean;
     connect(timeoutMs: number, waitMs: number): Promise<Connection<Client>>;
     script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
-    withPoolSlot?<T>(work: (slot?: PoolSlot) => Promise<T>): Promise<T>;
+    readonly lastConnection?: Connection<Client> | undefined;
+    readonly limiter?: PoolSlots;
     watchPool?<T>(onUse: () => Error | null, work: () => T): T;
 }
 export declare function sqlState(error: unknown): string | null;
@@ -323,6 +456,14 @@ export declare interface Statement {
     readonly sql: string;
     readonly values?: readonly Value[] | undefined;
     readonly isFrequent?: boolean | undefined;
+}
+declare interface Statement_2 {
+    readonly sql: string;
+    readonly control: Control | null;
+    readonly savepoint?: {
+        readonly action: SavepointAction;
+        readonly name: string | null;
+    } | undefined;
 }
 export declare class StoreSetupError extends DedupError {
     readonly name = "StoreSetupError";
@@ -335,19 +476,27 @@ export declare class StoreUnavailableError extends DedupError {
         commit?: 'not-done' | 'unknown';
     });
 }
+declare interface Successor {
+    statements(): readonly Statement[];
+    offer(connection: Connection<unknown>, results: Results): void;
+}
 declare interface Suspendable {
-    leave(): Promise<void>;
+    readonly session: HandlerSession;
+    readonly tables: readonly string[];
+    leave(last: readonly Statement[]): Promise<readonly Row[]>;
     enter(): Promise<void>;
     fail(fault: DedupError): void;
 }
-export declare class Suspension {
+declare class Suspension {
     #private;
     failure: unknown;
-    constructor(transaction: Suspendable);
-    leaveAfter<T>(last: () => Promise<T>): Promise<T>;
-    during<T>(work: () => Promise<T>): Promise<T>;
-    resume(): Promise<void>;
-    end(): Promise<void>;
+    constructor(transaction: Suspendable, isOpen: boolean);
+    get runningWrites(): Promise<void> | null;
+    admit(name: string): void;
+    during<T>(name: string, work: () => Promise<T>): Promise<T>;
+    resume(): Promise<unknown> | undefined;
+    end(): Promise<unknown> | undefined;
+    fail(cause: unknown): void;
 }
 declare interface TextRequest<Result> {
     readonly sql: string;
@@ -360,6 +509,7 @@ declare interface Timeouts {
     readonly timeoutMs: number;
     readonly waitMs: number;
     readonly leaseMs: number;
+    readonly onLateLock?: (() => void) | undefined;
 }
 export declare class Transaction<Client> implements SessionHost {
     #private;
@@ -367,13 +517,17 @@ export declare class Transaction<Client> implements SessionHost {
     readonly writes: PendingWrites;
     expiry: Promise<never> | null;
     changesSettings: boolean;
-    constructor(plan: Attempt<Client>);
-    run<T>(work: (transaction: this) => Promise<T>, slot?: PoolSlot): Promise<T>;
+    holdsPoolSlot: boolean;
+    reopening: Reopening | null;
+    constructor(plan: Plan<Client>);
+    run<T>(work: (transaction: this) => Promise<T>): Promise<T>;
+    onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
     begin(opening: Opening | null): Promise<readonly Row[]>;
+    before(statements: readonly Statement[]): Promise<void> | undefined;
     get client(): Client;
-    get isUsed(): boolean;
-    suspend(beginAgain: () => Promise<void>): Suspension;
-    resume(): Promise<void> | undefined;
+    get suspension(): Suspension;
+    resume(): Promise<unknown> | undefined;
+    get isCallerInCall(): boolean;
     get idleMs(): number;
     endHandler(isShared?: boolean): Promise<void>;
     query(statement: Statement): Promise<readonly Row[]>;
@@ -404,6 +558,7 @@ export declare interface TransactionRules {
 export declare class Transactions<Client> {
     #private;
     readonly database: SqlDatabase<Client>;
+    handlersTakeTurns: boolean;
     constructor(database: SqlDatabase<Client>, rules: TransactionRules);
     idleTimesMs(): number[];
     withClient<T>(work: (client: Client) => T | Promise<T>): Promise<T>;

@@ -11,6 +11,7 @@ import type { ConsumerOptions } from './consumer.js';
 import type { DedupHooks } from './consumer-dedup.js';
 import type { DeduplicatorOptions } from './consumer-dedup.js';
 import type { FailureAction } from './consumer.js';
+import { joined } from './postgres.js';
 import { KafkaTransportOptions } from './transport-kafka.js';
 import type { LeaseBatchContext } from './consumer-dedup.js';
 import type { LeaseContext } from './consumer-dedup.js';
@@ -24,6 +25,7 @@ import type { OutboxPGlite } from './outbox.js';
 import type { OutboxPool } from './outbox.js';
 import type { OutboxRecord } from './outbox.js';
 import type { OutboxRelay } from './outbox.js';
+import { outside } from './postgres.js';
 import type { PGliteDatabaseLike } from './consumer-dedup.postgres.js';
 import type { PGliteTransaction } from './consumer-dedup.postgres.js';
 import type { PostgresPool } from './consumer-dedup.postgres.js';
@@ -58,6 +60,11 @@ export declare interface CallContext {
 }
 export declare interface CallOptions {
     readonly timeoutMs?: number | undefined;
+    readonly maxWaitMs?: number | undefined;
+}
+declare interface CallTelemetry {
+    readonly traceCall?: TraceCall | undefined;
+    readonly countUnsettledCall?: ((groupId: string) => void) | undefined;
 }
 export declare type Cancel = (idempotencyKey: string, options?: CancelOptions) => Promise<boolean>;
 export declare type CancelOptions = Pick<PublishOptions, 'transaction'>;
@@ -99,7 +106,7 @@ export declare interface ClientHealth {
         readonly groupId: string;
     })[];
 }
-export declare interface ClientOptions<Database extends Postgres | undefined = Postgres | undefined, Redis extends RedisClient | undefined = RedisClient | undefined> {
+export declare interface ClientOptions<Database extends Postgres | DataSource | undefined = Postgres | undefined, Redis extends RedisClient | undefined = RedisClient | undefined> {
     readonly kafka?: (Partial<KafkaTransportOptions> & {
         readonly propertiesFile?: string | undefined;
     }) | TransportSource | undefined;
@@ -108,6 +115,7 @@ export declare interface ClientOptions<Database extends Postgres | undefined = P
     readonly schema?: string | undefined;
     readonly migrate?: boolean | undefined;
     readonly maxTransactionMs?: number | undefined;
+    readonly rerunHandlers?: boolean | undefined;
     readonly waitForBrokersMs?: number | undefined;
     readonly logger?: AnyLogger | undefined;
     readonly telemetry?: ClientTelemetry | undefined;
@@ -117,13 +125,16 @@ export declare interface ClientOptions<Database extends Postgres | undefined = P
     readonly store?: (PostgresStoreOptions & PostgresPoolOptions) | Omit<RedisStoreOptions, 'client'> | undefined;
 }
 export declare type ClientState = 'running' | 'closing' | 'closed';
-export declare interface ClientTelemetry {
+export declare interface ClientTelemetry extends CallTelemetry {
     readonly producerHooks: ProducerHooks;
     readonly consumerHooks: ConsumerHooks;
     readonly dedupHooks: DedupHooks;
     readonly outboxHooks: OutboxHooks;
-    readonly traceCall?: TraceCall | undefined;
     readonly untraced?: (<T>(work: () => T) => T) | undefined;
+}
+export declare interface CodecContext {
+    readonly topic: string;
+    readonly headers: Record<string, Buffer | string | undefined>;
 }
 declare type CommonContext<Sql, Store extends KeyStore, Lease> = Omit<MessageContext, 'group'> & {
     postgres: TransactionContext<Sql>;
@@ -142,21 +153,34 @@ export declare interface ConsumeOptions<Value = Buffer | null, Sql = SqlClient, 
 }
 export { Consumer }
 export { ConsumerMessage }
-export declare function createClient<Database extends Postgres | undefined = undefined, Redis extends RedisClient | undefined = undefined>(options?: ClientOptions<Database, Redis>): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>>;
+export declare function createClient<Database extends Postgres | DataSource | undefined = undefined, Redis extends RedisClient | undefined = undefined>(options?: ClientOptions<Database, Redis>): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>>;
+export declare function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'call'> | null;
 export declare interface DatabaseHealth {
     readonly isAvailable: boolean;
     readonly reason: string | null;
 }
+declare interface DataSource {
+    readonly isInitialized: boolean;
+    readonly driver: object;
+}
 export declare function defineTopic<const Name extends string, Events extends EventSchemas>(name: Name, options: DefineTopicOptions<Events>): TopicDefinition<Name, Events>;
-export declare interface DefineTopicOptions<Events extends EventSchemas> {
+export declare function defineTopic<const Name extends string, Events extends EventSchemas, const TypeOption extends TypeSource | undefined = undefined, Tombstones extends 'skip' | 'handle' = 'skip'>(name: Name, options: DefineTopicOptions<Events, TypeOption, Tombstones, EventsWith<NoInfer<Events>, NoInfer<TypeOption>>>): TopicDefinition<Name, Events, TypeOption, EventsWith<Events, TypeOption> | (Tombstones extends 'handle' ? null : never)>;
+export declare interface DefineTopicOptions<Events extends EventSchemas, TypeOption extends TypeSource | undefined = undefined, Tombstones extends 'skip' | 'handle' = 'skip', Event = EventUnion<NoInfer<Events>>> {
     readonly events: Events;
-    readonly key?: ((event: EventUnion<NoInfer<Events>>) => string | number | Uint8Array | null) | undefined;
+    readonly key?: ((event: Event) => string | number | Uint8Array | null) | undefined;
+    readonly codec?: TopicCodec | undefined;
+    readonly type?: TypeOption | undefined;
+    readonly dedup?: TopicDedup | undefined;
+    readonly tombstones?: Tombstones | undefined;
 }
 export declare type EventFields<Fields> = Fields extends {
     readonly type: unknown;
 } ? Omit<Fields, 'type'> : Fields;
 export declare type EventOf<Topic> = Topic extends AnyTopicDefinition<string, infer Event> ? Event : never;
-export declare type EventOptions = Omit<OutgoingEvent, 'topic' | 'value'>;
+export declare type EventOptions = Omit<OutgoingEvent, 'topic' | 'value' | 'headers' | 'at'> & {
+    readonly headers?: OutgoingEvent['headers'] | Readonly<Record<string, RecordBytes | readonly RecordBytes[] | undefined>>;
+    readonly at?: OutgoingEvent['at'] | string;
+};
 export declare interface EventSchema {
     readonly '~standard': {
         readonly version: 1;
@@ -168,6 +192,11 @@ export declare interface EventSchema {
     };
 }
 export declare type EventSchemas = Readonly<Record<string, EventSchema>>;
+export declare type EventsWith<Events extends EventSchemas, TypeOption> = {
+    [Type in keyof Events & string]: TypeOption extends undefined | {
+        readonly jsonPointer: '/type';
+    } ? Tagged<Type, FieldsOf<Events[Type], 'output'>> : TypeOption extends false ? FieldsOf<Events[Type], 'output'> : TaggedUnlessOwn<Type, FieldsOf<Events[Type], 'output'>>;
+}[keyof Events & string];
 export declare type EventUnion<Events extends EventSchemas> = {
     [Type in keyof Events & string]: Tagged<Type, FieldsOf<Events[Type], 'output'>>;
 }[keyof Events & string];
@@ -178,6 +207,7 @@ export declare type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'po
 export declare interface IdleOptions {
     readonly timeoutMs?: number | undefined;
 }
+export { joined }
 export declare type KeyStore = 'postgres' | 'redis' | 'none';
 export declare type KeyStoreOf<Database, Redis> = Redis extends undefined ? Database extends undefined ? 'none' : 'postgres' : 'redis';
 export declare type MessageOf<Topics extends Subscription, Value = Buffer | null> = [Topics] extends [TopicNames] ? ConsumerMessage<Value> : MessageOfEntry<Topics extends readonly (infer Entry)[] ? Entry : Topics, Value>;
@@ -186,11 +216,13 @@ export declare type MessageOfEntry<Entry, Value> = Entry extends AnyTopicDefinit
 } : ConsumerMessage<Value> & {
     readonly sourceTopic: Entry extends string ? Entry : string;
 };
-export declare interface OutgoingEvent extends Omit<OutboxRecord, 'value'> {
+export declare interface OutgoingEvent extends Omit<OutboxRecord, 'value' | 'at'> {
+    readonly at?: Exclude<OutboxRecord['at'], string>;
     readonly value: RecordBytes | object | number | boolean;
     readonly idempotencyKey?: string | undefined;
 }
 export declare type OutgoingEvents = OutgoingEvent | readonly OutgoingEvent[];
+export { outside }
 declare type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & {
     query(sql: string): Promise<unknown>;
 };
@@ -224,8 +256,18 @@ export declare type Tagged<Type, Fields> = Fields extends Readonly<Record<string
 } & Fields : {
     readonly type: Type;
 } & Fields;
-export declare interface TopicDefinition<Name extends string, Events extends EventSchemas> extends AnyTopicDefinition<Name, EventUnion<Events>> {
-    event<Type extends keyof Events & string>(type: Type, value: EventFields<FieldsOf<Events[NoInfer<Type>], 'input'>>, options?: EventOptions): OutgoingEvent;
+export declare type TaggedUnlessOwn<Type, Fields> = Fields extends unknown ? 'type' extends keyof {
+    [Name in keyof Fields as string extends Name ? never : Name]: 0;
+} ? Fields : Tagged<Type, Fields> : never;
+export declare interface TopicCodec {
+    encode?(value: object, context: CodecContext): Uint8Array | string | PromiseLike<Uint8Array | string>;
+    decode?(bytes: Buffer, context: CodecContext): unknown;
+}
+export declare type TopicDedup = Pick<DeduplicatorOptions<never, ConsumerMessage & {
+    readonly decodedValue?: unknown;
+}>, 'key' | 'tenant' | 'fingerprint'>;
+export declare interface TopicDefinition<Name extends string, Events extends EventSchemas, TypeOption = undefined, Event = EventUnion<Events>> extends AnyTopicDefinition<Name, Event> {
+    event<Type extends keyof Events & string>(type: Type, value: TypeOption extends undefined ? EventFields<FieldsOf<Events[NoInfer<Type>], 'input'>> : FieldsOf<Events[NoInfer<Type>], 'input'>, options?: EventOptions): OutgoingEvent;
 }
 export declare type TopicNames = string | RegExp | readonly (string | RegExp)[];
 export declare interface TopicOptions {
@@ -245,6 +287,11 @@ export declare interface TransportSource {
     transport(): ProtocolTransport;
 }
 export { typeormManager }
+export declare type TypeSource = {
+    readonly header: string;
+} | {
+    readonly jsonPointer: string;
+} | false;
 export { UnprocessableError }
 export { withPrisma }
 export { }

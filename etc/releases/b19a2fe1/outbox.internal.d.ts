@@ -62,7 +62,7 @@ declare interface Outbox {
 }
 declare interface OutboxRecord extends ProducerRecord {
     readonly delayMs?: number | undefined;
-    readonly at?: Date | number | undefined;
+    readonly at?: Date | number | string | undefined;
 }
 declare interface OutboxRelay extends AsyncDisposable {
     health(): RelayHealth;

@@ -1,5 +1,28 @@
 import { Setup } from './postgres.js';
+export declare function callKeyOf(namespace: string, key: Buffer, name: string): string;
 export declare function callKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition, name: string) => string;
+declare interface CallRow {
+    readonly name: string;
+    readonly result: string | null;
+}
+export declare function callSummaries(rows: readonly (CallRow & {
+    readonly recordedAtMs: number;
+})[]): CallSummary[];
+export declare interface CallSummary {
+    readonly name: string;
+    readonly outcome: 'succeeded' | 'unknown' | 'failed';
+    readonly atMs: number;
+    readonly result: string | null;
+}
+declare interface CheckpointResult {
+    readonly isStored: boolean;
+    readonly lostFrom: bigint | null;
+}
+export declare const clientSettings: unique symbol;
+declare interface ConcurrentCheckpoint {
+    store(offset: NextOffset | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<CheckpointResult>;
+    restart(offset: bigint): void;
+}
 declare interface ConsumedMessage {
     readonly topic?: string | undefined;
     readonly partition?: number | undefined;
@@ -19,6 +42,10 @@ declare interface LogPosition {
     readonly topicId?: string | undefined;
 }
 declare type MessageHeaders = Readonly<Record<string, HeaderValue | readonly HeaderValue[]>> | ReadonlyMap<string | Uint8Array, HeaderValue | readonly HeaderValue[]> | readonly (readonly [name: string | Uint8Array, value: HeaderValue])[] | readonly Readonly<Record<string, HeaderValue>>[];
+declare interface NextOffset extends StoredOffset {
+    readonly processedFrom: bigint | null;
+    readonly expectedOffset?: bigint | undefined;
+}
 declare interface OffsetCheckpoint {
     store(): Promise<void>;
     interrupt(): void;
@@ -27,6 +54,13 @@ declare type OriginalTopic = string | {
     readonly header: string;
 };
 export declare function storedKeysOf(topic: string, key: Uint8Array | LogPosition): Buffer[];
+declare interface StoredOffset {
+    readonly topic: string;
+    readonly topicId: string | null;
+    readonly partition: number;
+    readonly nextOffset: bigint;
+    readonly reader: string | null;
+}
 declare interface TopicPartition {
     readonly topic: string;
     readonly partition: number;
@@ -37,6 +71,8 @@ declare interface TopicPartition {
     originalPosition?(message: ConsumedMessage): LogPosition | null;
     readonly next?: ConsumedMessage | undefined;
     readonly isCopied?: boolean | undefined;
+    readonly assignment?: object | undefined;
     readonly checkpoint?: OffsetCheckpoint | undefined;
+    readonly concurrent?: ConcurrentCheckpoint | undefined;
 }
 export { }

@@ -63,6 +63,7 @@ export declare function isForwarded(record: Pick<ProducerRecord, 'topic'> & {
     key?: unknown;
     value?: unknown;
 }): boolean;
+export declare const keyPlaceholder: Uint8Array;
 export { LogDetails }
 export { LogEntry }
 export { LogFields }

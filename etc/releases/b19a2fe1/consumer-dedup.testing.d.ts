@@ -85,6 +85,7 @@ declare interface DedupTransaction<Client> {
     readonly findsKeys?: boolean | undefined;
     expectKey?(key: CommittedKey): void;
     readonly hasExpectedKey?: boolean | undefined;
+    readOffset?(topic: string, partition: number): Promise<bigint>;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
 }
@@ -217,6 +218,7 @@ declare interface TransactionSettings {
     readonly storeTimeoutMs: number;
     readonly leaseMs: number;
     readonly onRetry: (attempt: number, error: unknown) => void;
+    readonly onLateLock?: (() => void) | undefined;
 }
 declare interface TransactionStore<Client> {
     readonly kind: 'transaction';
@@ -231,6 +233,7 @@ declare interface TransactionStore<Client> {
         readonly offset: NextOffset;
         readonly key: CommittedKey;
     }[], decide: (stored: readonly (StoredOffset | null)[]) => readonly NextOffset[]): Promise<void>;
+    checkpointKeys?(namespace: string, topics: readonly string[], keys: readonly CommittedKey[], decide: (stored: readonly StoredOffset[], missing: ReadonlySet<CommittedKey>) => readonly NextOffset[]): Promise<void>;
     maintain(): Promise<MaintenanceStep>;
 }
 export { }

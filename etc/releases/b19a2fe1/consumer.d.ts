@@ -32,6 +32,16 @@ export declare function combineConsumerHooks(...all: readonly ConsumerHooks[]): 
 export declare interface CommittedOffset extends TopicPartition {
     readonly committed: bigint | null;
 }
+export declare interface ConcurrentDedupCheckpoint {
+    store(offset: (EffectOffset & {
+        readonly processedFrom: bigint | null;
+        readonly expectedOffset?: bigint | undefined;
+    }) | null, mayReplace: (stored: EffectOffset | null) => boolean): Promise<{
+        readonly isStored: boolean;
+        readonly lostFrom: bigint | null;
+    }>;
+    restart(offset: bigint): void;
+}
 declare type ConsumedMessage = ConsumerMessage & {
     readonly nextOffset?: bigint | undefined;
 };
@@ -339,6 +349,7 @@ export declare interface MessageDeduplicator<Claim, BatchClaim> {
     readonly namespace?: string | undefined;
     offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
     createCheckpoint?(isSuperseded: (stored: EffectOffset) => boolean): DedupCheckpoint;
+    createConcurrentCheckpoint?(): ConcurrentDedupCheckpoint;
     watchGroup?(groupId: string, topics: readonly string[]): DedupGroupWatch | null;
 }
 export declare type MessageHandler<Claim = unknown, Value = Buffer | null> = (message: ConsumerMessage<Value>, context: MessageContext & Claim) => unknown;
@@ -390,7 +401,9 @@ export declare interface ReadPosition extends TopicPartition {
     readonly expectedOffset?: bigint | undefined;
     readonly next?: ConsumerMessage | undefined;
     readonly isCopied?: true | undefined;
+    readonly assignment?: object | undefined;
     readonly checkpoint?: DedupCheckpoint | undefined;
+    readonly concurrent?: ConcurrentDedupCheckpoint | undefined;
 }
 export declare interface RedactOptions {
     readonly redact?: Redactor | undefined;
@@ -401,6 +414,8 @@ export declare interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 
     readonly producer: ReturningProducer;
     readonly topic: string;
     readonly select?: ((message: ConsumerMessage) => boolean | Promise<boolean>) | undefined;
+    readonly to?: string | undefined;
+    readonly forGroup?: string | undefined;
     readonly groupId?: string | undefined;
     readonly onProgress?: ((counts: ReturnedCounts) => void) | undefined;
     readonly signal?: AbortSignal | undefined;

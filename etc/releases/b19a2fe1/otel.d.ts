@@ -76,6 +76,7 @@ export declare interface Telemetry {
     readonly dedupHooks: DedupHooks;
     readonly outboxHooks: OutboxTelemetry;
     readonly traceCall?: <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;
+    readonly countUnsettledCall?: (groupId: string) => void;
     readonly untraced?: <T>(work: () => T) => T;
     readonly openSpans: number;
     readonly instrumentationName: string;

@@ -64,7 +64,7 @@ export declare interface OutboxPool {
 }
 export declare interface OutboxRecord extends ProducerRecord {
     readonly delayMs?: number | undefined;
-    readonly at?: Date | number | undefined;
+    readonly at?: Date | number | string | undefined;
 }
 export declare interface OutboxRelay extends AsyncDisposable {
     health(): RelayHealth;
