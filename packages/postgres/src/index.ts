@@ -43,8 +43,9 @@ export { createSchema, ownRefusal, pinned, type Setup, versionsColumns } from '.
 export { bare, isIdentifier, parseTable, safeSearchPath, unqualified, unquoted } from './schema/names.ts';
 export { Attempt, type Finding } from './session/attempt.ts';
 export type { SqlDatabase } from './session/connection.ts';
-export { intercept, type SessionHost, type SessionUse, sessionOf } from './session/handler-session.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';
+export type { SessionHost } from './session/session-host.ts';
+export { intercept, type SessionUse, sessionOf } from './session/session-use.ts';
 export { type IsolationLevel, isolationLevels } from './session/transaction-control.ts';
 export type { Opening } from './transaction/beginning.ts';
 export { ownRequest, ownTransaction } from './transaction/own-transaction.ts';

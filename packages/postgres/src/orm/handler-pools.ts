@@ -1,7 +1,7 @@
 import type { EventEmitter } from 'node:events';
 import { invalid } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
-import { connectKey } from '../session/handler-session.ts';
+import { connectKey } from '../session/session-use.ts';
 
 /** The `client` of a handler, on Postgres or PGlite. */
 export interface HandlerClient {

@@ -1,6 +1,7 @@
 import type { Send } from '../session/client-link.ts';
-import { connectKey, type HandlerSession, sessionKey } from '../session/handler-session.ts';
+import type { HandlerSession } from '../session/handler-session.ts';
 import type { Sender } from '../session/inner-transactions.ts';
+import { connectKey, sessionKey } from '../session/session-use.ts';
 
 interface QueryConfig {
   readonly text?: unknown;

@@ -1,5 +1,5 @@
 import { EventEmitter } from 'node:events';
-import { sessionKey } from '../session/handler-session.ts';
+import { sessionKey } from '../session/session-use.ts';
 
 interface Results {
   readonly rows: readonly (readonly unknown[])[];

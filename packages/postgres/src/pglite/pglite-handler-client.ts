@@ -1,4 +1,5 @@
-import { connectKey, type HandlerSession, sessionKey } from '../session/handler-session.ts';
+import type { HandlerSession } from '../session/handler-session.ts';
+import { connectKey, sessionKey } from '../session/session-use.ts';
 import { PGliteAsPg, type PGliteClient } from './pglite-as-pg.ts';
 
 /** PGlite's transaction, as far as it sends SQL. */

@@ -1,7 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { callSite } from '../model/call-site.ts';
 import type { Claim } from '../model/claim.ts';
-import { type HandlerSession, sessionOf } from './handler-session.ts';
+import type { HandlerSession } from './handler-session.ts';
+import { sessionOf } from './session-use.ts';
 
 /** Work of an attempt that is not in its transaction. */
 export interface Finding {

@@ -2,7 +2,6 @@ import { setImmediate } from 'node:timers/promises';
 import type { Claim } from '../model/claim.ts';
 import { misuse, StoreError } from '../model/errors.ts';
 import { wantsRetry } from '../model/sql-state.ts';
-import type { Statement as OwnStatement, Row } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
 import { ClientLink } from './client-link.ts';
 import {
@@ -13,87 +12,11 @@ import {
   type Translation,
   unsupported,
 } from './inner-transactions.ts';
-import { namesWatchedTable, type PendingWrites, type Writer } from './pending-writes.ts';
+import { namesWatchedTable, type Writer } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
-import {
-  type Control,
-  type IsolationLevel,
-  isStricter,
-  ordinary,
-  type Statement,
-  statementsOf,
-} from './transaction-control.ts';
-
-/**
- * The method of a handler's client that gives a further one, in the form of `pg`'s, for the same handler call. The inner transactions of
- * these clients are kept apart.
- */
-export const connectKey: unique symbol = Symbol('connect');
-/** The property of a handler's client that holds its {@link SessionUse}. */
-export const sessionKey: unique symbol = Symbol('session');
-
-/** One client's use of a session. */
-export interface SessionUse {
-  readonly session: HandlerSession;
-  readonly sender: Sender;
-}
-
-/** `undefined` unless the client is one of our own transactions. */
-export function sessionOf(client: unknown): SessionUse | undefined {
-  return (client as { readonly [sessionKey]?: SessionUse } | null | undefined)?.[sessionKey];
-}
-
-const intercepted = new Map<unknown, (use: SessionUse) => Promise<void>>();
-
-/**
- * ORMs hide their connection, so only a statement shows that one of them is in our transaction. If one whose first parameter is `mark` reaches
- * a session while `send` runs, `instead` takes its turn there.
- */
-export async function intercept<T>(
-  mark: string,
-  send: () => Promise<T>,
-  instead: (use: SessionUse) => Promise<void>,
-): Promise<T> {
-  intercepted.set(mark, instead);
-  try {
-    return await send();
-  } finally {
-    intercepted.delete(mark);
-  }
-}
-
-/** What a statement may do besides setting a role for the transaction, which any function can do unseen. */
-export interface SettingChanges {
-  readonly mayOutlast: boolean;
-  readonly mayChangeUser: boolean;
-}
-
-/** What a handler's session needs of its transaction. */
-export interface SessionHost {
-  /** The same for all transactions on one pool. */
-  readonly database: object;
-  readonly writes: PendingWrites;
-  readonly holdsPoolSlot: boolean;
-  /** Why nothing more may be sent: the connection is dead, or the transaction is over. */
-  readonly fault: StoreError | null;
-  isolationLevel(): Promise<IsolationLevel>;
-  /** What a statement must wait for if the transaction was suspended. Never rejects. */
-  resume(): Promise<unknown> | undefined;
-  /** Whether the caller is the function of an external call, which this transaction's statements wait for. */
-  readonly isCallerInCall: boolean;
-  /** What a request of the handler must wait for, until the transaction has its snapshot. */
-  before(statements: readonly Statement[]): Promise<void> | undefined;
-  /** Called before each statement of the handler. */
-  noteStatement(changes: SettingChanges): void;
-  /** Runs statements on the handler's behalf, so without a timeout. Resolves to the rows of the last one. */
-  exec(sql: string): Promise<readonly Row[]>;
-  /** Runs a statement of ours. */
-  query(statement: OwnStatement): Promise<readonly Row[]>;
-  /** Waits for everything that was sent, and brings {@link fault} up to date. Never rejects. */
-  verify(): Promise<void>;
-  /** Gives up a connection that is blocked by the handler. `cause` becomes the {@link fault}. */
-  abandon(cause: StoreError): void;
-}
+import type { SessionHost, SettingChanges } from './session-host.ts';
+import { interceptorOf } from './session-use.ts';
+import { type Control, isStricter, ordinary, type Statement, statementsOf } from './transaction-control.ts';
 
 const rollbackTo = /\brollback\b.*\bto\b/is;
 const anySetting = /(?:^|;|\*\/|--.*\n)\s*(?:re)?set\s|\bset_config\b/i;
@@ -185,8 +108,7 @@ export class HandlerSession {
 
   run<Result>(sender: Sender, request: TextRequest<Result>): Promise<Result> {
     if (this.#closed) return Promise.reject(this.#lateStatement());
-    const instead =
-      intercepted.size === 0 ? undefined : intercepted.get((request.values as unknown[] | undefined)?.[0]);
+    const instead = interceptorOf(request.values);
     if (instead !== undefined) return instead({ session: this, sender }).then(() => request.emulate('SELECT'));
     const statements = statementsOf(request.sql);
     const attributed = this.#attribute(sender);

@@ -1,6 +1,6 @@
 /** Our statements run as the role that began the transaction, whichever role the application has set since. */
 import { memoized, type Statement } from '../model/statement.ts';
-import type { SettingChanges } from '../session/handler-session.ts';
+import type { SettingChanges } from '../session/session-host.ts';
 
 const quoted = (role: string): string => (role === 'none' ? 'NONE' : `"${role.replaceAll('"', '""')}"`);
 const setLocalRole = memoized(

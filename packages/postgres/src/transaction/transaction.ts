@@ -5,9 +5,10 @@ import { commit, type Row, resultsOf, type Statement } from '../model/statement.
 import { Attempt } from '../session/attempt.ts';
 import { closeGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, PoolSlots, SlotWaiter, SqlDatabase, Successor } from '../session/connection.ts';
-import { HandlerSession, type SessionHost, type SettingChanges } from '../session/handler-session.ts';
+import { HandlerSession } from '../session/handler-session.ts';
 import { type Explained, PendingWrites } from '../session/pending-writes.ts';
 import { ReadLog } from '../session/read-log.ts';
+import type { SessionHost, SettingChanges } from '../session/session-host.ts';
 import { type IsolationLevel, type SavepointAction, statementsOf } from '../session/transaction-control.ts';
 import { Beginning, beginStatements, type Opening } from './beginning.ts';
 import type { Handovers } from './handovers.ts';

@@ -4,7 +4,7 @@ import { StoreUnavailableError } from '../model/errors.ts';
 import type { Statement } from '../model/statement.ts';
 import { pgHandlerClient } from '../pg/pg-handler-client.ts';
 import type { Connection } from '../session/connection.ts';
-import { sessionOf } from '../session/handler-session.ts';
+import { sessionOf } from '../session/session-use.ts';
 import type { Transaction } from './transaction.ts';
 import { type TransactionRules, Transactions, wantsRestart } from './transactions.ts';
 

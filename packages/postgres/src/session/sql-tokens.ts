@@ -1,0 +1,58 @@
+/** Reads SQL text as PostgreSQL's lexer does, far enough to tell words from literals, quoted names and comments. */
+const letter = String.raw`A-Za-z_\u0080-\uffff`;
+const word = new RegExp(`[${letter}][${letter}0-9$]*`, 'y');
+const dollarTag = new RegExp(String.raw`\$(?:[${letter}][${letter}0-9]*)?\$`, 'y');
+const blank = /[ \t\n\r\f\v]+|--[^\n\r]*/y;
+
+/** A word in lower case, `'` for any string, `"` for a quoted name, or one other character; and where it ends. */
+export function tokenAt(sql: string, at: number, backslashEscapes: boolean): readonly [token: string, end: number] {
+  const first = sql[at]!;
+  if (first === "'" || first === '"') return [first, endOfQuoted(sql, at, first === "'" && backslashEscapes)];
+  if ((first === 'e' || first === 'E') && sql[at + 1] === "'") return ["'", endOfQuoted(sql, at + 1, true)];
+  const tag = first === '$' ? matchAt(dollarTag, sql, at) : null;
+  if (tag !== null) {
+    const closing = sql.indexOf(tag, at + tag.length);
+    return ["'", closing === -1 ? sql.length : closing + tag.length];
+  }
+  const name = matchAt(word, sql, at) ?? first;
+  return [name.toLowerCase(), at + name.length];
+}
+
+function endOfQuoted(sql: string, start: number, backslashEscapes: boolean): number {
+  const quote = sql[start];
+  for (let at = start + 1; at < sql.length; at++) {
+    if (sql[at] === '\\' && backslashEscapes) at++;
+    else if (sql[at] === quote) {
+      // A doubled quote continues the literal, and so does a quote on a later line.
+      const next = backslashEscapes ? skipBlanks(sql, at + 1) : at + 1;
+      if (sql[next] !== quote) return at + 1;
+      at = next;
+    }
+  }
+  return sql.length;
+}
+
+export function skipBlanks(sql: string, start: number): number {
+  for (let at = start; ; ) {
+    const end = sql.startsWith('/*', at) ? endOfComment(sql, at) : at + (matchAt(blank, sql, at)?.length ?? 0);
+    if (end === at) return at;
+    at = end;
+  }
+}
+
+/** Block comments nest. */
+function endOfComment(sql: string, start: number): number {
+  let depth = 0;
+  for (let at = start; at < sql.length; at++) {
+    const step = sql.startsWith('/*', at) ? 1 : sql.startsWith('*/', at) ? -1 : 0;
+    if (step !== 0) at++;
+    depth += step;
+    if (depth === 0) return at + 1;
+  }
+  return sql.length;
+}
+
+function matchAt(pattern: RegExp, sql: string, at: number): string | null {
+  pattern.lastIndex = at;
+  return pattern.exec(sql)?.[0] ?? null;
+}
