@@ -26,12 +26,12 @@ export interface IdleOptions {
 export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> extends AsyncDisposable {
   /**
    * Runs `work` in a Postgres transaction. Its events are published if and only if it commits. After a deadlock or serialization failure,
-   * `work` runs again.
+   * `work` runs again. Inside a handler or another transaction, it is an inner transaction, which commits with the outer one.
    */
   transaction<T>(work: (context: TransactionContext<Sql>) => T | Promise<T>): Promise<T>;
-  /** Publishes events on their own, or with `{ transaction }` in your ORM's transaction. In a handler, use the `publish` of its context. */
+  /** Publishes events in the running handler or `transaction`, with `{ transaction }` in your ORM's transaction, or else on their own. */
   readonly publish: Publish;
-  /** Cancels a delayed event on its own, or with `{ transaction }` in your ORM's transaction. In a handler, use the `cancel` of its context. */
+  /** Cancels a delayed event, in the same transaction as `publish` would use. */
   readonly cancel: Cancel;
   /** Starts a consumer, which runs until it or the client is closed. */
   consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(

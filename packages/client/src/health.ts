@@ -41,9 +41,10 @@ interface HealthFacts extends Omit<ClientHealth, 'isLive' | 'isReady' | 'reasons
   /** Why the outbox takes no events from this client. */
   readonly refusal: string | null;
   readonly idleTransactions: string | null;
+  readonly lockWait: string | null;
 }
 
-export function healthOf({ refusal, idleTransactions, ...parts }: HealthFacts): ClientHealth {
+export function healthOf({ refusal, idleTransactions, lockWait, ...parts }: HealthFacts): ClientHealth {
   const { state, postgres, redis, producer, relay, consumers } = parts;
   if (state !== 'running')
     return { isLive: state !== 'closed', isReady: false, reasons: [`The client is ${state}.`], ...parts };
@@ -57,6 +58,7 @@ export function healthOf({ refusal, idleTransactions, ...parts }: HealthFacts): 
   const reasons = [
     postgres?.reason,
     idleTransactions,
+    lockWait,
     redis?.reason,
     ofKafka,
     ofRelay && `Outbox: ${ofRelay}`,

@@ -155,6 +155,7 @@ export class RunningClient implements Client {
       state: this.#state,
       refusal: this.#deps.guard?.refusal?.message ?? null,
       idleTransactions: this.#deps.postgres?.watch.idleTransactions() ?? null,
+      lockWait: this.#deps.postgres?.watch.lockWait ?? null,
       postgres: this.#deps.postgres?.probe.health() ?? null,
       redis: this.#deps.redisProbe?.health() ?? null,
       producer: this.producer.health(),

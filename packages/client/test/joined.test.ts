@@ -4,32 +4,9 @@ import { describe, expect, it, vi } from 'vitest';
 import { currentContext, joined, outside } from '../src/index.ts';
 import { order } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
-import { barrier, itJoins, startService, until } from './joined.testkit.ts';
+import { barrier, itJoins, openPg as open, startService, until } from './joined.testkit.ts';
 
 const newDatabase = useDatabases();
-
-function open({ pool }, wrap) {
-  const db = wrap(pool);
-  return {
-    db,
-    postgres: db,
-    add: (run, leg, on = db) => on.query('INSERT INTO legs VALUES ($1, $2)', [run, leg]),
-    has: async (...key) => (await db.query('SELECT FROM legs WHERE run = $1 AND leg = $2', key)).rowCount === 1,
-    async transaction(work) {
-      const client = await db.connect();
-      try {
-        await client.query('BEGIN');
-        await work(client);
-        await client.query('COMMIT');
-      } catch (error) {
-        await client.query('ROLLBACK');
-        throw error;
-      } finally {
-        client.release();
-      }
-    },
-  };
-}
 
 describe('a joined pool', () => {
   itJoins(newDatabase, open);

@@ -36,6 +36,30 @@ export async function startService(newDatabase, open, wrap = joined, options = {
   };
 }
 
+/** Service code that uses `pg` alone. */
+export function openPg({ pool }, wrap) {
+  const db = wrap(pool);
+  return {
+    db,
+    postgres: db,
+    add: (run, leg, on = db) => on.query('INSERT INTO legs VALUES ($1, $2)', [run, leg]),
+    has: async (...key) => (await db.query('SELECT FROM legs WHERE run = $1 AND leg = $2', key)).rowCount === 1,
+    async transaction(work) {
+      const client = await db.connect();
+      try {
+        await client.query('BEGIN');
+        await work(client);
+        await client.query('COMMIT');
+      } catch (error) {
+        await client.query('ROLLBACK');
+        throw error;
+      } finally {
+        client.release();
+      }
+    },
+  };
+}
+
 /** What holds for every library. `open` gives `add(run, leg, transaction?)`, `has(run, leg)` and `transaction(work)`. */
 export function itJoins(newDatabase, open) {
   it('has one effect, with inner transactions as savepoints, and `outside` repeats without a warning', async () => {

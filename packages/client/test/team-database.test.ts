@@ -307,7 +307,7 @@ it('code that continues after a statement which was not awaited cannot start a t
     throw new Error('undo');
   });
   await expect(failing).rejects.toThrow('undo');
-  await expect(late).rejects.toMatchObject({ code: 'NESTED_TRANSACTION' });
+  await expect(late).rejects.toMatchObject({ code: 'TRANSACTION_CLOSED' });
   expect(await published()).toEqual([]);
 });
 

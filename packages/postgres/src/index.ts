@@ -18,6 +18,7 @@ export {
   StoreSetupError,
   StoreUnavailableError,
 } from './model/errors.ts';
+export type { Finding } from './model/finding.ts';
 export { insufficientPrivilege, lockNotAvailable, sqlState } from './model/sql-state.ts';
 export type { Query, Results, Row, Statement, Value } from './model/statement.ts';
 export { onPrimary } from './model/statement.ts';
@@ -41,13 +42,15 @@ export { observePGlite } from './pglite/pglite-watch.ts';
 export { columnNames, relation, schemaOid } from './schema/catalog.ts';
 export { createSchema, ownRefusal, pinned, type Setup, versionsColumns } from './schema/migration.ts';
 export { bare, isIdentifier, parseTable, safeSearchPath, unqualified, unquoted } from './schema/names.ts';
-export { Attempt, type Finding } from './session/attempt.ts';
+export { Attempt, type NestedScope } from './session/attempt.ts';
 export type { SqlDatabase } from './session/connection.ts';
+export { intercept } from './session/interception.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';
 export type { SessionHost } from './session/session-host.ts';
-export { intercept, type SessionUse, sessionOf } from './session/session-use.ts';
+export { type SessionUse, sessionOf } from './session/session-use.ts';
 export { type IsolationLevel, isolationLevels } from './session/transaction-control.ts';
 export type { Opening } from './transaction/beginning.ts';
+export { nestedTransaction } from './transaction/nested-transaction.ts';
 export { ownRequest, ownTransaction } from './transaction/own-transaction.ts';
-export type { Transaction } from './transaction/transaction.ts';
+export type { Activity, Transaction } from './transaction/transaction.ts';
 export { RerunRequested, type TransactionRules, Transactions, wantsRestart } from './transaction/transactions.ts';

@@ -1,4 +1,4 @@
-import type { Results, Transactions } from '@sendonce/postgres';
+import { type Activity, onPrimary, type Results, type Transactions } from '@sendonce/postgres';
 import type { Log } from '../model/log.ts';
 import { probeTimeoutMs } from './probe.ts';
 
@@ -6,13 +6,18 @@ import { probeTimeoutMs } from './probe.ts';
 const sql = `SHOW transaction_read_only;
 SELECT pg_catalog.date_part('epoch', pg_catalog.current_setting('idle_in_transaction_session_timeout')::interval)::pg_catalog.text AS seconds`;
 
-/** Checks that Postgres accepts writes, and reports the transactions that it would have ended without our keep-alives. */
+/** A statement that has run for this long may be waiting for a lock. */
+const lockWaitMs = 5_000;
+
+/** Checks that Postgres accepts writes, and reports transactions that it would have ended without our keep-alives, or that wait long for a lock. */
 export class PostgresWatch {
   readonly #transactions: Transactions<unknown>;
   readonly #log: Log;
   /** The server's `idle_in_transaction_session_timeout`; 0 for none. */
   #limitMs = 0;
   #hasWarned = false;
+  /** Describes a long wait for a lock, as of the last check. */
+  lockWait: string | null = null;
 
   constructor(transactions: Transactions<unknown>, log: Log) {
     this.#transactions = transactions;
@@ -28,12 +33,38 @@ export class PostgresWatch {
       if (readOnly![0]!.transaction_read_only === 'on') throw new Error('the server is read-only, as a standby is');
       this.#limitMs = Math.round(Number(limit![0]!.seconds) * 1_000);
     });
+    const lockWait = await this.#findLockWait().catch(() => null);
+    if (lockWait !== null && this.lockWait === null) this.#log(lockWait, { code: 'SENDONCE_WAITS_FOR_LOCK' });
+    this.lockWait = lockWait;
+  }
+
+  /** Postgres cannot detect a deadlock in which the lock's holder waits in this process, as for a mutex. */
+  async #findLockWait(): Promise<string | null> {
+    const activities = this.#transactions.activities();
+    const slow = activities.filter(({ statementMs, processId }) => statementMs > lockWaitMs && processId !== null);
+    if (slow.length === 0) return null;
+    const blockers = `${onPrimary} SELECT DISTINCT pg_catalog.unnest(pg_catalog.pg_blocking_pids(pid)) AS pid
+FROM pg_catalog.unnest(ARRAY[${slow.map(({ processId }) => processId)}]) pid`;
+    const [rows = []] = await this.#transactions.database.script(blockers, probeTimeoutMs);
+    const pids = rows.map(({ pid }) => Number(pid));
+    return pids.length === 0 ? null : describeLockWait(pids, activities);
   }
 
   idleTransactions(): string | null {
-    const idle = this.#limitMs === 0 ? [] : this.#transactions.idleTimesMs().filter((ms) => ms > this.#limitMs);
+    const idle =
+      this.#limitMs === 0 ? [] : this.#transactions.activities().filter(({ idleMs }) => idleMs > this.#limitMs);
     if (idle.length === 0) return null;
     const which = idle.length === 1 ? 'A transaction or handler has' : `${idle.length} transactions or handlers have`;
     return `${which} been idle for longer than the server's idle_in_transaction_session_timeout (${this.#limitMs} ms), with locks held. Give slow calls a timeout, or set maxTransactionMs to roll back.`;
   }
+}
+
+function describeLockWait(blockers: readonly number[], activities: readonly Activity[]): string {
+  const own = activities.filter(({ processId }) => blockers.includes(processId!));
+  const idleSeconds = Math.round(Math.max(...own.map(({ idleMs }) => idleMs)) / 1_000);
+  const holder =
+    own.length === 0
+      ? `Postgres process ${blockers[0]} holds`
+      : `another handler or transaction of this process holds, which has sent no statement for ${idleSeconds} s`;
+  return `A handler or transaction has waited for over ${lockWaitMs / 1_000} s for a lock that ${holder}. A handler's locks last until it commits, so two that also share a mutex or a Redis lock can deadlock unseen by Postgres. Take that lock around the whole handler or remove it, and set maxTransactionMs to end the wait.`;
 }

@@ -4,16 +4,18 @@ import type { HandlerContext } from '../model/context.ts';
 
 /**
  * The `publish`, `cancel` and `call` of the running handler or `sendonce.transaction`, for service code that is not given them. `null`
- * elsewhere, which includes `outside` and the function of a call. For work that outlives the transaction, all three reject.
+ * elsewhere, which includes `outside` and the function of a call. For work that outlives the transaction, all three reject. To write and
+ * publish in code that also serves requests, use `sendonce.transaction`.
  *
  * ```ts
- * await (currentContext() ?? sendonce).publish(event);
+ * const receipt = await currentContext()?.call('mail', sendMail);
  * ```
  */
 export function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'call'> | null {
-  const { attempt, side } = Attempt.scope();
+  const { attempt, side, nested } = Attempt.scope();
   if (side !== 'inside' || !attempt?.context) return null;
-  const { publish, cancel, call = refuseCall } = attempt.context as HandlerContext;
+  const { call = refuseCall } = attempt.context as HandlerContext;
+  const { publish, cancel } = (nested ?? attempt).context as HandlerContext;
   return { publish, cancel, call };
 }
 

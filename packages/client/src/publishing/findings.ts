@@ -25,13 +25,37 @@ const warnings: Readonly<Record<Finding['kind'], { code: string; problem: string
     problem: "holds PGlite's only connection, and waits for it",
     advice: join,
   },
+  overlap: {
+    code: 'SENDONCE_TRANSACTIONS_OVERLAP',
+    problem: 'ran one transaction in the middle of another, where their locks did not exclude each other',
+    advice:
+      'If they use the same rows, an update may be lost. Await one before you start the other, and inside a transaction use its own object.',
+  },
+  setting: {
+    code: 'SENDONCE_SHARED_SETTING',
+    problem: "ran a statement with another connection's or transaction's setting",
+    advice:
+      'They share one connection. Use SET LOCAL or set_config(name, value, true) in a transaction, with a plain name.',
+  },
+  'session-lock': {
+    code: 'SENDONCE_LOCK_RELEASED',
+    problem: 'returned while it held an advisory lock',
+    advice: 'The lock ends with the transaction. To hold it for longer, take its connection in outside().',
+  },
+  destination: {
+    code: 'SENDONCE_JOINED_POOL_DIFFERS',
+    problem:
+      "runs a joined object's statements on a connection of the client's pool, which may give them another meaning",
+    advice:
+      'Give both pools the same role, search_path and options. For a tenant, use one pool, and SET LOCAL search_path or ROLE in a transaction.',
+  },
 };
 
 /** Table names may be generated. */
 const maxWarnings = 100;
 const maxProblemsShown = 5;
 
-/** Warns of work that is not in its handler's transaction, once for each cause. With `rerunHandlers` it also fails `idle()`. */
+/** Warns of code that may give another result in a handler than outside one, once for each cause. With `rerunHandlers` it also fails `idle()`. */
 export class Findings {
   readonly #log: Log;
   readonly #isStrict: boolean;

@@ -3,7 +3,7 @@ import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { deriveIdempotencyKey, type OutboxClient, type OutboxRecord } from '@sendonce/outbox';
-import { Attempt } from '@sendonce/postgres';
+import { Attempt, nestedTransaction, reportEscape, sessionOf } from '@sendonce/postgres';
 import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
@@ -15,6 +15,8 @@ import { encoded } from './encoding.ts';
 import type { Findings } from './findings.ts';
 import { rescheduledKeyWarning } from './rescheduled-keys.ts';
 import { watched } from './watched.ts';
+
+type Publishing = Pick<TransactionContext, 'publish' | 'cancel'>;
 
 /** Sends events through the outbox or, without Postgres, directly. */
 export class Publisher {
@@ -53,24 +55,49 @@ export class Publisher {
 
   async transaction<T>(work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#postgres === null) throw needsPostgres('transaction');
-    const outer = this.#attempt;
-    if (outer?.isRunning && outer.session !== null && Attempt.scope().side === 'inside') {
-      throw new SendonceError(
-        "A handler or transaction is running, and this call would commit even if that rolls back. Use the client and publish that it was given, which currentContext() also has, not the sendonce client's own transaction or publish. The same holds for cancel.",
-        { code: 'NESTED_TRANSACTION' },
+    const outer = this.#joinable();
+    if (outer !== null) {
+      return nestedTransaction(outer, (nested) =>
+        this.#withPublishing({ client: nested.client as never }, (own) => {
+          nested.context = own;
+          return work(own);
+        }),
       );
     }
+    if (this.#attempt !== null) reportEscape('sendonce.transaction, publish or cancel in a row listener');
     return this.#postgres.transaction((client) => {
       const attempt = new Attempt(client);
       return attempt.run(() => this.scoped(attempt, { client: client as never }, work));
     });
   }
 
+  /**
+   * The attempt of this client in whose transaction the caller is, or `null`. What is left of a failed one stays in it and is refused, since a retry
+   * does that work again.
+   */
+  #joinable(): Attempt | null {
+    const attempt = this.#attempt;
+    if (!attempt?.session || Attempt.scope().side !== 'inside') return null;
+    if (!attempt.isRunning && !attempt.hasFailed) return null;
+    if (attempt === Attempt.current()) return attempt;
+    throw new SendonceError(
+      "This client's handler or transaction has started another client's, so this call cannot join it, and would commit even if it rolls back. Use the client and publish that the outer function was given.",
+      { code: 'NESTED_TRANSACTION' },
+    );
+  }
+
+  /** The transaction that the options name, or else the context's, or else the one that the caller is in. */
+  #transactionOf(options: CancelOptions, client: OutboxClient | undefined): OutboxClient | undefined {
+    // An undefined variable must not silently turn into a transaction of its own.
+    if ('transaction' in options) return options.transaction ?? ({} as OutboxClient);
+    return client ?? (this.#joinable() === null ? undefined : (Attempt.joinableClient() as OutboxClient));
+  }
+
   async publish(events: OutgoingEvents, options: PublishOptions = {}, client?: OutboxClient): Promise<void> {
     checkFields('publish', options, ['transaction', 'message']);
-    const transaction = transactionOf(options, client);
+    const transaction = this.#transactionOf(options, client);
     const { message } = options;
-    const records = recordsOf(isValidating(events) ? await this.#validated(events) : events);
+    const records = recordsOf(isValidating(events) ? await this.#validated(events, transaction) : events);
     if (this.#postgres === null) {
       if (transaction !== undefined) throw needsPostgres('publish with a transaction');
       if (records.some(({ delayMs, at }) => delayMs !== undefined || at !== undefined))
@@ -93,14 +120,19 @@ export class Publisher {
   }
 
   /** Until then the events have no place among the transaction's statements, so a rollback would not undo them. */
-  async #validated(events: OutgoingEvents): Promise<OutgoingEvents> {
+  async #validated(events: OutgoingEvents, transaction: OutboxClient | undefined): Promise<OutgoingEvents> {
+    const sender = sessionOf(transaction)?.sender;
     const session = this.#attempt?.session;
-    const before = session?.rollbacks;
+    // An ORM hides its connection, so a rollback on any of them counts.
+    const counter = sender ?? session;
+    const before = counter?.rollbacks;
     const valid = await this.#encodedInOrder(events);
-    if (session?.rollbacks === before) return valid;
+    if (counter?.rollbacks === before) return valid;
     const message =
-      'A savepoint was rolled back while the events were validated, so they were not published. Await publish first.';
-    throw new SendonceError(message, { code: 'TRANSACTION_MISUSED' });
+      'A savepoint was rolled back while the events were validated, so they were not published. Await publish first, and run transactions that may fail one after the other.';
+    const error = new SendonceError(message, { code: 'TRANSACTION_MISUSED' });
+    // If the rollback was another transaction's, the code would commit without events that it publishes elsewhere.
+    throw sender === undefined && session?.hasOverlapped ? session.fail(error) : error;
   }
 
   /** A codec that has to fetch one event's schema must not let the next event overtake it. */
@@ -125,19 +157,35 @@ export class Publisher {
     checkFields('cancel', options, ['transaction']);
     if (this.#postgres === null) throw needsPostgres('cancel');
     const { outbox } = this.#postgres;
-    const transaction = transactionOf(options, client);
+    const transaction = this.#transactionOf(options, client);
     if (transaction !== undefined) return outbox.cancel(transaction, idempotencyKey);
     return this.transaction(({ client: own }) => outbox.cancel(own, idempotencyKey));
   }
 
-  /**
-   * Runs a handler or a transaction's function, with `publish` and `cancel` added to its context. It ends only after its events are written,
-   * and fails for one whose error nobody awaited, so a forgotten `await` loses none.
-   */
+  /** Runs a handler or a transaction's function as this client's attempt, with `publish` and `cancel` added to its context. */
   async scoped<Context extends object, T>(
     attempt: Attempt,
     context: Context,
-    work: (context: Context & Pick<TransactionContext, 'publish' | 'cancel'>) => T | Promise<T>,
+    work: (context: Context & Publishing) => T | Promise<T>,
+  ): Promise<T> {
+    attempt.owner = this;
+    attempt.report = this.#findings.report;
+    try {
+      return await this.#withPublishing(context, (own) => {
+        attempt.context = own;
+        return work(own);
+      });
+    } finally {
+      const { publish, cancel } = attempt.context as Publishing;
+      // Work that outlives a transaction must be refused, and not find `null` and publish by itself. This retains no message.
+      attempt.context = attempt.session && { publish, cancel };
+    }
+  }
+
+  /** Ends only after the events of `work` are written, and fails for one whose error nobody awaited, so a forgotten `await` loses none. */
+  async #withPublishing<Context extends object, T>(
+    context: Context,
+    work: (context: Context & Publishing) => T | Promise<T>,
   ): Promise<T> {
     const { client } = context as { readonly client?: OutboxClient };
     let isOpen = true;
@@ -150,25 +198,14 @@ export class Publisher {
     };
     const publish: Publish = (events, options) => watch(this.publish(events, options, client));
     const cancel: Cancel = (idempotencyKey, options) => watch(this.cancel(idempotencyKey, options, client));
-    const own = { ...context, publish, cancel };
-    attempt.owner = this;
-    attempt.report = this.#findings.report;
-    attempt.context = own;
     try {
-      const result = await work(own);
+      const result = await work({ ...context, publish, cancel });
       for (const check of checks) await check();
       return result;
     } finally {
       isOpen = false;
-      // Work that outlives a transaction must be refused, and not find `null` and publish by itself. This retains no message.
-      attempt.context = attempt.session && { publish, cancel };
     }
   }
-}
-
-/** An undefined variable must not silently turn into a transaction of its own. */
-function transactionOf(options: CancelOptions, client: OutboxClient | undefined): OutboxClient | undefined {
-  return 'transaction' in options ? (options.transaction ?? ({} as OutboxClient)) : client;
 }
 
 /** What must be the same when a handler runs again. The value may have a new timestamp. */

@@ -214,13 +214,18 @@ it("stores the headers of the application's onAdd and of the telemetry's, also f
 
 describe('a transaction', () => {
   const insert = (client) => client.query("INSERT INTO orders VALUES ('a', 1)");
+  const boom = () => Promise.reject(new Error('boom'));
 
   it.each([
-    ['throws', 'boom', () => Promise.reject(new Error('boom'))],
+    ['throws', 'boom', boom],
     ['swallows an SQL error', 'TRANSACTION_ENDED', ({ client }) => insert(client).catch(() => {})],
     ['does not await a publish that fails', 'CONFIG', ({ publish }) => void publish({ topic: 'orders' })],
-    ["calls the client's own publish", 'NESTED_TRANSACTION', (_, sendonce) => sendonce.publish(order('b'))],
-    ['starts another one', 'NESTED_TRANSACTION', (_, sendonce) => sendonce.transaction(() => {})],
+    ["calls the client's own publish, and throws", 'boom', (_, sendonce) => sendonce.publish(order('b')).then(boom)],
+    [
+      'commits another one, and throws',
+      'boom',
+      (_, sendonce) => sendonce.transaction(({ publish }) => publish(order('b'))).then(boom),
+    ],
   ])('that %s commits neither its row nor its event', async (_, expected, then) => {
     const { sendonce, kafka } = await start({ postgres });
     const failing = sendonce.transaction(async (context) => {

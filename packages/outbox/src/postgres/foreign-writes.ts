@@ -58,7 +58,7 @@ export class ForeignWrites {
     await intercept(
       values[0]!,
       () => query(`SELECT ${setMark} AS mark`, [...values]),
-      async (use) => {
+      async (use: SessionUse) => {
         own = this.#own.cancel(use, digest);
         await own.catch(() => {});
       },
@@ -113,7 +113,7 @@ export class ForeignWrites {
         rows === null || earlier !== undefined
           ? query(`SELECT '0'::text AS added, ${setMark} AS mark`, [mark])
           : insertIf(hasWritten, `, CASE WHEN pg_catalog.count(*) = 0 THEN ${setMark} END AS mark`),
-      (use) => {
+      (use: SessionUse) => {
         deferred = defer(use);
         // The ORM would wrap the error.
         return deferred.catch(() => {});

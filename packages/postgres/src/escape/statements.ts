@@ -10,8 +10,8 @@ const chainingTicks = 5;
 
 /** Reports what the caller has done in another transaction, unless it has left its own on purpose. */
 export function reportEscape(what: string): void {
-  const attempt = Attempt.joinable();
-  if (!attempt?.isRunning || attempt.hasEscaped) return;
+  const attempt = Attempt.observed();
+  if (attempt === null || attempt.hasEscaped || !Attempt.expectsTransaction) return;
   attempt.hasEscaped = true;
   attempt.report?.({ kind: 'escaped', what, site: callSite() });
 }
@@ -29,7 +29,7 @@ export const observedQuery: Interceptor = (proceed, args) => {
 
 /** Sends a query, and reports it if it is the attempt's first write that escapes. */
 export function reportingWrite(attempt: Attempt, query: unknown, send: () => unknown): unknown {
-  const what = attempt.hasEscaped || Attempt.scope().side !== 'inside' ? null : writeOf(query);
+  const what = attempt.hasEscaped || !Attempt.expectsTransaction ? null : writeOf(query);
   if (what === null) return send();
   attempt.hasEscaped = true;
   const site = callSite();

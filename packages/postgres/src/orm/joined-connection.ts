@@ -2,6 +2,8 @@ import { invalid, misuse } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
 import { refuse } from '../pg/pool-watch.ts';
 import { Attempt } from '../session/attempt.ts';
+import { sessionOf } from '../session/session-use.ts';
+import { destinationCheck, type JoinedPool } from './destination.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
 
 /** The options of `pg` or TypeORM. */
@@ -18,17 +20,22 @@ export function databaseOf({ database, connectionString, url = connectionString 
   return typeof database === 'string' && database !== '' ? database : null;
 }
 
-/** A connection in the caller's transaction, or `null` if there is none. If that has ended, its statements reject. */
-export function joinedConnection(database: string | null): PostgresClient | null {
+/**
+ * A connection in the caller's transaction, or `null` if there is none. If that has ended, its statements reject. `database` is the name in the
+ * joined object's options, and `poolOf` gives the pool that it uses elsewhere.
+ */
+export function joinedConnection(database: string | null, poolOf: () => JoinedPool | undefined): PostgresClient | null {
   const attempt = Attempt.joinable();
   if (attempt === null) return null;
-  const connection: PostgresClient & Address = connect(attempt.client as HandlerClient);
+  const connection: PostgresClient & Address = connect(Attempt.joinableClient() as HandlerClient);
   if (database !== null && typeof connection.database === 'string' && connection.database !== database) {
     invalid(
       'joined',
       `this object is for the database "${database}", and cannot join a transaction in "${connection.database}". Use it inside outside(), or without joined()`,
     );
   }
+  const { session, sender } = sessionOf(connection)!;
+  sender.checkDestination = destinationCheck(session, poolOf);
   const query = (...args: [sql: string]): unknown => {
     if ((Attempt.joinable() ?? attempt) === attempt) return connection.query(...args);
     const what = 'your code used a connection or query runner that another handler or transaction has opened';

@@ -5,6 +5,7 @@
 import { invalid } from '../model/errors.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
+import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 import { lentConnection } from './prisma.ts';
 
@@ -18,7 +19,7 @@ interface AdapterFactory {
   readonly adapterName: string;
   readonly config?: Address;
   externalPool?: object | null;
-  connect(): Promise<{ client?: object }>;
+  connect(): Promise<{ client?: JoinedPool }>;
 }
 
 interface Internals {
@@ -27,7 +28,8 @@ interface Internals {
   readonly _requestHandler?: { readonly dataloader?: { readonly options?: Loaders } };
 }
 
-const joinedEngines = new WeakSet<object>();
+/** Engines, and the prototypes of clients. */
+const patched = new WeakSet<object>();
 
 export function joinPrisma(prisma: object): void {
   const { _engine: engine, _engineConfig: config, _requestHandler: handler } = prisma as Internals;
@@ -36,37 +38,47 @@ export function joinPrisma(prisma: object): void {
   // The Rust engine calls its adapter without the caller's async context.
   if (engine?.name !== 'ClientEngine' || factory?.adapterName !== '@prisma/adapter-pg' || !loaders?.batchBy)
     invalid('joined', 'needs Prisma 7, or 6.19 with engineType = "client", and the adapter @prisma/adapter-pg');
-  if (joinedEngines.has(engine)) return;
-  joinedEngines.add(engine);
+  if (patched.has(engine)) return;
+  patched.add(engine);
   const database = databaseOf(factory.config);
-  const isRouted = routeAdapters(factory);
+  const poolOf = routeAdapters(factory);
+  const isRouted = (): boolean => poolOf() !== undefined;
   const inScope = async (scope: Scope, send: () => unknown): Promise<unknown> => {
     if (!isRouted() && Attempt.joinable(scope) !== null) {
       await Attempt.within(Attempt.noScope, () => engine.start());
       if (!isRouted()) invalid('joined', 'must get the PrismaClient before its first query or $connect()');
     }
-    return await Attempt.within({ ...scope, lend: () => scope.lend?.() ?? joinedConnection(database) }, send);
+    return await Attempt.within({ ...scope, lend: () => scope.lend?.() ?? joinedConnection(database, poolOf) }, send);
   };
   const { transaction } = engine;
   engine.transaction = (...args) => inScope(Attempt.scope(), () => transaction.apply(engine, args));
   batchByAttempt(loaders, inScope);
+  markCallbacks(prisma);
 }
 
-/** The result tells whether Prisma has connected since. */
-function routeAdapters(factory: AdapterFactory): () => boolean {
+/** Lets the session tell code that is nested in `$transaction` from code that runs beside it. Extended clients share the patched class. */
+function markCallbacks(prisma: object): void {
+  const prototype: { $transaction?(...args: unknown[]): unknown } = prisma.constructor.prototype;
+  const { $transaction } = prototype;
+  if ($transaction === undefined || patched.has(prototype)) return;
+  patched.add(prototype);
+  prototype.$transaction = function (...args) {
+    return Attempt.withCallbackMark(() => $transaction.apply(this, args));
+  };
+}
+
+/** The result gives the adapter's pool, once Prisma has connected. */
+function routeAdapters(factory: AdapterFactory): () => JoinedPool | undefined {
   const { connect } = factory;
-  let isRouted = false;
+  let pool: JoinedPool | undefined;
   if (factory.externalPool) factory.externalPool = poolBehind(factory.externalPool);
   factory.connect = async () => {
     const adapter = await connect.call(factory);
-    adapter.client = poolView(
-      adapter.client ?? invalid('joined', 'does not know this version of Prisma'),
-      lentConnection,
-    );
-    isRouted = true;
+    pool = poolBehind(adapter.client ?? invalid('joined', 'does not know this version of Prisma'));
+    adapter.client = poolView(pool, lentConnection);
     return adapter;
   };
-  return () => isRouted;
+  return () => pool;
 }
 
 function batchByAttempt(loaders: Loaders, inScope: (scope: Scope, send: () => unknown) => Promise<unknown>): void {
@@ -76,7 +88,7 @@ function batchByAttempt(loaders: Loaders, inScope: (scope: Scope, send: () => un
   loaders.batchBy = (request) => {
     scopes.set(request, Attempt.scope());
     const key = batchBy(request);
-    return key && `${Attempt.joinable()?.id} ${key}`;
+    return key && `${Attempt.joinable()?.id} ${Attempt.scope().mark?.id} ${key}`;
   };
   loaders.singleLoader = (request) => inScope(scopes.get(request)!, () => singleLoader(request));
   loaders.batchLoader = (requests) => inScope(scopes.get(requests[0]!)!, () => batchLoader(requests));

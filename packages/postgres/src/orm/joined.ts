@@ -3,6 +3,7 @@ import type { PostgresPool } from '../pg/pg-database.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
 import { observePool } from '../pg/pool-watch.ts';
 import { Attempt } from '../session/attempt.ts';
+import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 import { joinPrisma, refusePrismaAdapter } from './joined-prisma.ts';
 import { joinTypeorm } from './typeorm.ts';
@@ -31,8 +32,10 @@ export function joined<Database extends PostgresPool | { createQueryRunner(): un
 
 function joinedPool<Pool extends object>(pool: Pool): Pool {
   const database = databaseOf((pool as { readonly options?: Address }).options);
-  observePool(poolBehind(pool));
-  return poolView(pool, () => joinedConnection(database), refusePrismaAdapter);
+  const behind = poolBehind(pool) as Pool & JoinedPool;
+  const poolOf = (): JoinedPool => behind;
+  observePool(behind);
+  return poolView(pool, () => joinedConnection(database, poolOf), refusePrismaAdapter);
 }
 
 /**

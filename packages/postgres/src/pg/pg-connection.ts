@@ -246,17 +246,17 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     this.#keepAlives = setInterval(() => setImmediate(renew), leaseMs / keepAlivesPerLease).unref();
   }
 
-  async confirmRefusal(): Promise<boolean> {
+  async confirmRefusal(cleanUp: readonly Statement[]): Promise<boolean> {
     if (this.#isReleased) return false;
-    const { error } = await this.send([rollback], rollbackTimeoutMs);
+    const { error } = await this.send([rollback, ...cleanUp], rollbackTimeoutMs);
     this.release(error !== null);
     return error === null;
   }
 
-  async rollback(): Promise<void> {
+  async rollback(cleanUp: readonly Statement[] = []): Promise<void> {
     if (this.#isReleased) return;
     const { error = null } =
-      this.#isBroken || this.#ahead !== null ? {} : await this.send([rollback], rollbackTimeoutMs);
+      this.#isBroken || this.#ahead !== null ? {} : await this.send([rollback, ...cleanUp], rollbackTimeoutMs);
     this.#onCleanupError(error);
     this.release(error !== null);
   }

@@ -28,7 +28,7 @@ export type ClientOf<Pool extends PostgresPool> = Pool['connect'] extends {
 interface PoolDetails {
   readonly waitingCount?: unknown;
   query?(config: { text: string; query_timeout: number }): Promise<unknown>;
-  readonly options?: { readonly max?: unknown; readonly stream?: unknown };
+  readonly options?: { readonly max?: unknown; readonly stream?: unknown; readonly options?: unknown };
 }
 
 /** Each may keep a slot of the application's pool until the operating system gives up on the host. */
@@ -126,6 +126,15 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   #countUntilEnded(attempt: Promise<unknown>): void {
     const late: Promise<void> = attempt.catch(() => {}).then(() => void this.#lateConnects.delete(late));
     this.#lateConnects.add(late);
+  }
+
+  isPool(pool: object): boolean {
+    return poolBehind(pool) === this.#pool;
+  }
+
+  /** The settings that the pool sends when it connects. */
+  get startOptions(): unknown {
+    return this.#pool.options?.options;
   }
 
   get stream(): unknown {

@@ -1,6 +1,7 @@
+import { Attempt, type Scope } from '../session/attempt.ts';
 import type { Send } from '../session/client-link.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
-import type { Sender } from '../session/inner-transactions.ts';
+import { Sender } from '../session/sender.ts';
 import { connectKey, sessionKey } from '../session/session-use.ts';
 
 interface QueryConfig {
@@ -22,18 +23,24 @@ interface Cursor {
   close?(callback?: (error?: unknown) => void): unknown;
 }
 
+/** The methods through which `pg` passes the server's messages to a query object. */
+const messageHandlers = ['DataRow', 'CommandComplete', 'PortalSuspended', 'ReadyForQuery', 'CopyData', 'Error'].map(
+  (message) => `handle${message}`,
+);
+
 /** What the handler gets: the pool's client, with every query passing through the session, and no way to give up the connection. */
-export function pgHandlerClient<Client extends object>(session: HandlerSession): Client {
+export function pgHandlerClient<Client extends object>(session: HandlerSession, sender: Sender = new Sender()): Client {
   const { link } = session;
   const send: Send = (given, values) => link.send!(given, values);
-  const ownQuery = (...args: unknown[]): unknown => query(send, session, proxy, args);
+  const ownQuery = (...args: unknown[]): unknown => query(send, session, sender, args);
   const proxy: Client = new Proxy(link.client as Client, {
     get(_, name) {
       if (name === 'query') return ownQuery;
-      if (name === sessionKey) return { session, sender: proxy };
+      if (name === sessionKey)
+        return { session, sender, clientFor: (other: Sender) => pgHandlerClient(session, other) };
       // Drizzle 1 reads its argument as options, and would open a connection of its own with `connection`.
       if (name === 'client') return proxy;
-      if (name === connectKey) return (): Client => pgHandlerClient(session);
+      if (name === connectKey) return (): Client => pgHandlerClient(session, new Sender(sender.parent));
       if (name === 'release') return release;
       if (name === 'end') return end;
       const value: unknown = Reflect.get(link.client, name);
@@ -88,6 +95,7 @@ function submit(
   callback: unknown,
 ): Submittable {
   const sql = given.text ?? given.cursor?.text;
+  bindListeners(given);
   const submitted = session
     .runOpaque(sender, typeof sql === 'string' ? sql : '', () => toServer(given, callback))
     .catch((error: unknown) => {
@@ -96,6 +104,18 @@ function submit(
     });
   closeAfter(submitted, (given.cursor ?? given) as Cursor);
   return given;
+}
+
+/** `pg` calls a query object from its socket, so what its listeners and callbacks write would escape without an attempt to report it to. */
+function bindListeners(query: Submittable): void {
+  const attempt = Attempt.joinable();
+  if (attempt === null) return;
+  const scope: Scope = { attempt, side: 'listener' };
+  for (const name of messageHandlers) {
+    const handle: unknown = Reflect.get(query, name);
+    if (typeof handle !== 'function') continue;
+    Reflect.set(query, name, (...args: unknown[]) => Attempt.within(scope, () => handle.apply(query, args)));
+  }
 }
 
 /** Closing a cursor that waits for its turn does nothing, and it would then block the connection. */

@@ -1,4 +1,6 @@
+import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
+import { Sender } from '../session/sender.ts';
 import { connectKey, sessionKey } from '../session/session-use.ts';
 import { PGliteAsPg, type PGliteClient } from './pglite-as-pg.ts';
 
@@ -10,10 +12,13 @@ interface Transaction {
 }
 
 /** What the handler gets: PGlite's transaction, with every query passing through the session. */
-export function pgliteHandlerClient<Client extends object>(session: HandlerSession): Client {
+export function pgliteHandlerClient<Client extends object>(
+  session: HandlerSession,
+  sender: Sender = new Sender(),
+): Client {
   const raw = (): Transaction => session.link.client as Transaction;
   const query = (sql: string, parameters?: unknown, options?: unknown): Promise<unknown> =>
-    session.run(handle, {
+    session.run(sender, {
       sql,
       values: parameters,
       send: (statement) => raw().query(statement ?? sql, parameters, options),
@@ -23,12 +28,12 @@ export function pgliteHandlerClient<Client extends object>(session: HandlerSessi
   const handle: Client = {
     ...(session.link.client as Client),
     get [sessionKey](): object {
-      return { session, sender: handle };
+      return { session, sender, clientFor: (other: Sender) => pgliteHandlerClient(session, other) };
     },
-    [connectKey]: () => new PGliteAsPg(pgliteHandlerClient<PGliteClient>(session)),
+    [connectKey]: () => new PGliteAsPg(pgliteHandlerClient<PGliteClient>(session, new Sender(sender.parent))),
     query,
     exec: (sql: string, options?: unknown): Promise<readonly unknown[]> =>
-      session.run<readonly unknown[]>(handle, {
+      session.run<readonly unknown[]>(sender, {
         sql,
         send: (statement) => raw().exec(statement ?? sql, options),
         emulate: (command) => [emulate(command)],
@@ -37,21 +42,23 @@ export function pgliteHandlerClient<Client extends object>(session: HandlerSessi
     async sql(parts: readonly string[], ...values: unknown[]): Promise<unknown> {
       // A value may be raw SQL, so the text is not fully known.
       if (values.length === 0) return query(parts[0]!);
-      return session.runOpaque(handle, parts.join('?'), () => raw().sql(parts, ...values));
+      return session.runOpaque(sender, parts.join('?'), () => raw().sql(parts, ...values));
     },
     rollback: async (): Promise<void> => void (await query('ROLLBACK')),
     /** As on PGlite itself, where ORMs look for it. */
-    async transaction<T>(work: (inner: Client) => Promise<T>): Promise<T> {
-      const inner = pgliteHandlerClient<Client & Transaction>(session);
-      await inner.exec('BEGIN');
-      try {
-        const result = await work(inner);
-        await inner.exec('COMMIT');
-        return result;
-      } catch (error) {
-        await inner.exec('ROLLBACK');
-        throw error;
-      }
+    transaction<T>(work: (inner: Client) => Promise<T>): Promise<T> {
+      const inner = pgliteHandlerClient<Client & Transaction>(session, new Sender(sender.parent));
+      return Attempt.withCallbackMark(async () => {
+        await inner.exec('BEGIN');
+        try {
+          const result = await work(inner);
+          await inner.exec('COMMIT');
+          return result;
+        } catch (error) {
+          await inner.exec('ROLLBACK');
+          throw error;
+        }
+      });
     },
     get closed(): boolean {
       return session.closed;

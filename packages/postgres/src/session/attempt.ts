@@ -1,23 +1,29 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { callSite } from '../model/call-site.ts';
 import type { Claim } from '../model/claim.ts';
+import type { Finding } from '../model/finding.ts';
 import type { HandlerSession } from './handler-session.ts';
+import type { CallbackMark } from './sender.ts';
 import { sessionOf } from './session-use.ts';
 
-/** Work of an attempt that is not in its transaction. */
-export interface Finding {
-  readonly kind: 'escaped' | 'late' | 'own-lock' | 'own-connection';
-  /** Such as `INSERT INTO orders`. It holds no values. */
-  readonly what: string;
-  /** Where in the application's code. */
-  site(): string | null;
+/** A `sendonce.transaction` that runs inside an attempt's transaction. */
+export interface NestedScope {
+  readonly client: unknown;
+  /** Set by the client: what it gives that transaction's function. */
+  context: object | null;
 }
 
 /** What the async context holds: an attempt, and how the running code relates to it. */
 export interface Scope {
   readonly attempt: Attempt | null;
-  /** `outside`: the application has left the transaction on purpose. `own`: the statements are ours. */
-  readonly side: 'inside' | 'outside' | 'own';
+  /**
+   * - `outside`: the application has left the transaction on purpose.
+   * - `own`: the statements are ours.
+   * - `listener`: a cursor or query object calls the code. Its statements cannot join, since that object may hold the connection until they end.
+   */
+  readonly side: 'inside' | 'outside' | 'own' | 'listener';
+  readonly nested?: NestedScope;
+  readonly mark?: CallbackMark;
   /** Set in the function of an external call. */
   readonly call?: { readonly isRunning: boolean };
   /** Gives Prisma's adapter its connection. */
@@ -54,6 +60,7 @@ export class Attempt {
   /** Set by the client. It stays set, for work that outlives the attempt. */
   report: ((finding: Finding) => void) | null = null;
   hasEscaped = false;
+  #hasThrown = false;
   /** With `rerunHandlers`: its events and calls, in words. */
   actions: string[] | null = null;
   /** The running attempt whose code has started this one. */
@@ -64,9 +71,8 @@ export class Attempt {
     this.client = client;
     this.session = sessionOf(client)?.session ?? null;
     this.claim = claim;
-    if (claim === null) return;
     if (this.session !== null) this.session.attempt = this;
-    else if (Object(client) === client) byClient.set(client as object, this);
+    else if (claim !== null && Object(client) === client) byClient.set(client as object, this);
   }
 
   /** Timers, queues and pools inherit the async context, so the attempt may have ended, or be another message's. */
@@ -91,6 +97,25 @@ export class Attempt {
   /** The attempt in whose transaction the caller's statements belong. It may have ended. */
   static joinable({ attempt, side }: Scope = Attempt.scope()): Attempt | null {
     return side === 'inside' && attempt?.session ? attempt : null;
+  }
+
+  /** The client of the innermost transaction that the caller can join, or `null`. */
+  static joinableClient(): unknown {
+    const attempt = Attempt.joinable();
+    return attempt && (Attempt.scope().nested ?? attempt).client;
+  }
+
+  /** Runs `work`, which begins an inner transaction and runs that transaction's function, under a new {@link CallbackMark}. */
+  static withCallbackMark<T>(work: () => T): T {
+    const scope = Attempt.scope();
+    if (Attempt.joinable(scope) === null) return work();
+    return current.run({ ...scope, mark: { id: ++lastId, parent: scope.mark ?? null, isUsed: false } }, work);
+  }
+
+  /** Whether the caller means to be in its attempt's transaction, so that a write on another connection escapes. */
+  static get expectsTransaction(): boolean {
+    const { side } = Attempt.scope();
+    return side === 'inside' || side === 'listener';
   }
 
   /** The attempt that wants to know of the caller's statements on other connections. */
@@ -127,12 +152,20 @@ export class Attempt {
     return !this.#hasReturned || this.session?.isOver === false;
   }
 
+  /** Whether its work is known not to commit. */
+  get hasFailed(): boolean {
+    return this.#hasThrown || this.session?.isRefused === true;
+  }
+
   async run<T>(work: () => T | Promise<T>): Promise<T> {
     try {
       const result = await current.run({ attempt: this, side: 'inside' }, work);
       // After a failure, late statements are to be expected, as from the rest of a Promise.all.
       if (this.session !== null) this.session.onLateUse = this.#reportLateUse.bind(this);
       return result;
+    } catch (error) {
+      this.#hasThrown = true;
+      throw error;
     } finally {
       this.#hasReturned = true;
       // Work that outlives the attempt gets no key, and a timer or socket that inherits the context retains no message.

@@ -64,10 +64,10 @@ export interface Connection<Client> {
   verify(): Promise<void>;
   /** The driver's own kind of client, whose statements all pass through the session. The session's earlier clients move to this connection. */
   clientFor(session: HandlerSession): Client;
-  /** Rolls back and releases after a failed COMMIT. False if the session has ended, so that the error may be a pooler's or a crash's. */
-  confirmRefusal?(): Promise<boolean>;
-  /** Rolls back whatever is open, and releases the connection. Never rejects. */
-  rollback(): Promise<void>;
+  /** As {@link rollback}, after a failed COMMIT. False if the session has ended, so that the error may be a pooler's or a crash's. */
+  confirmRefusal?(cleanUp: readonly Statement[]): Promise<boolean>;
+  /** Rolls back whatever is open, runs `cleanUp` in the same request if the connection returns to a pool, and releases it. Never rejects. */
+  rollback(cleanUp?: readonly Statement[]): Promise<void>;
   /** With `isBroken` the connection ends, and so does a statement that the server is running for it. */
   release(isBroken: boolean): void;
 }

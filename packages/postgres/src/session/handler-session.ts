@@ -1,28 +1,21 @@
 import { setImmediate } from 'node:timers/promises';
 import type { Claim } from '../model/claim.ts';
 import { misuse, StoreError } from '../model/errors.ts';
+import type { Finding } from '../model/finding.ts';
 import { wantsRetry } from '../model/sql-state.ts';
 import { withTimeout } from '../model/timeout.ts';
 import { ClientLink } from './client-link.ts';
-import {
-  InnerTransactions,
-  IsolationLevelRequired,
-  readOnlySavepoint,
-  type Sender,
-  type Translation,
-  unsupported,
-} from './inner-transactions.ts';
-import { namesWatchedTable, type Writer } from './pending-writes.ts';
+import { IsolationLevelRequired, readOnlySavepoint, unsupported } from './inner-transactions.ts';
+import { interceptorOf } from './interception.ts';
+import type { Writer } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
-import type { SessionHost, SettingChanges } from './session-host.ts';
-import { interceptorOf } from './session-use.ts';
-import { type Control, isStricter, ordinary, type Statement, statementsOf } from './transaction-control.ts';
+import { RequestQueue } from './request-queue.ts';
+import { Request, type Sender } from './sender.ts';
+import type { SessionHost } from './session-host.ts';
+import { type RunnerSession, StatementRunner } from './statement-runner.ts';
+import { type Statement, statementsOf } from './transaction-control.ts';
 
 const rollbackTo = /\brollback\b.*\bto\b/is;
-const anySetting = /(?:^|;|\*\/|--.*\n)\s*(?:re)?set\s|\bset_config\b/i;
-const setConfig = /\bset_config\b/i;
-const sessionSetting = /\bset\s+(?:session\s+)?(?:role|authorization)\b|\breset\s|\bset_config\b/i;
-const noChanges: SettingChanges = { mayOutlast: false, mayChangeUser: false };
 
 /** SQL text from the handler, in a driver's terms. */
 export interface TextRequest<Result> {
@@ -36,34 +29,32 @@ export interface TextRequest<Result> {
   combine(results: readonly Result[]): Result;
 }
 
-/**
- * One handler call's use of the transaction. Runs its statements one at a time, turns its transactions into savepoints,
- * and knows at the end whether its work may commit.
- */
-export class HandlerSession {
+/** One handler call's use of the transaction. Runs its requests one at a time, and knows at the end whether its work may commit. */
+export class HandlerSession implements RunnerSession {
   /** Whether a statement failed, or its result is not known. */
   mayHaveAborted = false;
   /** By its own statement, not through an inner transaction. Errs on the side of `true`. */
   hasRolledBackToSavepoint = false;
   /** Whether a statement looked like SET, RESET or `set_config`. */
   changesSettings = false;
-  /** How many statements that may roll something back were queued. */
+  /** How many statements that may roll something back were queued, by all senders. */
   rollbacks = 0;
   /** Whether the transaction has stopped waiting for the handler's statements. */
   isOver = false;
+  /** Whether its work was not allowed to commit when it closed. */
+  isRefused = false;
   /** `null` unless the handler can make external calls. */
   readonly reads: ReadLog | null;
   readonly link: ClientLink = new ClientLink();
   /** Called when a statement or an event is refused because the session is closed. */
   onLateUse: (() => void) | null = null;
-  /** The attempt that a deduplicator runs in this session. */
-  attempt: { readonly claim: Claim | null } | null = null;
+  /** The attempt that runs in this session. */
+  attempt: { readonly claim: Claim | null; readonly report: ((finding: Finding) => void) | null } | null = null;
   readonly #host: SessionHost;
-  readonly #inner = new InnerTransactions();
-  #idleSinceMs = performance.now();
-  #queue: Promise<void> = Promise.resolve();
-  #queued = 0;
-  #queuedBegins = 0;
+  readonly #runner: StatementRunner;
+  readonly #queue: RequestQueue;
+  /** When a request last got the connection, or gave it up. */
+  #changedAtMs = performance.now();
   #closed = false;
   #failure: unknown = null;
   /** A serialization failure or a deadlock. */
@@ -72,28 +63,44 @@ export class HandlerSession {
   constructor(host: SessionHost, reads: ReadLog | null = null) {
     this.reads = reads;
     this.#host = host;
+    this.#runner = new StatementRunner(host, this);
+    this.#queue = new RequestQueue(this.#runner.turns);
   }
 
   get idleMs(): number {
-    return this.busy ? 0 : performance.now() - this.#idleSinceMs;
+    return this.busy ? 0 : performance.now() - this.#changedAtMs;
+  }
+
+  /** How long the database has been working on the current statement; 0 if there is none. */
+  get statementMs(): number {
+    return this.busy ? performance.now() - this.#changedAtMs : 0;
   }
 
   holdsSlotOf(database: object): boolean {
     return this.#host.database === database && this.#host.holdsPoolSlot;
   }
 
-  /** Resolves when the statements so far have ended; `null` if they have. */
+  /** Resolves when the statements so far have ended, apart from those that wait for their turn; `null` if they have. */
   get running(): Promise<void> | null {
-    return this.busy ? this.#queue : null;
+    return this.busy ? Promise.resolve(this.#queue.enter(null)).then(() => this.#queue.leave(null)) : null;
   }
 
   get closed(): boolean {
     return this.#closed;
   }
 
+  /** Whether two of its connections have had transactions at once. */
+  get hasOverlapped(): boolean {
+    return this.#runner.turns.hasOverlapped;
+  }
+
+  get hasFailed(): boolean {
+    return (this.#host.fault ?? this.#failure) !== null;
+  }
+
   /** Why the handler's work must not commit, or `null`. Final once {@link close} has resolved. */
   get failure(): unknown {
-    return this.#host.fault ?? this.#failure ?? this.#inner.unfinished;
+    return this.#host.fault ?? this.#conflict ?? this.#failure ?? this.#runner.unfinished;
   }
 
   /** What calls for a new transaction if this one fails, or `null`. The session sees it first, so it does not matter how an ORM wraps it. */
@@ -103,38 +110,39 @@ export class HandlerSession {
 
   /** Whether the database may be working on a statement of the handler. */
   get busy(): boolean {
-    return this.#queued > 0;
+    return this.#queue.isTaken;
   }
 
-  run<Result>(sender: Sender, request: TextRequest<Result>): Promise<Result> {
-    if (this.#closed) return Promise.reject(this.#lateStatement());
-    const instead = interceptorOf(request.values);
-    if (instead !== undefined) return instead({ session: this, sender }).then(() => request.emulate('SELECT'));
-    const statements = statementsOf(request.sql);
-    const attributed = this.#attribute(sender);
-    this.hasRolledBackToSavepoint ||= rollbackTo.test(request.sql);
-    if (
-      statements.some(({ control, savepoint }) => control?.kind === 'rollback' || savepoint?.action === 'rollback to')
-    )
+  run<Result>(sender: Sender, text: TextRequest<Result>): Promise<Result> {
+    const refusal = this.#refusalOf(sender);
+    if (refusal !== null) return Promise.reject(refusal);
+    const instead = interceptorOf(text.values);
+    if (instead !== undefined) return instead({ session: this, sender }).then(() => text.emulate('SELECT'));
+    const statements = statementsOf(text.sql);
+    const request = new Request(sender, this.#host.callerMark, statements, text.values);
+    this.hasRolledBackToSavepoint ||= rollbackTo.test(text.sql);
+    if (statements.some(isRollback)) {
       this.rollbacks++;
+      sender.rollbacks++;
+    }
     const begins = statements.some(({ control }) => control?.kind === 'begin') ? 1 : 0;
-    this.#queuedBegins += begins;
-    const log = this.reads?.admit(request.sql) ? this.reads : null;
-    const send = (sql?: string): Promise<Result> =>
-      log === null ? request.send(sql) : log.run(() => request.send(sql));
-    return this.#enqueue(false, async () => {
+    sender.queuedBegins += begins;
+    const log = this.reads?.admit(text.sql) ? this.reads : null;
+    const send = (sql?: string): Promise<Result> => (log === null ? text.send(sql) : log.run(() => text.send(sql)));
+    return this.#enqueue(request, false, async () => {
       try {
-        const parts = dependsOnEscapes(request.sql) ? await this.#splitAsServer(request.sql) : statements;
+        const parts = dependsOnEscapes(text.sql) ? await this.#splitAsServer(text.sql) : statements;
         const isWhole = !hasControl(parts) && (parts.length === 1 || parts.every(({ savepoint }) => !savepoint));
-        if (isWhole) return await this.#send(attributed, parts, send);
+        if (isWhole) return await this.#runner.send(request.with(parts), log, send, text.emulate);
         const results: Result[] = [];
         for (const part of parts) {
-          if (part.control === null) results.push(await this.#send(attributed, [part], () => send(part.sql)));
-          else results.push(request.emulate(await this.#control(sender, part.control, log)));
+          const single = request.with([part]);
+          if (part.control !== null) results.push(text.emulate(await this.#runner.control(single, part.control, log)));
+          else results.push(await this.#runner.send(single, log, () => send(part.sql), text.emulate));
         }
-        return request.combine(results);
+        return text.combine(results);
       } finally {
-        this.#queuedBegins -= begins;
+        sender.queuedBegins -= begins;
       }
     });
   }
@@ -144,13 +152,14 @@ export class HandlerSession {
    * as far as known. Throws at once if it must not be sent.
    */
   runOpaque<Result>(sender: Sender, sql: string, send: () => Promise<Result>): Promise<Result> {
-    if (this.#closed) throw this.#lateStatement();
+    const refusal = this.#refusalOf(sender);
+    if (refusal !== null) throw refusal;
     const statements = statementsOf(sql);
-    if (hasControl(statements)) throw this.#fail(unsupported('transaction control in a cursor or a query object'));
-    const attributed = this.#attribute(sender);
+    if (hasControl(statements)) throw this.fail(unsupported('transaction control in a cursor or a query object'));
+    const request = new Request(sender, this.#host.callerMark, statements);
     this.hasRolledBackToSavepoint ||= rollbackTo.test(sql);
     this.reads?.end('a cursor or a query object');
-    return this.#enqueue(true, () => this.#send(attributed, statements, send));
+    return this.#enqueue(request, true, () => this.#runner.send(request, null, send));
   }
 
   /**
@@ -165,18 +174,19 @@ export class HandlerSession {
   ): Promise<void> {
     return this.runOwn(sender, async () => {
       this.#host.writes.add(await writerFor(this.#host), items, bytes);
-      if (this.#host.writes.isFull) await this.#writePending();
+      if (this.#host.writes.isFull) await this.#runner.writePending();
     });
   }
 
   /** Runs statements of ours in their turn among the handler's, so a savepoint covers them. Rejects with the driver's error. */
   runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result> {
-    if (this.#closed) return Promise.reject(this.#lateStatement());
-    const attributed = this.#attribute(sender);
+    const refusal = this.#refusalOf(sender);
+    if (refusal !== null) return Promise.reject(refusal);
+    const request = new Request(sender, this.#host.callerMark, null);
     this.reads?.end('a publish or cancel');
-    return this.#enqueue(false, async () => {
-      this.throwIfFailed();
-      this.#inner.noteStatement(attributed);
+    return this.#enqueue(request, false, async () => {
+      const preparing = this.#runner.prepare(request, null);
+      if (preparing !== undefined) await preparing;
       return work(this.#host);
     });
   }
@@ -184,30 +194,32 @@ export class HandlerSession {
   /** Resolves when the earlier statements have ended, or rejects if the work cannot commit. Later ones wait for `until`. */
   pause(until: Promise<void>): Promise<void> {
     if (this.#closed) return Promise.reject(this.#lateStatement());
-    const earlier = this.#queue;
-    this.#queued++;
-    this.#queue = earlier.then(() => until).then(() => void this.#queued--);
+    const earlier = Promise.resolve(this.#queue.enter(null));
+    void earlier.then(() => until).then(() => this.#queue.leave(null));
     return earlier.then(() => this.throwIfFailed());
-  }
-
-  async #writePending(): Promise<void> {
-    for (const statement of this.#host.writes.take(false))
-      await this.#host.query(statement).catch((error: unknown) => Promise.reject(statement.explain(error)));
   }
 
   /** Refuses further statements, and waits for those that the handler did not await. Never rejects. */
   async close(timeoutMs: number): Promise<void> {
     this.#closed = true;
+    this.#queue.stopWaiting();
     if (this.busy) await this.#awaitStatements(timeoutMs);
     if (this.failure === null && this.#host.writes.follow('release', readOnlySavepoint))
       await this.#host.exec(`RELEASE SAVEPOINT ${readOnlySavepoint}`).catch(() => {});
+    this.isRefused = this.failure !== null;
     this.isOver = true;
+  }
+
+  /** Called when the handler has succeeded. */
+  reportKeptLock(): void {
+    if (this.#host.mayHoldSessionLocks && this.#runner.turns.hasAdvisoryLock)
+      this.report('session-lock', 'pg_advisory_lock without an unlock');
   }
 
   async #awaitStatements(timeoutMs: number): Promise<void> {
     try {
       // A transaction that was given up has no statement worth waiting for.
-      if (this.#host.fault === null) await withTimeout(this.#queue, timeoutMs, 'a statement');
+      if (this.#host.fault === null) await withTimeout(this.running!, timeoutMs, 'a statement');
       // Code that awaited one of them may send the next one now, which shows that the handler's work is incomplete.
       await setImmediate();
     } catch {
@@ -217,97 +229,46 @@ export class HandlerSession {
     }
   }
 
-  /** Whoever sends a statement while a BEGIN is pending has not awaited that BEGIN, and may not belong to its transaction. */
-  #attribute(sender: Sender): Sender | null {
-    return this.#queuedBegins === 0 ? sender : null;
-  }
-
-  #enqueue<Result>(alwaysVerify: boolean, task: () => Promise<Result>): Promise<Result> {
-    // Each would wait for the other.
+  #enqueue<Result>(request: Request, alwaysVerify: boolean, task: () => Promise<Result>): Promise<Result> {
+    // The transaction resumes only after the call has ended, so a query from inside the call would wait for ever.
     if (this.#host.isCallerInCall) {
       const error = misuse('the function of a call used the transaction', 'Read before the call, and write after it');
-      return Promise.reject(this.#fail(error));
+      return Promise.reject(this.fail(error));
     }
     const { promise, resolve, reject } = Promise.withResolvers<Result>();
     const turn = async (): Promise<void> => {
       const resuming = this.#host.resume();
       if (resuming !== undefined) await resuming;
+      this.#changedAtMs = performance.now();
       let verify = alwaysVerify;
       try {
         resolve(await task());
       } catch (error) {
         if (!(error instanceof StoreError)) verify = true;
-        if (wantsRetry(error)) this.#conflict = error;
+        this.#runner.noteFailure(request, error);
+        if (wantsRetry(error)) this.#noteConflict(error);
         reject(error);
       }
       // Nothing may be sent outside the transaction, where it would commit by itself.
       this.mayHaveAborted ||= verify;
       if (verify) await this.#host.verify();
-      this.#queued--;
-      this.#idleSinceMs = performance.now();
+      this.#changedAtMs = performance.now();
+      this.#queue.leave(request);
     };
-    this.#queue = this.#queued++ === 0 ? turn() : this.#queue.then(turn);
+    const waiting = this.#queue.enter(request);
+    void (waiting === undefined ? turn() : waiting.then(turn));
     return promise;
   }
 
-  async #send<Result>(
-    sender: Sender | null,
-    statements: readonly Statement[],
-    send: () => Promise<Result>,
-  ): Promise<Result> {
-    this.throwIfFailed();
-    this.#inner.noteStatement(sender);
-    if (statements.some(({ sql }) => namesWatchedTable(sql))) await this.#writePending();
-    const preparing = this.#host.before(statements);
-    if (preparing !== undefined) await preparing.then(() => this.throwIfFailed());
-    for (const { sql } of statements) this.#host.noteStatement(this.#changesOf(sql));
-    const result = await send();
-    this.#followSavepoints(statements);
-    return result;
-  }
-
-  #changesOf(sql: string): SettingChanges {
-    if (!(ordinary.test(sql) ? setConfig : anySetting).test(sql)) return noChanges;
-    this.changesSettings = true;
-    return { mayOutlast: sessionSetting.test(sql), mayChangeUser: /session.authorization/i.test(sql) };
-  }
-
-  #followSavepoints(statements: readonly Statement[]): void {
-    const { writes } = this.#host;
-    for (const { savepoint } of statements) {
-      if (savepoint === undefined || writes.follow(savepoint.action, savepoint.name)) continue;
-      if (savepoint.action === 'rollback to' && writes.isUsed)
-        throw this.#fail(
-          misuse(
-            'it is unknown which events a rollback to a savepoint has undone',
-            'Give savepoints plain names, in SQL text',
-          ),
-        );
-    }
-  }
-
-  /** Resolves to the command tag. */
-  async #control(sender: Sender, control: Control, log: ReadLog | null): Promise<string> {
-    // Everything will be rolled back. An error here would replace the one that the handler is about to throw.
-    if (control.kind === 'rollback' && (this.#host.fault ?? this.#failure) !== null) return 'ROLLBACK';
-    this.throwIfFailed();
-    const wanted = 'modes' in control ? control.modes.isolationLevel : null;
-    if (wanted !== null && wanted !== 'read committed' && isStricter(wanted, await this.#host.isolationLevel()))
-      throw this.#fail(new IsolationLevelRequired(wanted));
-    let translation: Translation;
-    try {
-      translation = this.#inner.translate(sender, control);
-    } catch (error) {
-      throw this.#fail(error);
-    }
-    const { command, sql, done, failure } = translation;
-    if (failure !== undefined) this.#fail(failure);
-    if (sql !== null) {
-      await (log === null ? this.#host.exec(sql) : log.run(() => this.#host.exec(sql)));
-      this.#followSavepoints(statementsOf(sql));
-    }
-    done?.();
-    return command;
+  /**
+   * A retry in a savepoint keeps the snapshot and the locks that have caused the conflict, so the whole attempt runs again, even if the code catches
+   * the error. Its later statements get another error, which ends a retry loop of its own.
+   */
+  #noteConflict(conflict: unknown): void {
+    this.#conflict = conflict;
+    const message =
+      'the transaction has met a conflict with another one, and runs again as a whole. Let this error propagate';
+    this.fail(new StoreError(message, { code: 'TRANSACTION_CLOSED' }));
   }
 
   async #splitAsServer(sql: string): Promise<readonly Statement[]> {
@@ -320,24 +281,47 @@ export class HandlerSession {
     if (failure !== null) throw failure;
   }
 
-  #lateStatement(): unknown {
-    this.onLateUse?.();
-    return this.#fail(
-      new StoreError(
-        'the function that was given this client has ended: await every query and publish in it, and keep no client beyond it',
-        { code: 'TRANSACTION_CLOSED' },
-      ),
-    );
-  }
-
-  #fail(error: unknown): unknown {
+  fail(error: unknown): unknown {
     this.#failure ??= error;
+    this.#queue.stopWaiting();
     return error;
   }
+
+  report(kind: Finding['kind'], what: string): void {
+    this.attempt?.report?.({ kind, what, site: () => null });
+  }
+
+  /** The error for a request that comes after its handler or its nested `sendonce.transaction` has ended; otherwise `null`. */
+  #refusalOf(sender: Sender): unknown {
+    if (this.#closed) return this.#lateStatement();
+    for (let outer = sender.parent; outer !== null; outer = outer.parent) {
+      if (outer.onLateUse === null) continue;
+      const error = closedError();
+      outer.onLateUse(error);
+      return error;
+    }
+    return null;
+  }
+
+  #lateStatement(): unknown {
+    this.onLateUse?.();
+    return this.fail(closedError());
+  }
+}
+
+function closedError(): StoreError {
+  return new StoreError(
+    'the function that was given this client has ended: await every query and publish in it, and keep no client beyond it',
+    { code: 'TRANSACTION_CLOSED' },
+  );
 }
 
 function hasControl(statements: readonly Statement[]): boolean {
   return statements.some(({ control }) => control !== null);
+}
+
+function isRollback({ control, savepoint }: Statement): boolean {
+  return control?.kind === 'rollback' || savepoint?.action === 'rollback to';
 }
 
 /** Whether finding the transaction control in this text takes knowing the server's `standard_conforming_strings`. */

@@ -1,6 +1,7 @@
 import type { StoreError } from '../model/errors.ts';
-import type { Statement as OwnStatement, Row } from '../model/statement.ts';
+import type { Statement as OwnStatement, Row, Value } from '../model/statement.ts';
 import type { PendingWrites } from './pending-writes.ts';
+import type { CallbackMark } from './sender.ts';
 import type { IsolationLevel, Statement } from './transaction-control.ts';
 
 /** What a statement may do besides setting a role for the transaction, which any function can do unseen. */
@@ -17,6 +18,12 @@ export interface SessionHost {
   readonly holdsPoolSlot: boolean;
   /** Why nothing more may be sent: the connection is dead, or the transaction is over. */
   readonly fault: StoreError | null;
+  /** Whether the transaction runs above READ COMMITTED. It is known once a statement has run. */
+  readonly keepsSnapshot: boolean;
+  /** Set by the session. The transaction then releases the connection's advisory locks when it ends. */
+  mayHoldSessionLocks: boolean;
+  /** The innermost mark in the caller's async context. */
+  readonly callerMark: CallbackMark | null;
   isolationLevel(): Promise<IsolationLevel>;
   /** What a statement must wait for if the transaction was suspended. Never rejects. */
   resume(): Promise<unknown> | undefined;
@@ -27,7 +34,7 @@ export interface SessionHost {
   /** Called before each statement of the handler. */
   noteStatement(changes: SettingChanges): void;
   /** Runs statements on the handler's behalf, so without a timeout. Resolves to the rows of the last one. */
-  exec(sql: string): Promise<readonly Row[]>;
+  exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]>;
   /** Runs a statement of ours. */
   query(statement: OwnStatement): Promise<readonly Row[]>;
   /** Waits for everything that was sent, and brings {@link fault} up to date. Never rejects. */

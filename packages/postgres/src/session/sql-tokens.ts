@@ -4,7 +4,7 @@ const word = new RegExp(`[${letter}][${letter}0-9$]*`, 'y');
 const dollarTag = new RegExp(String.raw`\$(?:[${letter}][${letter}0-9]*)?\$`, 'y');
 const blank = /[ \t\n\r\f\v]+|--[^\n\r]*/y;
 
-/** A word in lower case, `'` for any string, `"` for a quoted name, or one other character; and where it ends. */
+/** The {@link Token.kind} of the token that starts at `at`, and where that token ends. */
 export function tokenAt(sql: string, at: number, backslashEscapes: boolean): readonly [token: string, end: number] {
   const first = sql[at]!;
   if (first === "'" || first === '"') return [first, endOfQuoted(sql, at, first === "'" && backslashEscapes)];
@@ -55,4 +55,27 @@ function endOfComment(sql: string, start: number): number {
 function matchAt(pattern: RegExp, sql: string, at: number): string | null {
   pattern.lastIndex = at;
   return pattern.exec(sql)?.[0] ?? null;
+}
+
+/** One token. `kind` is a word in lower case, `'` for any string, `"` for a quoted name, or one other character. */
+export interface Token {
+  readonly kind: string;
+  /** The token as it was written. */
+  readonly text: string;
+}
+
+export function tokensOf(sql: string): Token[] {
+  const tokens: Token[] = [];
+  for (let at = skipBlanks(sql, 0); at < sql.length; ) {
+    const [kind, end] = tokenAt(sql, at, false);
+    tokens.push({ kind, text: sql.slice(at, end) });
+    at = skipBlanks(sql, end);
+  }
+  return tokens;
+}
+
+/** The identifier or keyword that a token spells, or `null` for any other token. */
+export function nameOf(token: Token | undefined): string | null {
+  if (token?.kind === '"') return token.text.slice(1, -1).replaceAll('""', '"');
+  return token !== undefined && matchAt(word, token.kind, 0) !== null ? token.kind : null;
 }

@@ -15,7 +15,7 @@ export interface Modes {
   readonly readOnly: boolean;
 }
 
-/** A statement that starts, changes or ends a transaction. */
+/** A statement that starts, changes or ends a transaction, or that cannot run in ours. */
 export type Control =
   | { readonly kind: 'begin' | 'set'; readonly modes: Modes }
   | { readonly kind: 'commit' | 'rollback'; readonly chain: boolean }
@@ -113,7 +113,7 @@ function savepointOf(text: string, last: string): Statement['savepoint'] {
 }
 
 const unsupported = new RegExp(
-  `^(prepare transaction(?= ('|u & '))|(commit|rollback) prepared|close (all|${guardCursor})$)`,
+  `^(listen(?= )|prepare transaction(?= ('|u & '))|(commit|rollback) prepared|close (all|${guardCursor})$)`,
 );
 const mode =
   /(?: ,)? (?:isolation level (serializable|repeatable read|read (?:un)?committed)|read (only|write)|(?:not )?deferrable)/g;

@@ -53,7 +53,7 @@ pg_catalog.set_config('idle_in_transaction_session_timeout', '${idleMs}', true)`
 );
 
 /** The commands that Postgres runs without a snapshot. */
-const withoutSnapshot = new Set('lock set reset show savepoint release rollback listen unlisten notify'.split(' '));
+const withoutSnapshot = new Set('lock set reset show savepoint release rollback unlisten notify'.split(' '));
 /** The last default isolation level seen. A wrong guess costs round trips only. */
 const defaultLevels = new WeakMap<object, unknown>();
 
@@ -84,6 +84,8 @@ function bareBeginStatements({ isolationLevel, timeouts }: Plan): Statement[] {
 export class Beginning {
   /** The role that began the transaction. */
   role = 'none';
+  /** The server process, or `null` if it is not known yet. */
+  processId: number | null = null;
   readonly #connection: Connection<unknown>;
   readonly #plan: Plan;
   /**
@@ -102,6 +104,10 @@ export class Beginning {
   constructor(connection: Connection<unknown>, plan: Plan) {
     this.#connection = connection;
     this.#plan = plan;
+  }
+
+  get keepsSnapshot(): boolean {
+    return keepsSnapshot(this.#level);
   }
 
   /** Resolves to the rows of the opening's statement. `handed` is the response, if it was sent in advance. */
@@ -188,6 +194,8 @@ export class Beginning {
     this.role = role as string;
     this.#level = level;
     if (this.#plan.isolationLevel === null) defaultLevels.set(this.#plan.database, level);
-    if (pid !== undefined) this.#connection.noteBackend?.(pid);
+    if (pid === undefined) return;
+    this.processId = Number(pid);
+    this.#connection.noteBackend?.(pid);
   }
 }

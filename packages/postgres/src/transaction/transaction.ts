@@ -1,13 +1,15 @@
 import { endedEarly, explain, leaseLost } from '../model/classification.ts';
 import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
-import { commit, type Row, resultsOf, type Statement } from '../model/statement.ts';
+import { commit, type Row, resultsOf, type Statement, type Value } from '../model/statement.ts';
+import { keepLocksUntilEnd, releaseSessionLocks } from '../session/advisory-locks.ts';
 import { Attempt } from '../session/attempt.ts';
 import { closeGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, PoolSlots, SlotWaiter, SqlDatabase, Successor } from '../session/connection.ts';
 import { HandlerSession } from '../session/handler-session.ts';
 import { type Explained, PendingWrites } from '../session/pending-writes.ts';
 import { ReadLog } from '../session/read-log.ts';
+import type { CallbackMark } from '../session/sender.ts';
 import type { SessionHost, SettingChanges } from '../session/session-host.ts';
 import { type IsolationLevel, type SavepointAction, statementsOf } from '../session/transaction-control.ts';
 import { Beginning, beginStatements, type Opening } from './beginning.ts';
@@ -24,6 +26,15 @@ export interface Timeouts {
   readonly leaseMs: number;
   /** The application locks a table before its first query, but the opening has taken a snapshot that lasts. */
   readonly onLateLock?: (() => void) | undefined;
+}
+
+export interface Activity {
+  /** How long the application has left the transaction idle. */
+  readonly idleMs: number;
+  /** How long its current statement has been running. */
+  readonly statementMs: number;
+  /** The server process, or `null` if it is not known. */
+  readonly processId: number | null;
 }
 
 /** One attempt at a transaction. */
@@ -54,6 +65,7 @@ export class Transaction<Client> implements SessionHost {
   /** Whether a call of the application's code that has ended may have changed the role or a setting. */
   changesSettings = false;
   holdsPoolSlot = false;
+  mayHoldSessionLocks = false;
   /** Set before a handler that can make external calls, which may then start before the transaction has begun. */
   reopening: Reopening | null = null;
   readonly #plan: Plan<Client>;
@@ -98,7 +110,7 @@ export class Transaction<Client> implements SessionHost {
       if (this.#suspension !== null) await this.#suspension.end();
       clearTimeout(this.#limit);
       await this.#endLoan();
-      await this.#connection?.rollback();
+      await this.#connection?.rollback(this.#cleanUp);
       throw this.#rootCauseOf(error);
     } finally {
       this.#giveUpSlot();
@@ -109,6 +121,11 @@ export class Transaction<Client> implements SessionHost {
   /** `listener` is awaited when the transaction is over and its connection is free. */
   onEnd(listener: (isCommitted: boolean) => Promise<void>): void {
     this.#onEnd = listener;
+  }
+
+  /** What must follow a rollback before the connection returns to its pool. */
+  get #cleanUp(): readonly Statement[] {
+    return this.mayHoldSessionLocks ? [releaseSessionLocks] : [];
   }
 
   #giveUpSlot(): void {
@@ -198,7 +215,7 @@ export class Transaction<Client> implements SessionHost {
       const role = this.#changes === null ? [] : restoreRole(this.#role, { ...this.#changes, mayOutlast: false });
       const { results = [], error = null } =
         last.length === 0 ? {} : await connection.send([...role, ...last], this.#plan.timeouts.timeoutMs);
-      await connection.rollback();
+      await connection.rollback(this.#cleanUp);
       this.#giveUpSlot();
       if (error !== null) throw explain(error);
       return results.at(-1) ?? [];
@@ -221,9 +238,19 @@ export class Transaction<Client> implements SessionHost {
     return this.#suspension !== null && this.#loan !== null && Attempt.isInCallOf(this.#loan.session);
   }
 
-  /** How long the application has left the transaction idle. */
-  get idleMs(): number {
-    return this.#connection === null ? 0 : (this.#loan?.session.idleMs ?? 0);
+  get callerMark(): CallbackMark | null {
+    return Attempt.scope().mark ?? null;
+  }
+
+  get keepsSnapshot(): boolean {
+    return this.#beginning?.keepsSnapshot === true;
+  }
+
+  /** What the application is doing with the connection; `null` while it has none. */
+  get activity(): Activity | null {
+    if (this.#connection === null || this.#loan === null) return null;
+    const { idleMs, statementMs } = this.#loan.session;
+    return { idleMs, statementMs, processId: this.#beginning?.processId ?? null };
   }
 
   /** Ends the use of the client, and rejects if its work must not commit. With `isShared`, also if earlier work may have been undone. */
@@ -232,6 +259,7 @@ export class Transaction<Client> implements SessionHost {
     const session = this.#loan?.session;
     const failure = await this.#endLoan();
     if (failure !== null) throw failure;
+    session?.reportKeptLock();
     if (!isShared) return;
     // Savepoints outlive a handler call, so this may have been one of an earlier message.
     if (session?.hasRolledBackToSavepoint)
@@ -315,6 +343,7 @@ export class Transaction<Client> implements SessionHost {
     const own = this.#closings.concat(this.writes.take(true));
     const changes = own.length > 0 || this.#changes?.mayOutlast ? this.#changes : null;
     const statements = changes === null ? [] : [runDeferred].concat(restoreRole(this.#role, changes));
+    if (this.mayHoldSessionLocks) statements.push(keepLocksUntilEnd, releaseSessionLocks);
     const firstOwn = statements.length;
     const committed = statements.push(...own, closeGuard, commit);
     const next = connection.mayBeKept ? this.#chooseSuccessor() : null;
@@ -327,7 +356,7 @@ export class Transaction<Client> implements SessionHost {
       else next.offer(connection, results.slice(committed));
       return;
     }
-    if (!isRefusal(error) || (!isLeaseLost(error) && (await connection.confirmRefusal?.()) === false)) {
+    if (!isRefusal(error) || (!isLeaseLost(error) && (await connection.confirmRefusal?.(this.#cleanUp)) === false)) {
       connection.release(true);
       throw new StoreUnavailableError(
         'the response to COMMIT was lost; process the message again: if it was committed, it is then reported as a duplicate',
@@ -383,9 +412,9 @@ export class Transaction<Client> implements SessionHost {
     );
   }
 
-  async exec(sql: string): Promise<readonly Row[]> {
+  async exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]> {
     await this.#beginning?.before(statementsOf(sql), true);
-    return resultsOf(await this.#opened().send([{ sql }], null)).at(-1)!;
+    return resultsOf(await this.#opened().send([{ sql, values }], null)).at(-1)!;
   }
 
   async verify(): Promise<void> {

@@ -279,10 +279,10 @@ it('maxTransactionMs ends a transaction whose function hangs, and shows how long
     code: 'TRANSACTION_TIMEOUT',
   });
   await vi.advanceTimersByTimeAsync(999);
-  expect([transactions.idleTimesMs(), log.includes('destroy')]).toEqual([[999], false]);
+  expect([transactions.activities().map(({ idleMs }) => idleMs), log.includes('destroy')]).toEqual([[999], false]);
   await vi.advanceTimersByTimeAsync(1);
   await failed;
-  expect([transactions.idleTimesMs(), log.slice(4), takeSlot.mock.calls]).toEqual([[], ['destroy', 'rollback'], []]);
+  expect([transactions.activities(), log.slice(4), takeSlot.mock.calls]).toEqual([[], ['destroy', 'rollback'], []]);
 });
 
 it('a BEGIN that fails is an outage', async () => {

@@ -7,7 +7,7 @@ import type { SqlDatabase } from '../session/connection.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
 import { type IsolationLevel, isStricter } from '../session/transaction-control.ts';
 import { Handovers } from './handovers.ts';
-import { type Timeouts, Transaction } from './transaction.ts';
+import { type Activity, type Timeouts, Transaction } from './transaction.ts';
 
 export interface TransactionRules {
   /** `null`: the database's default. */
@@ -51,9 +51,9 @@ export class Transactions<Client> {
     this.#rules = rules;
   }
 
-  /** For each open transaction, how long the application has left it idle. */
-  idleTimesMs(): number[] {
-    return Array.from(this.#open, ({ idleMs }) => idleMs);
+  /** One entry for each transaction that the application is using. */
+  activities(): Activity[] {
+    return Array.from(this.#open).flatMap(({ activity }) => activity ?? []);
   }
 
   /** A transaction that sends nothing with its BEGIN. */

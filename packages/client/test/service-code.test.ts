@@ -1,0 +1,368 @@
+/** Service code in a handler, case by case. generated-services.test.ts combines these cases at random. */
+import { startPostgres } from '@sendonce/test-services/databases';
+import { Pool, Query } from 'pg';
+import Cursor from 'pg-cursor';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { currentContext, joined, outside } from '../src/index.ts';
+import { order, start } from '../src/testkit/service.testkit.ts';
+import { useDatabases } from './databases.testkit.ts';
+import { barrier, openPg, startService, until } from './joined.testkit.ts';
+
+const newDatabase = useDatabases();
+const decline = () => Promise.reject(new Error('declined'));
+const ignore = () => {};
+const misused = { code: 'TRANSACTION_MISUSED' };
+
+async function setUp(options = {}) {
+  const service = await startService(newDatabase, openPg, joined, options);
+  await service.pool.query("CREATE TABLE stock AS SELECT id, 0 AS n FROM unnest('{a,b}'::text[]) id");
+  const one = async (sql, on = service.pool) => Object.values((await on.query(sql)).rows[0])[0];
+  return {
+    ...service,
+    one,
+    /** Reads under a row lock, and writes after `meanwhile`. */
+    reserve: (id, meanwhile = ignore) =>
+      service.transaction(async (tx) => {
+        const { rows } = await tx.query('SELECT n FROM stock WHERE id = $1 FOR UPDATE', [id]);
+        await meanwhile();
+        await tx.query('UPDATE stock SET n = $2 WHERE id = $1', [id, rows[0].n + 1]);
+      }),
+    async invoices() {
+      await service.sendonce.idle();
+      return service.kafka.records('invoices').map(({ value }) => String(value));
+    },
+  };
+}
+
+describe('D3: a rollback', () => {
+  /** The other work runs while a savepoint is open, which is then rolled back. */
+  const beside = (transaction, before, other) =>
+    transaction(async (tx) => {
+      await tx.query('SAVEPOINT sp1');
+      await before(tx);
+      await other();
+      await tx.query('SELECT 1 / 0').catch(() => tx.query('ROLLBACK TO SAVEPOINT sp1'));
+    });
+
+  it('spares writes and events that came before its own first write', async () => {
+    const { sendonce, transaction, add, legs, invoices } = await setUp();
+    await sendonce.transaction(({ publish }) =>
+      beside(transaction, ignore, () => Promise.all([add('a', '1'), publish({ topic: 'invoices', value: 'a' })])),
+    );
+    expect([await legs(), await invoices()]).toEqual([['a1'], ['a']]);
+  });
+
+  it('fails the attempt if it would undo a write, an event or an unknown function, but not a read', async () => {
+    const { sendonce, transaction, add, has, db, legs } = await setUp();
+    const attempt = (other) =>
+      sendonce.transaction(() => beside(transaction, (tx) => add('a', 'undone', tx), other).catch(ignore));
+    await expect(attempt(() => add('a', '1'))).rejects.toMatchObject(misused);
+    await expect(attempt(() => sendonce.publish(order('a')))).rejects.toMatchObject(misused);
+    await expect(attempt(() => db.query("SELECT pg_notify('a', 'b')"))).rejects.toMatchObject(misused);
+    await attempt(() => has('a', '1'));
+    expect(await legs()).toEqual([]);
+  });
+
+  it('of one parallel transaction leaves the others whole, also with savepoints of one name', async () => {
+    const { sendonce, transaction, add, legs } = await setUp();
+    const book = (leg, end) =>
+      transaction(async (tx) => {
+        await tx.query('SAVEPOINT sp1');
+        await add('a', leg, tx);
+        await tx.query('RELEASE SAVEPOINT sp1');
+        await end(tx);
+      }).catch(ignore);
+    await sendonce.transaction(() =>
+      Promise.all([
+        transaction((tx) => tx.query('SET TRANSACTION READ ONLY').then(() => tx.query('TABLE legs'))),
+        book('1', decline),
+        book('2', ignore),
+        book('3', (tx) => tx.query('SELECT 1 / 0')),
+        book('4', ignore),
+      ]),
+    );
+    expect(await legs()).toEqual(['a2', 'a4']);
+  });
+});
+
+describe('D3: overlapping transactions', () => {
+  it('wait for a row lock that an idle one holds', async () => {
+    const { sendonce, reserve, one, warnings } = await setUp();
+    const locked = barrier(2);
+    // The holder is idle while a query on another connection takes its time.
+    const pause = () => locked().then(() => outside(() => one('SELECT pg_sleep(0.05)')));
+    await sendonce.transaction(() => Promise.all([reserve('a', pause), locked().then(() => reserve('a'))]));
+    expect([await one('SELECT sum(n)::int FROM stock'), warnings()]).toEqual([2, []]);
+  });
+
+  it('go on if the holder awaits them, and are reported if both then use one table', async () => {
+    const { sendonce, reserve, add, legs, said, warnings } = await setUp();
+    await sendonce.transaction(() => reserve('a', () => add('a', '1')));
+    expect([await legs(), warnings()]).toEqual([['a1'], []]);
+    await sendonce.transaction(() => reserve('a', () => reserve('a')));
+    expect(said('SENDONCE_TRANSACTIONS_OVERLAP')).toEqual([expect.stringContaining('both use stock')]);
+  });
+
+  it('that have only read and set a tenant may each make a call', async () => {
+    const { handle, transaction, add, legs, warnings } = await setUp();
+    const charge = (tenant) =>
+      transaction(async (tx) => {
+        await tx.query("SELECT set_config('app.tenant', $1, true)", [tenant]);
+        await currentContext().call(tenant, ignore);
+        await add('a', (await tx.query('SHOW app.tenant')).rows[0]['app.tenant'], tx);
+      });
+    await handle('a', () => Promise.all(['-buyer', '-seller'].map(charge)));
+    expect([await legs(), warnings()]).toEqual([['a-buyer', 'a-seller'], []]);
+  });
+
+  it('fail the attempt if one is used while another has failed', async () => {
+    const { sendonce, transaction, add } = await setUp();
+    const failing = (tx) => tx.query('SELECT 1 / 0').catch(() => add('a', 'logged'));
+    await expect(sendonce.transaction(() => transaction(failing).catch(ignore))).rejects.toThrow(
+      'catch the error outside',
+    );
+  });
+});
+
+describe('D3: settings', () => {
+  it('end with their inner transaction, and leave the handler’s own in place', async () => {
+    const { sendonce, transaction, db, one, warnings } = await setUp();
+    const show = "SELECT concat_ws(' ', current_setting('app.tenant'), current_user, current_setting('search_path'))";
+    const seen = await sendonce.transaction(async ({ client }) => {
+      await client.query("SET LOCAL app.tenant = 'outer'; SET LOCAL search_path = public, pg_temp");
+      const list = [];
+      await transaction(async (tx) => {
+        await tx.query(
+          "SET LOCAL ROLE pg_monitor; SET LOCAL SCHEMA 'a'; SELECT set_config('app.tenant', 'inner', true)",
+        );
+        list.push(await one(show, db), await one(show, tx));
+      });
+      return [...list, await one(show, db)];
+    });
+    const outer = 'outer postgres public, pg_temp';
+    expect([seen, warnings()]).toEqual([[outer, 'inner pg_monitor a', outer], []]);
+  });
+
+  it('are reported if they cannot be kept apart', async () => {
+    const { sendonce, transaction, db, said } = await setUp();
+    await sendonce.transaction(async () => {
+      await transaction((tx) => tx.query("SELECT set_config('app.' || 'user', 'a', true)"));
+      const [first, second] = [await db.connect(), await db.connect()];
+      await first.query("SET app.tenant = 'a'");
+      await second.query("SET app.tenant = 'b'");
+      await first.query('SELECT 1');
+    });
+    expect(said('SENDONCE_SHARED_SETTING')).toEqual(
+      [/computed in SQL/, /app\.tenant/].map((text) => expect.stringMatching(text)),
+    );
+  });
+});
+
+it.each(['serialization_failure', 'deadlock_detected'])('D3: a caught %s runs the handler again', async (condition) => {
+  const { handle, transaction, add, legs } = await setUp();
+  const codes = [];
+  let runs = 0;
+  await handle('a', async (id) => {
+    const fails = ++runs === 1;
+    for (let isDone = false; !isDone; ) {
+      const booking = transaction((tx) =>
+        fails ? tx.query(`DO $$ BEGIN RAISE ${condition}; END $$`) : add(id, '1', tx),
+      );
+      isDone = await booking.then(
+        () => true,
+        ({ code }) => codes.push(code) > 0 && !code.startsWith('40'),
+      );
+    }
+  });
+  expect([codes, runs, await legs()]).toEqual([[expect.stringMatching(/^40/), 'TRANSACTION_CLOSED'], 2, ['a1']]);
+});
+
+describe('D3: an advisory lock of the session', () => {
+  const held =
+    "SELECT count(*)::int FROM pg_locks JOIN pg_database d ON d.oid = database WHERE locktype = 'advisory' AND datname = current_database()";
+
+  it.each([
+    ['lock(-5000000000)', 'unlock(-5000000000)'],
+    ['lock_shared(-1, 2)', 'unlock_shared(-1, 2)'],
+    ['lock(3)', 'unlock_all()'],
+  ])('from %s lasts beyond %s, until the commit', async (lock, unlock) => {
+    const { sendonce, db, one, warnings } = await setUp({ relay: false });
+    await sendonce.transaction(async () => {
+      const connection = await db.connect();
+      await connection.query(`SELECT pg_advisory_${lock}`);
+      expect(await one(`SELECT pg_advisory_${unlock}`, connection)).not.toBe(false);
+      expect(await outside(() => one(`SELECT pg_try_advisory_xact_${lock.replace('_shared', '')}`))).toBe(false);
+    });
+    expect([await one(held), warnings()]).toEqual([0, []]);
+  });
+
+  it('never returns to the pool, and is reported if the code means to keep it', async () => {
+    const { sendonce, handle, db, one, warnings } = await setUp();
+    const locked = (work) => db.query('SELECT pg_advisory_lock(1)').then(work);
+    const unlock = () => db.query('SELECT pg_advisory_unlock(1)');
+    for (const work of [decline, () => db.query('SELECT 1 / 0').finally(unlock)]) {
+      await expect(sendonce.transaction(() => locked(work))).rejects.toThrow();
+      expect([await one(`${held} AND objid = 1`), warnings()]).toEqual([0, []]);
+    }
+    await handle('a', () => locked(ignore));
+    expect([await one(`${held} AND objid = 1`), warnings()]).toEqual([0, ['SENDONCE_LOCK_RELEASED']]);
+  });
+
+  it('that another session holds is not reported', async () => {
+    const { sendonce, db, connect, one, warnings } = await setUp();
+    await connect({ idleTimeoutMillis: 0 }).query('SELECT pg_advisory_lock(1)');
+    expect([await sendonce.transaction(() => one('SELECT pg_try_advisory_lock(1)', db)), warnings()]).toEqual([
+      false,
+      [],
+    ]);
+  });
+});
+
+it('D3: LISTEN is refused, and works in `outside`', async () => {
+  const { sendonce, db, pool } = await setUp();
+  const heard = Promise.withResolvers();
+  const listen = async () => {
+    const connection = await db.connect();
+    await connection.once('notification', ({ payload }) => heard.resolve(payload)).query('LISTEN prices');
+    return connection;
+  };
+  await expect(sendonce.transaction(() => listen().catch(ignore))).rejects.toThrow('open the listener in outside()');
+  const connection = await sendonce.transaction(() => outside(listen));
+  await pool.query("NOTIFY prices, 'changed'");
+  expect(await heard.promise).toBe('changed');
+  connection.release(true);
+});
+
+it.each([
+  [
+    'a row event',
+    (client, write) => new Promise((done) => client.query(new Query('SELECT 1')).on('row', () => done(write()))),
+  ],
+  [
+    'a cursor',
+    (client, write) => new Promise((done) => client.query(new Cursor('SELECT 1')).read(5, () => done(write()))),
+  ],
+])('a write or publish from %s is reported', async (_, stream) => {
+  const { sendonce, add, said } = await setUp();
+  await sendonce.transaction(({ client }) => stream(client, () => add('a', '1')));
+  await sendonce.transaction(({ client }) => stream(client, () => sendonce.publish(order('a'))));
+  expect(said('SENDONCE_ESCAPED_WRITE')).toEqual(
+    [/INSERT INTO legs/, /row listener/].map((text) => expect.stringMatching(text)),
+  );
+});
+
+it('a long wait for another handler’s lock is named, in the log and in health()', async () => {
+  const { sendonce, reserve, one, said } = await setUp();
+  const [locked, named] = [barrier(2), barrier(2)];
+  const holder = sendonce.transaction(() => reserve('a', () => locked().then(named)));
+  await locked();
+  const waiter = sendonce.transaction(() => reserve('a'));
+  await until(async () => expect(await one('SELECT count(*)::int FROM pg_locks WHERE NOT granted')).toBe(1));
+  const now = performance.now.bind(performance);
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 6_000);
+  onTestFinished(() => clock.mockRestore());
+  const problem = expect.stringMatching(/a lock that another handler .* no statement for \d+ s.*mutex/);
+  await until(() => expect(said('SENDONCE_WAITS_FOR_LOCK')).toEqual([problem]));
+  expect(sendonce.health().reasons).toEqual([problem]);
+  await Promise.all([named(), holder, waiter]);
+  await until(() => expect(sendonce.health().reasons).toEqual([]));
+});
+
+describe('a second joined pool', () => {
+  it('is compared once, and accepted if it reaches the same', async () => {
+    const { sendonce, connect, add, legs, warnings } = await setUp();
+    const pool = connect();
+    const [db, query] = [joined(pool), vi.spyOn(pool, 'query')];
+    for (const leg of '12') await sendonce.transaction(() => add('a', leg, db));
+    expect([await legs(), warnings(), query.mock.calls.length]).toEqual([['a1', 'a2'], [], 1]);
+  });
+
+  it.each([
+    ['-c search_path=acme', 'its search_path is "acme", but they run with "public"'],
+    ['-c role=pg_monitor', 'its role is "pg_monitor"'],
+    ['-c app.tenant=acme', 'different "options"'],
+  ])('is reported with %s, also if the handler has the same setting', async (options, expected) => {
+    const { sendonce, pool, connect, said } = await setUp();
+    await pool.query('CREATE SCHEMA acme');
+    const db = joined(connect({ options }));
+    await sendonce.transaction(() => db.query('SELECT 1'));
+    expect(said('SENDONCE_JOINED_POOL_DIFFERS')).toEqual([expect.stringContaining(expected)]);
+    const next = await start({ postgres: connect(), relay: false, schema: 'next' });
+    await next.sendonce.transaction(({ client }) =>
+      client.query(`SET LOCAL ${options.slice(3)}`).then(() => db.query('SELECT 1')),
+    );
+    expect(next.warnings()).toEqual(['SENDONCE_JOINED_POOL_DIFFERS']);
+  });
+
+  it('is refused on another server, but not behind a pooler', async () => {
+    const servers = await Promise.all([startPostgres({ own: true }), startPostgres({ own: true })]);
+    const urls = [servers[0].url, await servers[0].startPgBouncer(), servers[1].url];
+    const [pool, pooled, other] = urls.map((url) => new Pool({ connectionString: url }).on('error', ignore));
+    onTestFinished(() => Promise.all(servers.map((server) => server.close())));
+    onTestFinished(() => Promise.all([pool, pooled, other].map((each) => each.end())));
+    const { sendonce, warnings } = await start({ postgres: pool });
+    const attempt = (second) => sendonce.transaction(() => joined(second).query('SELECT 1').catch(ignore));
+    await attempt(pooled);
+    await expect(attempt(other)).rejects.toThrow('another Postgres server');
+    expect(warnings()).toEqual([]);
+  });
+});
+
+describe('sendonce.transaction in a handler', () => {
+  it('gives what it gives in a request, with the handler’s keys', async () => {
+    const { sendonce, kafka, handle, add, transaction, legs, invoices, warnings } = await setUp();
+    const place = (id, leg, end) =>
+      sendonce.transaction(async ({ client }) => {
+        await add(id, `-${leg}1`, client);
+        await transaction((tx) => add(id, `-${leg}2`, tx));
+        await sendonce.publish({ topic: 'invoices', value: `${id}-${leg}` });
+        await currentContext().publish({ topic: 'invoices', value: `${id}-${leg}` });
+        await end(client);
+      });
+    const serve = (id) =>
+      Promise.all([
+        place(id, 'declined', decline).catch(({ message }) => add(id, `:${message}`)),
+        place(id, 'swallowed', (client) => client.query('SELECT 1 / 0').catch(ignore)).catch(({ code }) =>
+          add(id, `:${code}`),
+        ),
+        place(id, 'kept', (client) => client.query('COMMIT')),
+      ]);
+    await serve('r');
+    await handle('h', serve);
+    const rowsOf = (id) => [`${id}-kept1`, `${id}-kept2`, `${id}:TRANSACTION_ENDED`, `${id}:declined`];
+    expect((await legs()).sort()).toEqual([...rowsOf('h'), ...rowsOf('r')]);
+    expect([await invoices(), warnings()]).toEqual([['r-kept', 'r-kept', 'h-kept', 'h-kept'], []]);
+    const versions = kafka.records('invoices').map(({ headers }) => String(headers['idempotency-key'])[14]);
+    expect(versions, 'random UUIDs, and then derived ones').toEqual(['4', '4', '8', '8']);
+  });
+
+  it('refuses what is left of it, and what is left of a failed handler', async () => {
+    const { sendonce, handle, add, legs } = await setUp();
+    const [rolledBack, failed] = [barrier(2), barrier(2)];
+    const late = [];
+    const after = (gate, work) =>
+      late.push(
+        gate()
+          .then(work)
+          .catch(({ code }) => code),
+      );
+    await handle('a', async (id, { attempt }) => {
+      if (attempt === 1) {
+        after(failed, () => sendonce.transaction(() => add(id, '-of the handler')));
+        return decline();
+      }
+      const failing = () => after(rolledBack, () => add(id, '-of the transaction')) && decline();
+      await sendonce.transaction(failing).catch(rolledBack);
+      await late[1];
+      await add(id, '1');
+    });
+    await failed();
+    expect([await Promise.all(late), await legs()]).toEqual([['TRANSACTION_CLOSED', 'TRANSACTION_CLOSED'], ['a1']]);
+  });
+
+  it('cannot join through another client’s transaction', async () => {
+    const [{ sendonce }, other] = [await setUp(), await setUp()];
+    const through = sendonce.transaction(() => other.sendonce.transaction(() => sendonce.publish(order('a'))));
+    await expect(through).rejects.toMatchObject({ code: 'NESTED_TRANSACTION' });
+  });
+});

@@ -1,0 +1,24 @@
+/**
+ * Makes the advisory locks of a session last exactly as long as the handler's transaction.
+ *
+ * Code that writes between `pg_advisory_lock` and `pg_advisory_unlock` expects its write to be committed before the unlock. In a handler it
+ * commits later, so the next holder would read the old value. Before each unlock we therefore take every lock that the backend holds once more,
+ * as a lock of the transaction. An unlock can also be refused or missing, so the request that commits or rolls back releases what is left.
+ */
+import { onPrimary, type Statement } from '../model/statement.ts';
+
+const take = (key: string): string =>
+  `CASE mode WHEN 'ShareLock' THEN pg_catalog.pg_try_advisory_xact_lock_shared(${key}) ELSE pg_catalog.pg_try_advisory_xact_lock(${key}) END`;
+
+export const keepLocksUntilEnd: Statement = {
+  sql: `${onPrimary} SELECT CASE objsubid WHEN 1 THEN ${take('classid::int8 << 32 | objid::int8')} ELSE ${take('classid::int4, objid::int4')} END
+FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND granted AND pid = pg_catalog.pg_backend_pid()`,
+};
+
+export const releaseSessionLocks: Statement = { sql: `${onPrimary} SELECT pg_catalog.pg_advisory_unlock_all()` };
+
+/** Whether this is the result of a `pg_try_advisory_lock` that did not get its lock. Prisma's adapter and `pg` both read a boolean as one. */
+export function wasRefused(result: unknown): boolean {
+  const { rows = [] } = Object([result].flat().at(-1)) as { readonly rows?: readonly object[] };
+  return rows.every((row) => Object.values(row).includes(false));
+}

@@ -1,0 +1,272 @@
+import { misuse, type StoreError } from '../model/errors.ts';
+import type { Finding } from '../model/finding.ts';
+import { sqlState } from '../model/sql-state.ts';
+import { keepLocksUntilEnd, wasRefused } from './advisory-locks.ts';
+import {
+  InnerTransactions,
+  IsolationLevelRequired,
+  type Owner,
+  rolledBackAll,
+  unsupported,
+} from './inner-transactions.ts';
+import { namesWatchedTable } from './pending-writes.ts';
+import type { ReadLog } from './read-log.ts';
+import type { Request } from './sender.ts';
+import type { SessionHost, SettingChanges } from './session-host.ts';
+import { SessionSettings, type Step } from './settings.ts';
+import { type Control, isStricter, type Modes, ordinary, type Statement, statementsOf } from './transaction-control.ts';
+import { Turns } from './turns.ts';
+
+/** What the runner needs of its session. */
+export interface RunnerSession {
+  /** Whether the handler's work can no longer commit. */
+  readonly hasFailed: boolean;
+  changesSettings: boolean;
+  throwIfFailed(): void;
+  /** Keeps the handler's work from committing, and returns the error. */
+  fail(error: unknown): unknown;
+  report(kind: Finding['kind'], what: string): void;
+}
+
+const anySetting = /(?:^|;|\*\/|--.*\n)\s*(?:re)?set\s|\bset_config\b/i;
+const setConfig = /\bset_config\b/i;
+const sessionSetting = /\bset\s+(?:session\s+)?(?:role|authorization)\b|\breset\s|\bset_config\b/i;
+const sessionLock = /advisory_(?:un)?lock/i;
+/** These may precede a transaction's snapshot, which a query of ours would take. */
+const beforeSnapshot = /^\s*(?:lock|set|savepoint|release|rollback)\b/i;
+const noChanges: SettingChanges = { mayOutlast: false, mayChangeUser: false };
+
+/**
+ * Sends one statement of the application once it has the connection, with all that its inner transaction needs. `log` records what must be sent
+ * again after an external call.
+ */
+export class StatementRunner {
+  readonly turns: Turns = new Turns();
+  readonly #host: SessionHost;
+  readonly #session: RunnerSession;
+  readonly #inner = new InnerTransactions();
+  #sessionSettings: SessionSettings | null = null;
+
+  constructor(host: SessionHost, session: RunnerSession) {
+    this.#host = host;
+    this.#session = session;
+  }
+
+  /** Why the handler's work must not commit if the handler ends now. */
+  get unfinished(): StoreError | null {
+    return this.#inner.unfinished;
+  }
+
+  /** Runs a request without transaction control. `emulate` gives the result of a savepoint statement that is not sent. */
+  async send<Result>(
+    request: Request,
+    log: ReadLog | null,
+    send: () => Promise<Result>,
+    emulate?: (command: string) => Result,
+  ): Promise<Result> {
+    const statements = request.statements!;
+    const savepoint = statements[0]?.savepoint;
+    // Everything will be rolled back. An error here would replace the one that the handler is about to throw.
+    if (savepoint?.action === 'rollback to' && this.#session.hasFailed && emulate) return emulate('ROLLBACK');
+    const preparing = this.prepare(request, log);
+    if (preparing !== undefined) await preparing;
+    const step = savepoint && this.#orFail(() => this.#inner.savepointStep(this.#ownerOf(request), savepoint));
+    if (step?.isSent === false && emulate) {
+      step.done();
+      return emulate('RELEASE');
+    }
+    const usesLock = statements.some(({ sql }) => sessionLock.test(sql));
+    if (usesLock) await this.#beforeSessionLock(request, log);
+    if (statements.some(({ sql }) => namesWatchedTable(sql))) await this.writePending();
+    const beginning = this.#host.before(statements);
+    if (beginning !== undefined) await beginning.then(() => this.#session.throwIfFailed());
+    this.#noteSettings(request);
+    const result = await send();
+    step?.done();
+    if (savepoint?.action === 'rollback to') this.turns.noteRollback();
+    if (usesLock) this.#afterSessionLock(request, result);
+    this.#followSavepoints(statements);
+    return result;
+  }
+
+  /** Gives the connection the state of the request's transaction. `undefined` if the handler has no inner transaction, and nothing is needed. */
+  prepare(request: Request, log: ReadLog | null): Promise<void> | undefined {
+    this.#throwIfRefused(request);
+    request.sender.hasJustEnded = false;
+    const overtakenAt = this.turns.record(request);
+    if (overtakenAt !== null) this.#session.report('overlap', `both use ${overtakenAt}`);
+    return this.#inner.isUnused ? this.#checkDestination(request) : this.#prepareInner(request, log);
+  }
+
+  #checkDestination({ sender: { checkDestination }, statements }: Request): Promise<void> | undefined {
+    if (checkDestination === null || !statements?.some(({ sql }) => !beforeSnapshot.test(sql))) return undefined;
+    return checkDestination(this.#host);
+  }
+
+  async #prepareInner(request: Request, log: ReadLog | null): Promise<void> {
+    const owner = this.#ownerOf(request);
+    await this.#moveTo(owner, log);
+    await this.#checkDestination(request);
+    const step = this.#inner.record(owner, request);
+    if (this.#inner.hasWork(owner)) this.turns.take(request.sender);
+    if (step !== null) await this.#exec(step, log);
+  }
+
+  /** Called when a request has failed. */
+  noteFailure(request: Request, error: unknown): void {
+    if (sqlState(error) === null) return;
+    this.#inner.noteWork(this.#ownerOf(request));
+    this.turns.noteFailure(request.sender);
+  }
+
+  async writePending(): Promise<void> {
+    for (const statement of this.#host.writes.take(false))
+      await this.#host.query(statement).catch((error: unknown) => Promise.reject(statement.explain(error)));
+  }
+
+  /** Runs transaction control, and resolves to its command tag. */
+  async control(request: Request, control: Control, log: ReadLog | null): Promise<string> {
+    if (control.kind === 'rollback' && this.#session.hasFailed) return 'ROLLBACK';
+    this.#throwIfRefused(request);
+    if (control.kind === 'unsupported') throw this.#session.fail(unsupported(control.name));
+    if (!('modes' in control)) {
+      await this.#end(request, control.kind, control.chain, log);
+      return control.kind.toUpperCase();
+    }
+    const wanted = control.modes.isolationLevel;
+    if (wanted !== null && wanted !== 'read committed' && isStricter(wanted, await this.#host.isolationLevel()))
+      throw this.#session.fail(new IsolationLevelRequired(wanted));
+    await (control.kind === 'begin'
+      ? this.#begin(request, control.modes, log)
+      : this.#set(request, control.modes, log));
+    return control.kind.toUpperCase();
+  }
+
+  async #begin(request: Request, modes: Modes, log: ReadLog | null): Promise<void> {
+    const inner = this.#inner.begin(request.sender, modes);
+    try {
+      await this.#moveTo(inner, log);
+    } catch (error) {
+      this.#inner.end(inner, 'commit').done?.([]);
+      throw error;
+    }
+    request.sender.hasJustEnded = false;
+    this.turns.begin(request, this.#isStrict(modes));
+  }
+
+  async #set(request: Request, modes: Modes, log: ReadLog | null): Promise<void> {
+    const owner = this.#ownerOf(request);
+    await this.#moveTo(owner, log);
+    const step = this.#inner.setModes(owner, modes);
+    if (step !== null) await this.#exec(step, log);
+    if (owner?.sender === request.sender) this.turns.begin(request, this.#isStrict(owner.modes));
+  }
+
+  #isStrict({ isolationLevel }: Modes): boolean {
+    return isolationLevel === null ? this.#host.keepsSnapshot : isolationLevel !== 'read committed';
+  }
+
+  async #end(request: Request, kind: 'commit' | 'rollback', chain: boolean, log: ReadLog | null): Promise<void> {
+    const { sender } = request;
+    const inner = this.#inner.transactionOf(sender);
+    if (inner === undefined) {
+      // The store commits when the handler has succeeded. A ROLLBACK in a `finally` after a COMMIT has nothing to undo.
+      if (kind === 'rollback' && !sender.hasJustEnded) this.#session.fail(rolledBackAll());
+      return;
+    }
+    if (kind === 'rollback' && this.#inner.isInterrupted(inner)) await this.#moveTo(inner, log);
+    let step: Step;
+    try {
+      step = this.#inner.end(inner, kind);
+    } catch (error) {
+      this.#session.fail(error);
+      // A ROLLBACK succeeds regardless, so that it hides no error of the handler.
+      if (kind === 'rollback') return;
+      throw error;
+    }
+    await this.#exec(step, log);
+    sender.hasJustEnded = true;
+    if (kind === 'rollback') this.turns.noteRollback();
+    if (this.#inner.transactionOf(sender) === undefined) this.turns.end(sender);
+    if (chain) await this.#begin(request, inner.modes, log);
+  }
+
+  #throwIfRefused(request: Request): void {
+    this.#session.throwIfFailed();
+    if (!this.turns.isBehindFailure(request)) return;
+    const what =
+      'a statement has failed in one transaction, and other code used the database before that was rolled back';
+    throw this.#session.fail(misuse(what, 'Let the transaction end first, and catch the error outside its function'));
+  }
+
+  #ownerOf({ sender }: Request): Owner {
+    return this.#inner.ownerOf(sender);
+  }
+
+  #orFail<T>(decide: () => T): T {
+    try {
+      return decide();
+    } catch (error) {
+      throw this.#session.fail(error);
+    }
+  }
+
+  async #moveTo(owner: Owner, log: ReadLog | null): Promise<void> {
+    if (this.#inner.inheritsUnknownSetting(owner))
+      this.#session.report('setting', 'a local setting whose name is computed in SQL');
+    for (let step = this.#inner.stepTowards(owner); step !== null; step = this.#inner.stepTowards(owner))
+      await this.#exec(step, log);
+  }
+
+  async #exec({ sql, values, done }: Step, log: ReadLog | null): Promise<void> {
+    const exec = () => this.#host.exec(sql, values);
+    const rows = sql === '' ? [] : await (log === null ? exec() : log.run(exec));
+    this.#followSavepoints(statementsOf(sql));
+    done?.(rows);
+  }
+
+  #noteSettings(request: Request): void {
+    let hasSetting = false;
+    for (const { sql } of request.statements!) {
+      const isSetting = (ordinary.test(sql) ? setConfig : anySetting).test(sql);
+      hasSetting ||= isSetting;
+      this.#host.noteStatement(
+        isSetting
+          ? { mayOutlast: sessionSetting.test(sql), mayChangeUser: /session.authorization/i.test(sql) }
+          : noChanges,
+      );
+    }
+    if (hasSetting) {
+      this.#session.changesSettings = true;
+      this.#sessionSettings ??= new SessionSettings();
+    }
+    const replaced = this.#sessionSettings?.record(request.sender, hasSetting ? request.footprint.settings : []);
+    if (replaced) this.#session.report('setting', replaced);
+  }
+
+  async #beforeSessionLock({ footprint }: Request, log: ReadLog | null): Promise<void> {
+    if (footprint.sessionLock === null) return;
+    this.#host.mayHoldSessionLocks = true;
+    if (footprint.sessionLock !== 'lock') await this.#exec(keepLocksUntilEnd, log);
+  }
+
+  #afterSessionLock(request: Request, result: unknown): void {
+    const { sessionLock: action } = request.footprint;
+    if (action !== null && action !== 'lock') this.turns.unlock(request.sender, action === 'unlock all');
+    else if (action === 'lock' && !wasRefused(result)) this.turns.lock(request);
+  }
+
+  #followSavepoints(statements: readonly Statement[]): void {
+    const { writes } = this.#host;
+    for (const { savepoint } of statements) {
+      if (savepoint === undefined || writes.follow(savepoint.action, savepoint.name)) continue;
+      if (savepoint.action === 'rollback to' && writes.isUsed)
+        throw this.#session.fail(
+          misuse(
+            'it is unknown which events a rollback to a savepoint has undone',
+            'Give savepoints plain names, in SQL text',
+          ),
+        );
+    }
+  }
+}
