@@ -36,6 +36,7 @@ export {
 export { reasonOf } from './log/reason.ts';
 export {
   afterMicrotasks,
+  captureContext,
   channel,
   createCallerContext,
   emitWarning,

@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { forwarded, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import original, { type KafkaConfig, type Message, type ProducerConfig, type ProducerRecord } from 'kafkajs-original';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -48,6 +49,23 @@ describe('one write per message', () => {
     const options = [{}, { acks: 1 }, { timeout: 900 }, { compression: 1 }, { compression: 1, acks: 1 }];
     await Promise.all(numbers(60).map((value, index) => producer.send({ ...message(value), ...options[index % 5] })));
     expect(values()).toEqual(numbers(60));
+  });
+
+  test('a call that waits for metadata or for other calls runs the partitioner in its own async context', async () => {
+    const { connect } = await start();
+    const storage = new AsyncLocalStorage<string>();
+    onTestFinished(() => storage.disable());
+    const seen: unknown[][] = [];
+    const producer = await connect({
+      createPartitioner: () => (given) => {
+        seen.push([given.message.value, storage.getStore()]);
+        return 0;
+      },
+    });
+    const options = [{}, {}, { compression: 1 }, { compression: 1 }, { acks: 0 }, { acks: 0 }];
+    const send = (value: string, index: number) => producer.send({ ...message(value), ...options[index] });
+    await Promise.all(numbers(6).map((value, index) => storage.run(value, send, value, index)));
+    expect(seen).toEqual(numbers(6).map((value) => [value, value]));
   });
 
   test('calls with acks 0 keep their order, and do not wait for a response', async () => {

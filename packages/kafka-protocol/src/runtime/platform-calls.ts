@@ -7,6 +7,12 @@ export type OutsideCallers = <T>(work: () => T) => T;
 /** Runs `work` outside the caller's async context, such as its trace. */
 export const outsideCallers: OutsideCallers = platform.outsideCallers;
 
+/**
+ * Captures the caller's async context, and returns a function that runs work in it. A queue of callbacks needs this, or they run in
+ * the context of whoever empties the queue. A queue of promises does not, since `await` and `then` restore the context.
+ */
+export const captureContext: () => <T>(work: () => T) => T = platform.captureContext;
+
 /** As `process.nextTick`, also under fake timers. */
 export const afterMicrotasks: (callback: () => void) => void = platform.afterMicrotasks;
 

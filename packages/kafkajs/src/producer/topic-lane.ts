@@ -1,3 +1,4 @@
+import { captureContext } from '@sendonce/kafka-protocol/common';
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { RecordMetadata } from '@sendonce/producer-core';
 import type { RecordMetadata as KafkajsMetadata, PartitionMetadata } from 'kafkajs-original';
@@ -35,8 +36,10 @@ export class TopicLane {
 
   send(sink: Sink, options: CallOptions, records: MessageRecord[]): Promise<KafkajsMetadata[]> {
     if (this.#waiting.length === 0 && this.#admit(sink, options)) return this.#start(sink, options, records);
+    const asCaller = captureContext();
     return new Promise((resolve) => {
-      this.#waiting.push({ sink, options, start: () => resolve(this.#start(sink, options, records)) });
+      const start = (): void => resolve(asCaller(() => this.#start(sink, options, records)));
+      this.#waiting.push({ sink, options, start });
     });
   }
 

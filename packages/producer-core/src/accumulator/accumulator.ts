@@ -1,4 +1,4 @@
-import { outsideCallers, type SendonceError } from '@sendonce/kafka-protocol/common';
+import { captureContext, outsideCallers, type SendonceError } from '@sendonce/kafka-protocol/common';
 import { batchHeaderBytes, encodedRecordSize, RecordBatchWriter } from '@sendonce/kafka-protocol/record-batch';
 import { BufferFullError } from '../errors.ts';
 import type { MetadataRefresher } from '../metadata/metadata-refresher.ts';
@@ -384,6 +384,7 @@ export class Accumulator {
       signal,
       this.#onWaitedTooLong,
     );
+    if (this.#options.partitioner !== undefined) waiting.asCaller = captureContext();
     this.#flushes.pendingRecords++;
     this.waitingRecords++;
     this.#ports.deadlines.set(waiting, runtime.monotonicMs() + maxBlockMs);
@@ -409,7 +410,7 @@ export class Accumulator {
     const { topic, record } = waiting;
     try {
       const hasChoice = waiting.partition < 0 || topic.partitions[waiting.partition] === undefined;
-      if (hasChoice) waiting.partition = choosePartition(topic, record, this.#options.partitioner);
+      if (hasChoice) waiting.partition = this.#choosePartitionOf(waiting);
       // The application's partitioner may have aborted the record, or its transaction.
       if (waiting.isSettled) return true;
       const partition = topic.partitions[waiting.partition];
@@ -430,6 +431,11 @@ export class Accumulator {
     }
     this.#settled(waiting);
     return true;
+  }
+
+  #choosePartitionOf({ topic, record, asCaller }: WaitingRecord): number {
+    const choose = (): number => choosePartition(topic, record, this.#options.partitioner);
+    return asCaller === null ? choose() : asCaller(choose);
   }
 
   /** A flush that waits for the waiting record must now wait for its batch. */

@@ -84,6 +84,8 @@ export class WaitingRecord extends Deadline {
   /** Where it goes, once that was chosen: the choice is made once a record. -1 before. */
   partition = -1;
   waitsFor: 'topic' | 'memory';
+  /** Runs the application's partitioner in the async context of the record's caller. `null` without a partitioner. */
+  asCaller: (<T>(work: () => T) => T) | null = null;
   onAbort: (() => void) | null = null;
   isSettled = false;
 

@@ -1,4 +1,10 @@
-import { ConfigError, outsideCallers, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import {
+  ConfigError,
+  captureContext,
+  outsideCallers,
+  type Runtime,
+  SendonceError,
+} from '@sendonce/kafka-protocol/common';
 import {
   callback,
   duration,
@@ -271,8 +277,9 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     call: (producer: Producer) => T | Promise<T>,
   ): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const asCaller = captureContext();
     // What the call throws rejects.
-    const resume = (producer: Producer): void => resolve((async () => call(producer))());
+    const resume = (producer: Producer): void => resolve(asCaller(async () => call(producer)));
     const waiting = new WaitingCall(record, resume, reject, signal, this);
     this.#waiting.add(waiting);
     this.#deadlines.set(waiting, this.#runtime.monotonicMs() + this.#maxBlockMs);

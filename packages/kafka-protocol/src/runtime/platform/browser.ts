@@ -8,6 +8,8 @@ export const channel = (() => ({ hasSubscribers: false, publish() {} })) as unkn
 /** A browser has no async context, so nothing is inherited from callers. */
 export const outsideCallers: typeof node.outsideCallers = (work) => work();
 
+export const captureContext: typeof node.captureContext = () => outsideCallers;
+
 export const createCallerContext: typeof node.createCallerContext = () => ({
   run: (_, work) => work(),
   getStore: () => undefined,

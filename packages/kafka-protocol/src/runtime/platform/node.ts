@@ -14,6 +14,11 @@ const programStart = new AsyncResource('sendonce');
  */
 export const outsideCallers = <T>(work: () => T): T => programStart.runInAsyncScope(work);
 
+export const captureContext = (): typeof outsideCallers => {
+  const caller = new AsyncResource('sendonce');
+  return (work) => caller.runInAsyncScope(work);
+};
+
 export const createCallerContext = <Value>(): Pick<AsyncLocalStorage<Value>, 'getStore' | 'disable'> & {
   run<T>(value: Value, work: () => T): T;
 } => new AsyncLocalStorage<Value>();
