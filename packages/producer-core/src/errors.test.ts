@@ -1,3 +1,5 @@
+import { inspect } from 'node:util';
+import { loggedError } from '@sendonce/kafka-protocol/common';
 import { describe, expect, it } from 'vitest';
 import { createProducer, DeliveryError, DeliveryTimeoutError, SendBatchError, SendonceError } from './index.ts';
 import { RecordBatchError } from './subpaths/record-batch.ts';
@@ -54,5 +56,21 @@ describe('errors of another copy of this package', () => {
     };
     await using _ = await createProducer({ transport, retryBackoffMs: 1, logger: { info() {}, warn() {} } });
     expect(requests).toBe(2);
+  });
+});
+
+describe.each(['not-stored', 'unknown'] as const)('a logged error with the delivery status %s', (deliveryStatus) => {
+  const error = new DeliveryTimeoutError('late', { deliveryStatus, attempts: 1, topic: 'payments', partition: 0 });
+
+  it('shows it on the console, in JSON and to loggers that copy properties', () => {
+    expect(inspect(error, { customInspect: false })).toContain(`deliveryStatus: '${deliveryStatus}'`);
+    expect(JSON.parse(JSON.stringify(error))).toMatchObject({ deliveryStatus, fate: deliveryStatus });
+    expect({ ...error }).toMatchObject({ deliveryStatus });
+  });
+
+  it('shows it in the err field of our own log lines, where no other value of that name appears', () => {
+    const wrapper = Object.assign(new Error('failed', { cause: error }), { deliveryStatus: 'left at 7 Main Street' });
+    expect(loggedError(wrapper, '')).not.toHaveProperty('deliveryStatus');
+    expect(loggedError(wrapper, '').cause).toMatchObject({ deliveryStatus });
   });
 });

@@ -37,6 +37,7 @@ export type DeliveryErrorOptions =
  */
 export class DeliveryError extends SendonceError {
   override readonly name: string = 'DeliveryError';
+  readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
   /** @deprecated Use `deliveryStatus`. */
   readonly fate: Exclude<DeliveryStatus, 'stored'>;
   readonly attempts: number;
@@ -48,15 +49,12 @@ export class DeliveryError extends SendonceError {
     { code = 'DELIVERY', deliveryStatus, fate, attempts, topic, partition, ...rest }: DeliveryErrorOptions,
   ) {
     super(message, { code, ...rest });
-    this.fate = deliveryStatus ?? fate;
+    // A copy of another error has both names, and may override only one. `not-stored` invites a resend, so both must agree on it.
+    this.deliveryStatus = fate === 'unknown' ? fate : (deliveryStatus ?? fate);
+    this.fate = this.deliveryStatus;
     this.attempts = attempts;
     this.topic = topic;
     this.partition = partition;
-  }
-
-  // An accessor, so that it cannot contradict `fate` in an error that released code copies or changes.
-  get deliveryStatus(): Exclude<DeliveryStatus, 'stored'> {
-    return this.fate;
   }
 }
 

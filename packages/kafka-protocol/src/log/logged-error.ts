@@ -7,6 +7,8 @@ export interface LoggedError {
   /** Empty unless the log line quotes it: the fields reveal no text that the line leaves out. */
   readonly message: string;
   readonly code?: string;
+  /** Set for a failed send: whether its record may have been written. */
+  readonly deliveryStatus?: 'not-stored' | 'unknown';
   readonly stack: string;
   readonly cause?: LoggedError;
 }
@@ -21,6 +23,7 @@ const frame = /^ {4}at [^\p{C}\p{Zl}\p{Zp}]{1,500}$/u;
 export function loggedError(thrown: unknown, line: string, depth = 0): LoggedError {
   const name = identifier.exec(textAt(thrown, 'name'))?.[0] ?? 'Error';
   const code = identifier.exec(textAt(thrown, 'code'))?.[0];
+  const deliveryStatus = valueAt(thrown, 'deliveryStatus');
   const whole = typeof thrown === 'string' ? thrown : textAt(thrown, 'message');
   const firstLine = whole
     .trim()
@@ -35,6 +38,7 @@ export function loggedError(thrown: unknown, line: string, depth = 0): LoggedErr
     name,
     message,
     ...(code !== undefined && { code }),
+    ...((deliveryStatus === 'not-stored' || deliveryStatus === 'unknown') && { deliveryStatus }),
     stack: [message === '' ? name : `${name}: ${message}`, ...frames].join('\n'),
     ...(cause !== undefined && { cause: loggedError(cause, line, depth + 1) }),
   };
