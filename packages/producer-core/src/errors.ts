@@ -1,4 +1,4 @@
-import { recognise, SendonceError } from '@sendonce/kafka-protocol/common';
+import { recognise, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
 
 /**
  * The delivery status of a record or batch. `unknown` means that a request was sent and no response shows whether it was
@@ -143,6 +143,17 @@ const errorClasses = {
   TransactionError,
 };
 for (const [name, errorClass] of Object.entries(errorClasses)) recognise(name, errorClass);
+
+/** A producer finds its transport closed only if the transport is shared or reused, which the transport's own error does not say. */
+export function withClosedTransportRemedy<E>(error: E): E | TransportError {
+  if (!(error instanceof TransportError) || error.kind !== 'closed') return error;
+  const { message, sent, kind, code } = error;
+  return new TransportError(
+    `${message} A producer closes its transport when it closes or fails to start, so each producer needs a new one. ` +
+      'With a pool, create the transport inside create: () => createProducer({ transport: createKafkaTransport(…) }).',
+    { sent, kind, code, cause: error },
+  );
+}
 
 /** Names what a value is, for messages: never what it holds. */
 export function kindOf(value: unknown): string {

@@ -34,7 +34,10 @@ import { WaitingCall, type WaitingCallOwner } from './waiting-call.ts';
 const makeForHealthEveryMs = 5_000;
 
 export interface ProducerPoolOptions {
-  /** Creates the producer. Called on first use, and again to replace one that has stopped permanently. */
+  /**
+   * Creates the producer, each time with a new transport. Called on first use, after it has failed, and to replace a producer that
+   * has stopped permanently.
+   */
   readonly create: () => Promise<Producer>;
   /**
    * How long a call waits for the producer to be created, in milliseconds, or `Infinity`. After that, the producer's own

@@ -9,7 +9,7 @@ import { Producer } from '../api/abstract-producer.ts';
 import { type CloseOptions, readSignal, type SendOptions } from '../api/call-options.ts';
 import { Closing } from '../api/closing.ts';
 import { gatherResults } from '../api/send-batch.ts';
-import { DeliveryError, ProducerClosedError, ProducerFencedError } from '../errors.ts';
+import { DeliveryError, ProducerClosedError, ProducerFencedError, withClosedTransportRemedy } from '../errors.ts';
 import { MetadataRefresher, requestMetadata } from '../metadata/metadata-refresher.ts';
 import { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import { healthOf, type ProducerHealth } from '../observe/health.ts';
@@ -339,7 +339,7 @@ export class SessionProducer extends Producer {
         return await abortable(transport.connect(signal), signal);
       } catch (error) {
         signal.throwIfAborted();
-        const { pauseMs, warning } = attempts.after(error);
+        const { pauseMs, warning } = attempts.after(withClosedTransportRemedy(error));
         if (warning !== null) this.#observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS', { err: error });
         await this.#deadlines.pause(pauseMs, signal);
       }

@@ -8,6 +8,7 @@ import {
   DeliveryTimeoutError,
   ProducerFencedError,
   RecordTooLargeError,
+  withClosedTransportRemedy,
 } from '../errors.ts';
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -101,7 +102,8 @@ export function fencedError(batch: ProducerBatch, result: PartitionResult): Prod
 
 export function lostError(batch: ProducerBatch, error: TransportError): DeliveryError {
   const details = detailsOf(batch, error);
-  return new DeliveryError(`Cannot write to ${topicPartitionOf(batch)}: ${error.message} ${deliveryAdvice(details)}`, {
+  const { message } = withClosedTransportRemedy(error);
+  return new DeliveryError(`Cannot write to ${topicPartitionOf(batch)}: ${message} ${deliveryAdvice(details)}`, {
     ...details,
     code: error.code,
   });

@@ -10,6 +10,7 @@ import {
   TransportError,
 } from '@sendonce/kafka-protocol/common';
 import { type CoordinatorKey, lookUpCoordinator, type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { withClosedTransportRemedy } from '../errors.ts';
 import { describeErrorCode, markersPauseMs } from '../protocol/reply-table.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { actionFor, decidingCode, type ErrorAction, type Operation } from './error-actions.ts';
@@ -99,7 +100,7 @@ export class Coordinators {
       if (error instanceof ProtocolError) return classify(operation, error.errorCode, api.name);
       const lost =
         error instanceof TransportError
-          ? error
+          ? withClosedTransportRemedy(error)
           : new TransportError('The transport failed.', { sent: 'maybe', cause: error });
       if (isSent && lost.sent !== 'no') this.undecided.add(operation);
       return { action: 'elsewhere', error: lost };
