@@ -21,6 +21,11 @@ export class Clock {
     return toHrTime(this.#wallClockMs?.() ?? this.#platformMs());
   }
 
+  /** The start of a span that is created after the fact. */
+  ago(durationMs: number): HrTime {
+    return toHrTime((this.#wallClockMs?.() ?? this.#platformMs()) - durationMs);
+  }
+
   /** For durations: from an arbitrary start. */
   elapsedMs(): number {
     return this.#wallClockMs?.() ?? performance.now();

@@ -207,7 +207,7 @@ const readCompression: FieldReader<CompressionName | CompressionCodec> = (given,
     : oneOf(['none', 'gzip', 'snappy', 'lz4', 'zstd'], 'none')(given, field);
 
 /** The very object that was given: its functions may want their `this`. */
-const readHooks: FieldReader<ProducerHooks> = (given = {}, field) => {
+export const readHooks: FieldReader<ProducerHooks> = (given = {}, field) => {
   checkFields(field, given, hookNames);
   const hooks = given as ProducerHooks;
   for (const name of hookNames) {

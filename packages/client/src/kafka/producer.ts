@@ -16,9 +16,11 @@ export async function startProducer(
   log: Log,
 ): Promise<{ readonly producer: Producer; readonly cluster: ClusterSource }> {
   const { kafka, postgres, logger, telemetry, waitForBrokersMs, producer: options = {} } = settings;
-  const { hooks = {} } = options;
+  const { hooks: ownHooks = {} } = options;
+  const hooks = telemetry === undefined ? ownHooks : combineHooks(telemetry.producerHooks, ownHooks);
   let transport: Transport | undefined;
   const pool = createProducerPool({
+    hooks,
     maxBlockMs: options.maxBlockMs,
     create: () => {
       transport = kafka.transport();
@@ -26,7 +28,7 @@ export async function startProducer(
         ...options,
         logger: options.logger ?? logger,
         waitForBrokersMs: options.waitForBrokersMs ?? (postgres === undefined ? waitForBrokersMs : 0),
-        hooks: telemetry === undefined ? hooks : combineHooks(telemetry.producerHooks, hooks),
+        hooks,
         transport,
       }).catch((error: unknown) => {
         // The producer's advice to set waitForBrokersMs does not apply: the relay retries.

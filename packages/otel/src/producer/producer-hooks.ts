@@ -63,6 +63,13 @@ export function createProducerHooks({
       metrics.idResponded(request, outcome);
     }),
     onRecordRefused: whenEnabled((topic, error) => metrics.recordRefused(topic, error)),
+    onPoolRefused: whenEnabled((record, error, waitedMs) => {
+      // No batch leaves while a pool has no producer, so nothing else does these two.
+      refresh();
+      roots.adapt(performance.now());
+      metrics.recordRefused(record?.topic ?? null, error);
+      if (record !== null) spans.poolRefused(record, error, waitedMs, roots.pick());
+    }),
     onBatchDrained: whenEnabled((batch) => {
       refresh();
       const drainedMs = performance.now();

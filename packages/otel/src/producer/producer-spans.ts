@@ -94,6 +94,22 @@ export class ProducerSpans implements RecordWatchOwner {
     return this.#start(record, producer, active, isMeasured);
   }
 
+  /** In the caller's context. No producer has seen the record, so its span starts and ends here. */
+  poolRefused(record: ProducerRecord, error: Error, waitedMs: number, mayBeRoot: boolean): void {
+    const active = context.active();
+    if (isTracingSuppressed(active) || !(isTraceKept(active) ?? mayBeRoot)) return;
+    const span = this.#ports.providers.tracer.startSpan(
+      `send ${record.topic}`,
+      {
+        kind: SpanKind.PRODUCER,
+        startTime: this.#ports.clock.ago(waitedMs),
+        attributes: this.#recordAttributes(record, undefined),
+      },
+      active,
+    );
+    new RecordTrace(this, record.topic, span, active, undefined, null).end(error, null);
+  }
+
   joined(record: RecordTrace, batch: BatchInfo): void {
     const facts = this.#ports.factsOf(batch);
     if (record.facts === facts) return;
@@ -225,7 +241,7 @@ export class ProducerSpans implements RecordWatchOwner {
       {
         kind: supplied === null ? SpanKind.PRODUCER : SpanKind.CLIENT,
         startTime: this.#ports.clock.now(),
-        attributes: this.#recordAttributes(record, producer),
+        attributes: this.#recordAttributes(record, producer.clientId),
         links:
           supplied === null ? [...links] : [...links, { context: supplied, attributes: { [own.link]: 'creation' } }],
       },
@@ -275,7 +291,7 @@ export class ProducerSpans implements RecordWatchOwner {
     return this.#ports.propagation.isPresent(headers) ? this.#ports.propagation.extract(headers) : null;
   }
 
-  #recordAttributes({ topic, key, value, partition }: ProducerRecord, { clientId }: ProducerInfo): Attributes {
+  #recordAttributes({ topic, key, value, partition }: ProducerRecord, clientId: string | undefined): Attributes {
     const shown = keyShown(key, this.#ports.options.keyAttribute);
     return this.named({
       [conventional.systemName]: kafka,

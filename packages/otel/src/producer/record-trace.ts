@@ -94,8 +94,9 @@ export function outcomeAttributes(
   facts: BatchFacts | null,
 ): Attributes {
   if (error !== null) {
-    const { fate, partition } = error as { fate?: unknown; partition?: unknown };
-    const lastErrorType = facts?.lastErrorType ?? null;
+    const { fate, partition, cause } = error as { fate?: unknown; partition?: unknown; cause?: unknown };
+    // A record without an attempt has only the cause to say what it waited for.
+    const lastErrorType = facts?.lastErrorType ?? (cause === undefined ? null : errorTypeOf(cause));
     return {
       ...(lastErrorType === null ? {} : { [own.lastErrorType]: lastErrorType }),
       ...(typeof fate === 'string' ? { [own.fate]: fate } : {}),

@@ -21,6 +21,7 @@ export interface RecordMessage {
  * | `sendonce:producer:id-answered` | `{ request, outcome }` |
  * | `sendonce:producer:record` | {@link RecordMessage} |
  * | `sendonce:producer:record-refused` | `{ topic, error, producer }` |
+ * | `sendonce:producer:pool-refused` | `{ record, error, waitedMs }` |
  * | `sendonce:producer:batch-drained` | `{ batch }` |
  * | `sendonce:producer:batch-split` | `{ batch, parts }` |
  * | `sendonce:producer:attempt-started` | `{ attempt }` |
@@ -47,6 +48,7 @@ export function channelHooks(): ProducerHooks {
       return joinWatches(message.watches, message.watches.findLast(({ headers }) => headers !== undefined)?.headers);
     },
     onRecordRefused: publisher('record-refused', (topic, error, producer) => ({ topic, error, producer })),
+    onPoolRefused: publisher('pool-refused', (record, error, waitedMs) => ({ record, error, waitedMs })),
     onBatchDrained: publisher('batch-drained', (batch) => ({ batch })),
     onBatchSplit: publisher('batch-split', (batch, parts) => ({ batch, parts })),
     onAttemptStarted: publisher('attempt-started', (attempt) => ({ attempt })),

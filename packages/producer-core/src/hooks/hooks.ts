@@ -200,7 +200,7 @@ export type ProducerEvent =
  * Hooks are called synchronously, so keep them short. All are optional, and an absent hook costs no allocation. If one throws,
  * that is only counted in `stats().hookFailures`. Returned promises are not awaited.
  *
- * `onRecord` runs in the sender's async context. The others run outside any caller's context (rule C17), except
+ * `onRecord` and `onPoolRefused` run in the sender's async context. The others run outside any caller's context (rule C17), except
  * `onRecordRefused`, which may run in either.
  */
 export interface ProducerHooks {
@@ -219,6 +219,11 @@ export interface ProducerHooks {
    * was closed. Called once per record.
    */
   onRecordRefused?: ((topic: string | null, error: Error, producer: ProducerInfo) => void) | undefined;
+  /**
+   * A producer pool failed a record that no producer has seen, `waitedMs` after the call. `record` is `null` if it is invalid.
+   * Called once per record, and only on the `hooks` of `createProducerPool`.
+   */
+  onPoolRefused?: ((record: ProducerRecord | null, error: Error, waitedMs: number) => void) | undefined;
   /**
    * A batch was assigned its sequence numbers and sent for the first time. Called once per batch, and again after an epoch bump.
    */
@@ -252,6 +257,7 @@ export const hookNames = [
   'onProducerIdAnswered',
   'onRecord',
   'onRecordRefused',
+  'onPoolRefused',
   'onBatchDrained',
   'onBatchSplit',
   'onAttemptStarted',

@@ -250,6 +250,30 @@ describe('C16: while no producer is up', () => {
     expect(later.error).toMatchObject({ code: 'NO_PRODUCER' });
   });
 
+  test('onPoolRefused may send again, and its failures are only counted', async () => {
+    const reported: unknown[] = [];
+    const { pool, runtime, stored } = setUp({
+      create: (made, usual) => (made === 0 ? Promise.reject(new Error('no broker')) : usual()),
+      hooks: {
+        onPoolRefused(refused, { name }) {
+          reported.push([refused?.value ?? null, name]);
+          if (refused === null) return Promise.reject(new Error('an async hook failed'));
+          watch(pool.send(refused));
+          throw new Error('a hook failed');
+        },
+      },
+    });
+    const sends = [pool.send(null as never), pool.send(record('a'))].map(watch);
+    await runtime.advance(100);
+    expect(sends).toMatchObject([{ error: { code: 'CONFIG' } }, { error: { code: 'NO_PRODUCER' } }]);
+    expect(reported).toEqual([
+      [null, 'ConfigError'],
+      ['a', 'DeliveryError'],
+    ]);
+    expect(stored).toEqual(['a']);
+    expect(pool.stats().hookFailures).toBe(2);
+  });
+
   test('an aborted signal ends the wait', async () => {
     const { pool, runtime } = setUp({ create: () => never });
     const abort = new AbortController();
@@ -345,6 +369,7 @@ describe('C15: what is wrong is a ConfigError, whether a producer is up or not',
     [{ create: () => never, size: 0 }, 'size'],
     [{ create: () => never, maxBlockMs: -1 }, 'maxBlockMs'],
     [{ create: () => never, maxBlockMs: 'x' }, 'maxBlockMs'],
+    [{ create: () => never, hooks: { onPoolRefused: 1 } }, 'hooks.onPoolRefused'],
     [{ create: () => never, runtime: null }, 'runtime'],
     [{ create: () => never, runtime: {} }, 'runtime'],
   ])('of createProducerPool: %j', (options, field) => {

@@ -19,12 +19,15 @@ import { type CloseOptions, readSignal, type SendOptions } from '../api/call-opt
 import { Closing } from '../api/closing.ts';
 import { gatherResults } from '../api/send-batch.ts';
 import { BufferFullError, DeliveryError, kindOf, ProducerClosedError } from '../errors.ts';
+import type { ProducerHooks } from '../hooks/hooks.ts';
 import type { ProducerHealth } from '../observe/health.ts';
+import { readHooks } from '../options.ts';
 import type { OnSettled } from '../partition/settler.ts';
 import { checkRecord, type ProducerRecord, type RecordMetadata, refusalOf } from '../record/record.ts';
 import type { Guarantees } from '../status/guarantees.ts';
 import { type ProducerState, type ProducerStats, statsBeforeStart } from '../status/stats.ts';
 import { DeadlineQueue } from '../time/deadline-queue.ts';
+import { PoolObserver } from './pool-observer.ts';
 import { WaitingCall, type WaitingCallOwner } from './waiting-call.ts';
 
 // A pool holds one producer. More are no faster, since one thread does the work. `health()` makes the pool create it;
@@ -39,6 +42,12 @@ export interface ProducerPoolOptions {
    * has stopped permanently.
    */
   readonly create: () => Promise<Producer>;
+  /**
+   * The same hooks as the producer's. The pool calls `onPoolRefused` for sends that fail before they reach a producer, which would
+   * otherwise have no span and no metric.
+   * @defaultValue none
+   */
+  readonly hooks?: ProducerHooks | undefined;
   /**
    * How long a call waits for the producer to be created, in milliseconds, or `Infinity`. After that, the producer's own
    * `maxBlockMs` applies.
@@ -77,17 +86,19 @@ export interface ProducerPool extends Producer {
  * @throws {ConfigError} naming the invalid option.
  */
 export function createProducerPool(options: ProducerPoolOptions): ProducerPool {
-  const { create, maxBlockMs, runtime } = readOptions<Resolved<ProducerPoolOptions>>('createProducerPool', options, {
+  const read = readOptions<Resolved<ProducerPoolOptions>>('createProducerPool', options, {
     create: callback('that creates a producer: { create: () => createProducer(…) }'),
+    hooks: readHooks,
     maxBlockMs: duration(60_000, { maxMs: Number.POSITIVE_INFINITY }),
     size: wholeNumber(1, { min: 1, max: 64 }),
     runtime: readRuntime,
   });
-  return new SharedProducer(create, maxBlockMs, runtime);
+  return new SharedProducer(read);
 }
 
 class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner {
   readonly #create: () => Promise<Producer>;
+  readonly #observer: PoolObserver;
   readonly #maxBlockMs: number;
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
@@ -104,9 +115,10 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   /** When one was last made for somebody who asked for the pool's health. */
   #madeForHealthAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(create: () => Promise<Producer>, maxBlockMs: number, runtime: Runtime) {
+  constructor({ create, hooks, maxBlockMs, runtime }: Resolved<ProducerPoolOptions>) {
     super();
     this.#create = create;
+    this.#observer = new PoolObserver(hooks);
     this.#maxBlockMs = maxBlockMs;
     this.#runtime = runtime;
     this.#createdAt = new Date(runtime.wallClockMs()).toISOString();
@@ -144,9 +156,11 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
       signal?.throwIfAborted();
       checkRecord(record);
       const own = ownRecord(record, record.timestamp ?? this.#runtime.wallClockMs());
-      return this.#wait(own, signal, (producer) => producer.send(own, { signal }));
+      return this.#sendWhenReady(own, signal);
     } catch (error) {
-      return Promise.reject(refusalOf(error, signal));
+      const refusal = refusalOf(error, signal);
+      this.#observer.refused(record, refusal, 0);
+      return Promise.reject(refusal);
     }
   }
 
@@ -162,12 +176,15 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   }
 
   enqueue(record: ProducerRecord, onSettled?: OnSettled): boolean {
-    this.#checkOpen();
     const ready = this.#ready;
     if (ready !== null) return ready.enqueue(record, onSettled);
-    throw new BufferFullError(
-      'No producer is ready and enqueue does not block, so the record was not sent. Await ready() first.',
-    );
+    const refusal = this.#closing.hasStarted
+      ? closedError()
+      : new BufferFullError(
+          'No producer is ready and enqueue does not block, so the record was not sent. Await ready() first.',
+        );
+    this.#observer.refused(record, refusal, 0);
+    throw refusal;
   }
 
   /** As a producer's, and when one is up. Rejects as `create` does when there is none. */
@@ -196,9 +213,10 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     return this.#closing.begin(options, (timeoutMs) => this.#close(timeoutMs));
   }
 
-  /** Those of the producer that is there now; all zero before the first. */
+  /** Those of the producer that is there now; all zero before the first. `hookFailures` includes the pool's. */
   stats(): ProducerStats {
-    return this.#made?.stats() ?? statsBeforeStart();
+    const stats = this.#made?.stats() ?? statsBeforeStart();
+    return { ...stats, hookFailures: stats.hookFailures + this.#observer.hookFailures };
   }
 
   health(): ProducerHealth {
@@ -231,7 +249,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   }
 
   #checkOpen(): void {
-    if (this.#closing.hasStarted) throw new ProducerClosedError('The pool is closed. The record was not sent.');
+    if (this.#closing.hasStarted) throw closedError();
   }
 
   /** Makes the producer when there is none that takes records. Rejects as `create` does; the next call tries again. */
@@ -252,7 +270,8 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
         const problem = `Could not create a producer: ${error instanceof Error ? error.message : kindOf(error)}`;
         this.#lastProblem = problem;
         const retriable = !(error instanceof SendonceError) || error.retriable;
-        for (const call of this.#waiting) {
+        // A hook may send again, and that call waits for the next attempt.
+        for (const call of [...this.#waiting]) {
           call.fail(notSent(call.record, problem, { code: 'NO_PRODUCER', retriable, cause: error }));
         }
         throw error;
@@ -273,17 +292,32 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     ]);
   }
 
+  #sendWhenReady(record: ProducerRecord, signal: AbortSignal | undefined): Promise<RecordMetadata> {
+    const calledAtMs = this.#runtime.monotonicMs();
+    return this.#wait(
+      record,
+      signal,
+      (producer) => producer.send(record, { signal }),
+      (error) => this.#observer.refused(record, error, this.#runtime.monotonicMs() - calledAtMs),
+    );
+  }
+
   /** C14: as in a producer, a send that waits holds its own record, until `maxBlockMs` at the latest. */
   #wait<T>(
     record: ProducerRecord,
     signal: AbortSignal | undefined,
     call: (producer: Producer) => T | Promise<T>,
+    onFailed?: (error: Error) => void,
   ): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     const asCaller = captureContext();
     // What the call throws rejects.
     const resume = (producer: Producer): void => resolve(asCaller(async () => call(producer)));
-    const waiting = new WaitingCall(record, resume, reject, signal, this);
+    const fail = (error: Error): void => {
+      asCaller(() => onFailed?.(error));
+      reject(error);
+    };
+    const waiting = new WaitingCall(record, resume, fail, signal, this);
     this.#waiting.add(waiting);
     this.#deadlines.set(waiting, this.#runtime.monotonicMs() + this.#maxBlockMs);
     // Those that wait are notified of a failure.
@@ -322,6 +356,8 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     await this.#made?.close(timeoutMs === undefined ? undefined : { timeoutMs: Math.max(0, timeoutMs - tookMs) });
   }
 }
+
+const closedError = (): Error => new ProducerClosedError('The pool is closed. The record was not sent.');
 
 /** The error of a record that no producer ever had. */
 function notSent(

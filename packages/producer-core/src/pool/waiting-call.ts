@@ -15,7 +15,7 @@ export class WaitingCall extends Deadline {
   /** Resolves when it is handed over, or has failed. */
   readonly left: Promise<void>;
   readonly #resume: (producer: Producer) => void;
-  readonly #reject: (error: unknown) => void;
+  readonly #reject: (error: Error) => void;
   readonly #signal: AbortSignal | undefined;
   readonly #owner: WaitingCallOwner;
   readonly #leave: () => void;
@@ -24,7 +24,7 @@ export class WaitingCall extends Deadline {
   constructor(
     record: ProducerRecord,
     resume: (producer: Producer) => void,
-    reject: (error: unknown) => void,
+    reject: (error: Error) => void,
     signal: AbortSignal | undefined,
     owner: WaitingCallOwner,
   ) {
@@ -44,7 +44,7 @@ export class WaitingCall extends Deadline {
     if (this.#stopWaiting()) this.#resume(producer);
   }
 
-  fail(error: unknown): void {
+  fail(error: Error): void {
     if (this.#stopWaiting()) this.#reject(error);
   }
 
