@@ -30,11 +30,21 @@ export class BatchFacts {
   attempts = 0;
   /** In the order in which they first came up. */
   readonly retryClasses: RetryClass[];
+  /** The distinct errors of its attempts, in the same order; `null` before the first. */
+  errorTypes: readonly string[] | null = null;
   lastClass: RetryClass | null = null;
   lastErrorType: string | null = null;
   lastEndedAtMs: number | null = null;
   duplicate: DuplicateCertainty = 'none';
   evidence: DuplicateEvidence | null = null;
+  /** The numbers that it was last sent with. The batch's own are cleared when its partition releases them. */
+  producerId = -1n;
+  epoch = -1;
+  baseSequence = -1;
+  /** How often it was resequenced under a new epoch. */
+  epochBumps = 0;
+  /** The reason for the epoch bump that resequenced it, that it waited for, or that it was the first to follow. */
+  epochBumpReason: string | null = null;
   /** From its first record to its first attempt; `null` before that. */
   queueMs: number | null = null;
   /** Its own, once it is started. */
@@ -47,7 +57,6 @@ export class BatchFacts {
   isMeasured = false;
   attemptsOut = 0;
   isSettled = false;
-  #drains = 0;
   #mayBeStored = false;
   #appendedBy: number | null = null;
 
@@ -56,23 +65,29 @@ export class BatchFacts {
     this.whole = whole;
     this.attempts = whole?.attempts ?? 0;
     this.retryClasses = [...(whole?.retryClasses ?? [])];
+    this.errorTypes = whole?.errorTypes ?? null;
+    this.epochBumpReason = whole?.epochBumpReason ?? null;
     this.lastClass = whole?.lastClass ?? null;
     this.lastErrorType = whole?.lastErrorType ?? null;
     this.lastEndedAtMs = whole?.lastEndedAtMs ?? null;
     this.queueMs = whole?.queueMs ?? null;
   }
 
-  /** It is about to be sent with new sequence numbers: its first, or after an epoch bump. */
-  drained(): void {
-    this.#drains++;
+  /**
+   * It is about to be sent with new sequence numbers: its first, after an epoch bump, or after an attempt that never left. Returns
+   * whether it had another epoch before.
+   */
+  drained(): boolean {
+    const { producerId, epoch, baseSequence } = this.batch;
+    const hasNewEpoch = this.baseSequence >= 0 && (epoch !== this.epoch || producerId !== this.producerId);
+    if (hasNewEpoch) this.epochBumps++;
+    this.producerId = producerId;
+    this.epoch = epoch;
+    this.baseSequence = baseSequence;
     // Rule C9: a batch is resequenced only if no earlier attempt was written.
     this.#mayBeStored = false;
     this.#appendedBy = null;
-  }
-
-  /** How often it was resequenced. */
-  get epochBumps(): number {
-    return Math.max(0, this.#drains - 1);
+    return hasNewEpoch;
   }
 
   /** No more hooks will be called for it. */
@@ -80,8 +95,9 @@ export class BatchFacts {
     return this.isSettled && this.attemptsOut === 0;
   }
 
-  get retried(): boolean {
-    return this.attempts > 1;
+  /** Includes an attempt that is still in flight at the delivery timeout. */
+  get attemptsStarted(): number {
+    return this.attempts + this.attemptsOut;
   }
 
   attemptEnded({ brokerId }: AttemptInfo, outcome: AttemptOutcome, positions: AcknowledgedPositions): void {
@@ -93,9 +109,13 @@ export class BatchFacts {
     }
     this.lastClass = retryClassOf(outcome);
     if (!this.retryClasses.includes(this.lastClass)) this.retryClasses.push(this.lastClass);
-    this.lastErrorType = outcome.errorName;
+    const { errorName } = outcome;
+    this.lastErrorType = errorName;
+    if (errorName !== null && !this.errorTypes?.includes(errorName)) {
+      this.errorTypes = [...(this.errorTypes ?? []), errorName];
+    }
     if (outcome.effect === 'maybe') this.#mayBeStored = true;
-    if (outcome.errorName === 'NOT_ENOUGH_REPLICAS_AFTER_APPEND') this.#appendedBy = brokerId;
+    if (errorName === 'NOT_ENOUGH_REPLICAS_AFTER_APPEND') this.#appendedBy = brokerId;
   }
 
   #stored(brokerId: number, { action, baseOffset }: AttemptOutcome, positions: AcknowledgedPositions): void {

@@ -17,7 +17,7 @@ import { markFailed } from '../failed-span.ts';
 import type { AttemptSpans } from '../options.ts';
 import { conventional, kafka, own } from '../semconv.ts';
 import type { BatchFacts, BatchMember } from './batch-facts.ts';
-import { factAttributes, outcomeAttributes } from './record-trace.ts';
+import { factAttributes, outcomeAttributes, sequenceAttributes } from './delivery-attributes.ts';
 import { retryClassOf } from './retry-class.ts';
 
 /** Backends show few links, and the SDK keeps the last 128 it is given. */
@@ -82,7 +82,7 @@ export class BatchTrace {
 
   /** The batch was resequenced after an epoch bump. */
   renumbered(): void {
-    this.event('sendonce.renumbered', numbersOf(this.#facts.batch));
+    this.event('sendonce.renumbered', sequenceAttributes(this.#facts.batch));
   }
 
   event(name: string, attributes: Attributes): void {
@@ -189,17 +189,11 @@ export class BatchTrace {
           [conventional.destinationName]: batch.topic,
           [conventional.partitionId]: String(batch.partition),
           [conventional.clientId]: batch.producer.clientId,
-          ...numbersOf(batch),
+          ...sequenceAttributes(batch),
           ...attributes,
         }),
       },
       parent,
     );
   }
-}
-
-/** The id as text: it has 64 bits. */
-function numbersOf({ producerId, epoch, baseSequence }: BatchInfo): Attributes {
-  if (baseSequence < 0) return {};
-  return { [own.producerId]: String(producerId), [own.producerEpoch]: epoch, [own.baseSequence]: baseSequence };
 }

@@ -1,4 +1,5 @@
 import { context } from '@opentelemetry/api';
+import { createClient } from '@sendonce/client';
 import { createProducer, createProducerPool, type ProducerPoolOptions } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { watch } from '@sendonce/test-services/outcome';
@@ -105,5 +106,14 @@ test('a send that the pool’s producer fails is not reported twice', async () =
   cluster.faults.injectError(87, {}); // INVALID_RECORD
   await expect(runtime.runUntilSettled(pool.send(payment))).rejects.toMatchObject({ code: 'REFUSED' });
   expect(spans.named('send payments')).toHaveLength(1);
+  expect((await collect()).sum('sendonce.producer.record.errors')).toBe(1);
+});
+
+test('the client gives its pool the telemetry', async () => {
+  const { telemetry, spans, collect } = observed();
+  const sendonce = await createClient({ kafka: createMemoryCluster(), telemetry, logger() {} });
+  await sendonce.close();
+  await expect(sendonce.producer.send(payment)).rejects.toMatchObject({ code: 'PRODUCER_CLOSED' });
+  expect(hasFailed(spans.one('send payments'))).toBe(true);
   expect((await collect()).sum('sendonce.producer.record.errors')).toBe(1);
 });

@@ -76,8 +76,8 @@ export function createProducerHooks({
       measured.adapt(drainedMs);
       roots.adapt(drainedMs);
       const facts = registry.of(batch);
-      facts.drained();
-      spans.batchDrained(facts);
+      const hasNewEpoch = facts.drained();
+      spans.batchDrained(facts, hasNewEpoch);
     }),
     onBatchSplit: whenEnabled((batch, parts) => {
       const whole = registry.of(batch);
@@ -121,11 +121,7 @@ export function createProducerHooks({
       metrics.event(event);
       switch (event.type) {
         case 'epoch-bumped':
-          spans.partitionEvent(event, producer, 'sendonce.epoch_bump', {
-            [own.reason]: event.trigger,
-            [own.producerEpoch]: event.epoch,
-            [own.producerId]: String(event.producerId),
-          });
+          spans.epochBumped(event, producer);
           break;
         case 'resolving':
         case 'data-loss-suspected':

@@ -35,6 +35,7 @@ import { isTracingSuppressed } from '../suppression.ts';
 import { isTraceKept } from '../trace-kept.ts';
 import type { BatchFacts } from './batch-facts.ts';
 import { BatchTrace, type BatchTraceSettings } from './batch-trace.ts';
+import { type EpochBumped, EpochBumps } from './epoch-bumps.ts';
 import { RecordTrace, type RecordWatchOwner } from './record-trace.ts';
 import type { TransactionSpans } from './transaction-spans.ts';
 
@@ -53,6 +54,7 @@ export interface ProducerSpansPorts {
 export class ProducerSpans implements RecordWatchOwner {
   readonly #ports: ProducerSpansPorts;
   readonly #batchSettings: BatchTraceSettings;
+  readonly #bumps: EpochBumps;
   readonly #openRecords = new Set<RecordTrace>();
   readonly #openBatches = new Map<BatchFacts, BatchTrace>();
   readonly #openRequests = new Map<ProducerIdRequest, Span>();
@@ -65,6 +67,7 @@ export class ProducerSpans implements RecordWatchOwner {
       attemptSpans: ports.options.attemptSpans,
       clock: ports.clock,
     };
+    this.#bumps = new EpochBumps(this.#batchSettings);
   }
 
   /** Spans and batches that are not over. */
@@ -120,6 +123,8 @@ export class ProducerSpans implements RecordWatchOwner {
   settled(record: RecordTrace, error: Error | null): void {
     this.#openRecords.delete(record);
     this.#ports.recordSettled(record, error);
+    const { span, facts } = record;
+    if (error !== null && span !== null && facts !== null) this.#bumps.sendFailed(facts, span.spanContext());
   }
 
   named(attributes: Attributes): Attributes {
@@ -130,10 +135,11 @@ export class ProducerSpans implements RecordWatchOwner {
     return this.#ports.clock.now();
   }
 
-  batchDrained(facts: BatchFacts): void {
+  batchDrained(facts: BatchFacts, hasNewEpoch: boolean): void {
+    this.#bumps.batchDrained(facts);
     const started = this.#openBatches.get(facts);
     if (started !== undefined) {
-      started.renumbered();
+      if (hasNewEpoch) started.renumbered();
       return;
     }
     const { members } = facts;
@@ -150,6 +156,7 @@ export class ProducerSpans implements RecordWatchOwner {
   }
 
   attemptStarted(facts: BatchFacts, attempt: AttemptInfo): void {
+    this.#bumps.attemptStarted(attempt);
     this.#openBatches.get(facts)?.attemptStarted(attempt);
   }
 
@@ -165,6 +172,15 @@ export class ProducerSpans implements RecordWatchOwner {
     if (batchTrace === undefined) return;
     batchTrace.settled(outcome);
     this.#forgetIfOver(facts, batchTrace);
+  }
+
+  epochBumped(event: EpochBumped, producer: ProducerInfo): void {
+    this.#bumps.bumped(event, producer);
+    this.partitionEvent(event, producer, 'sendonce.epoch_bump', {
+      [own.reason]: event.trigger,
+      [own.producerEpoch]: event.epoch,
+      [own.producerId]: String(event.producerId),
+    });
   }
 
   /** Notifies the open batches of a partition what happened to it. */
@@ -213,6 +229,7 @@ export class ProducerSpans implements RecordWatchOwner {
    * Ends the open spans of one producer, or of all. A closed producer has no pending records, but responses may be outstanding.
    */
   abandon(producer: ProducerInfo | null): void {
+    this.#bumps.forget(producer);
     for (const [facts, batchTrace] of this.#openBatches) {
       if (producer !== null && facts.batch.producer !== producer) continue;
       batchTrace.abandon();

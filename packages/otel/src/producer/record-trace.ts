@@ -1,10 +1,9 @@
 import type { Attributes, Context, HrTime, Span } from '@opentelemetry/api';
 import type { BatchInfo, RecordHeaders, RecordMetadata, RecordWatch } from '@sendonce/producer-core';
-import { offsetShown } from '../attributes.ts';
 import { errorTypeOf } from '../error-type.ts';
 import { markFailed } from '../failed-span.ts';
-import { conventional, own } from '../semconv.ts';
 import type { BatchFacts } from './batch-facts.ts';
+import { factAttributes, outcomeAttributes } from './delivery-attributes.ts';
 
 /** The callbacks of a record's watch. */
 export interface RecordWatchOwner {
@@ -70,42 +69,4 @@ export class RecordTrace implements RecordWatch {
     }
     span.end(this.#owner.now());
   }
-}
-
-/** The attributes of a batch's delivery, for its own span and those of its records. */
-export function factAttributes(facts: BatchFacts | null): Attributes {
-  if (facts === null) return {};
-  const attributes: Attributes = {
-    [own.attempts]: facts.attempts,
-    [own.retried]: facts.retried,
-    [own.duplicate]: facts.duplicate,
-  };
-  if (facts.retryClasses.length > 0) attributes[own.retryClasses] = [...facts.retryClasses];
-  if (facts.evidence !== null) attributes[own.duplicateEvidence] = facts.evidence;
-  if (facts.queueMs !== null) attributes[own.queueMs] = facts.queueMs;
-  if (facts.epochBumps > 0) attributes[own.epochBumps] = facts.epochBumps;
-  return attributes;
-}
-
-/** How a record or a batch ended: the same error on both. */
-export function outcomeAttributes(
-  error: Error | null,
-  metadata: Pick<RecordMetadata, 'partition' | 'offset'> | null,
-  facts: BatchFacts | null,
-): Attributes {
-  if (error !== null) {
-    const { fate, partition, cause } = error as { fate?: unknown; partition?: unknown; cause?: unknown };
-    // A record without an attempt has only the cause to say what it waited for.
-    const lastErrorType = facts?.lastErrorType ?? (cause === undefined ? null : errorTypeOf(cause));
-    return {
-      ...(lastErrorType === null ? {} : { [own.lastErrorType]: lastErrorType }),
-      ...(typeof fate === 'string' ? { [own.fate]: fate } : {}),
-      ...(typeof partition === 'number' && partition >= 0 ? { [conventional.partitionId]: String(partition) } : {}),
-    };
-  }
-  const offset = metadata === null ? undefined : offsetShown(metadata.offset);
-  return {
-    ...(metadata === null ? {} : { [conventional.partitionId]: String(metadata.partition) }),
-    ...(offset === undefined ? {} : { [conventional.offset]: offset }),
-  };
 }
