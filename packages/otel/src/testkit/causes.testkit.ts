@@ -1,5 +1,11 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
-import { createProducer, type Producer, type ProducerOptions, type ProducerRecord } from '@sendonce/producer-core';
+import {
+  createProducer,
+  createProducerPool,
+  type Producer,
+  type ProducerOptions,
+  type ProducerRecord,
+} from '@sendonce/producer-core';
 import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import type { Transport } from '@sendonce/producer-core/transport';
 import { createMemoryCluster, type MemoryCluster, type MemoryClusterOptions } from '@sendonce/transport-memory';
@@ -179,6 +185,10 @@ export const causes: Readonly<Record<string, Cause>> = {
     cluster.faults.resetConnection({ api: 'metadata', ...always });
     await send();
   }),
+  'Pool without a producer': async ({ producerHooks: hooks }) => {
+    await using pool = createProducerPool({ hooks, create: () => Promise.reject(new Error('no credentials')) });
+    await pool.send(payment).catch(() => undefined);
+  },
   'Missing topic': withFixture({ producer: { maxBlockMs: 30_000 } }, ({ send }) => send({ topic: 'paymens' })),
   'Missing topic ACL': responded(29),
   'Invalid record': responded(87),
