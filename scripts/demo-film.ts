@@ -9,8 +9,8 @@ import { repositoryRoot } from './workspaces.ts';
 
 export const filmPath = join(repositoryRoot, 'docs', 'images', 'demo.svg');
 
-/** The film shows this scene, up to the line that holds `lastWords`. */
-const scene = 12;
+/** The film shows this chapter, up to the line that holds `lastWords`. */
+const chapter = 1;
 const lastWords = 'each payer got one email';
 
 const columns = 100;
@@ -30,17 +30,17 @@ const colours = {
   proof: '#56d364',
 };
 
-function sceneLines(): string[] {
-  const { stdout, stderr, status } = spawnSync('npm', ['run', '--silent', 'demo', '--', '--scene', String(scene)], {
+function chapterLines(): string[] {
+  const { stdout, stderr, status } = spawnSync('npm', ['run', '--silent', 'demo', '--', '--chapter', String(chapter)], {
     cwd: repositoryRoot,
     encoding: 'utf8',
     env: { ...process.env, NO_COLOR: '1', COLUMNS: String(columns) },
   });
-  if (status !== 0) throw new Error(`The demo's scene ${scene} failed: ${stderr}${stdout}`);
+  if (status !== 0) throw new Error(`The demo's chapter ${chapter} failed: ${stderr}${stdout}`);
   const lines = stdout.trim().split('\n');
   const last = lines.findIndex((line) => line.includes(lastWords));
   if (last < 0)
-    throw new Error(`Scene ${scene} no longer says “${lastWords}”: choose another end in scripts/demo-film.ts`);
+    throw new Error(`Chapter ${chapter} no longer says “${lastWords}”: choose another end in scripts/demo-film.ts`);
   return lines.slice(0, last + 1);
 }
 
@@ -106,7 +106,7 @@ ${text.join('')}<rect class="curtain" width="${widthPx}" height="${lines.length 
 }
 
 export function demoFilm(): string {
-  return filmOf(['$ npm run demo', '', ...sceneLines(), '']);
+  return filmOf(['$ npm run demo', '', ...chapterLines(), '']);
 }
 
 if (import.meta.main) {

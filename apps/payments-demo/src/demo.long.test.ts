@@ -2,7 +2,7 @@ import { PassThrough } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import { pickPorts } from '@sendonce/test-services';
 import { describe, expect, it, vi } from 'vitest';
-import { chosenScenes, runDemo } from './demo.ts';
+import { chosenChapters, runDemo } from './demo.ts';
 
 // The first chapter starts a database.
 vi.setConfig({ testTimeout: 120_000 });
@@ -17,7 +17,7 @@ async function run(...args: string[]): Promise<{ status: number; stdout: string;
 }
 
 describe('the demo', () => {
-  it('at a narrow terminal fits, stops after each scene until Enter is pressed, and Enter shows the rest of one at once', async () => {
+  it('at a narrow terminal fits, stops after each chapter until Enter is pressed, and Enter shows the rest of one at once', async () => {
     const stdin = Object.assign(new PassThrough(), { isTTY: true });
     const stdout = Object.assign(new PassThrough(), { isTTY: true, columns: 45 });
     let text = '';
@@ -34,24 +34,35 @@ describe('the demo', () => {
     expect(text.split(/\r|\n|Press Enter to continue: .*\w/).filter((line) => line.length > 45)).toEqual([]);
   });
 
-  it('shows the crashes without and with sendonce and then three scenes, plainly and without waiting when piped', async () => {
+  it('shows the crashes without and with sendonce and then three chapters, plainly and without waiting when piped', async () => {
     const { status, stdout, stderr } = await run();
     expect(stdout).toMatch(
-      /^\nChapter 1 .*Without sendonce.*With sendonce.*Chapter 2 .*Scene 1 .*Scene 2 .*Scene 3 .*All \d+ checks held\.\n.*--all/s,
+      /^\nChapter 1 .*Without sendonce.*With sendonce.*Chapter 2 .*Chapter 3 .*Chapter 4 .*All \d+ checks held\.\n.*--all/s,
     );
     const tables = stdout.match(/^( +\d){4}$/gm)?.map((row) => row.trim().split(/ +/).join(' '));
     expect(tables).toEqual(['1 0 0 0', '2 1 2 1', '3 1 2 2', '1 1 1 1', '2 1 1 1', '3 1 1 1']);
-    expect(stdout).not.toMatch(/Scene 4|Enter/);
+    expect(stdout).not.toMatch(/Chapter 5|Enter/);
     expect(stdout).toBe(stripVTControlCharacters(stdout));
     expect([status, stderr]).toEqual([0, '']);
   });
 
   it.each([
-    [{ all: true }, [12, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]],
-    [{ all: false }, [12, 1, 2, 3]],
-    [{ all: false, scene: 8 }, [8]],
-  ])('shows with %j the scenes %j', (chosen, numbers) => {
-    expect([...chosenScenes(chosen).keys()]).toEqual(numbers);
+    [{ all: true }, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]],
+    [{ all: false }, [1, 2, 3, 4]],
+    [{ all: false, chapter: 8 }, [8]],
+  ])('shows with %j the chapters %j', (chosen, numbers) => {
+    expect(chosenChapters(chosen).map(({ number }) => number)).toEqual(numbers);
+  });
+
+  it.each([
+    [1, /idempotent producer/],
+    [2, /leader dies/],
+    [3, /service restarts/],
+    [5, /Time runs out/],
+    [11, /Chaos run/],
+    [12, /One effect per event/],
+  ])('shows with --scene %i what the release showed', (scene, title) => {
+    expect(chosenChapters({ all: false, scene })).toMatchObject([{ title: expect.stringMatching(title) }]);
   });
 
   it('speaks JSON, one object a line', async () => {
@@ -60,7 +71,7 @@ describe('the demo', () => {
       .trimEnd()
       .split('\n')
       .map((line) => JSON.parse(line) as { type: string });
-    expect(items[0]).toMatchObject({ type: 'scene', scene: 1 });
+    expect(items[0]).toMatchObject({ type: 'scene', scene: 1, chapter: 2 });
     expect(items.at(-1)).toMatchObject({ type: 'end', failedChecks: [] });
   });
 
@@ -75,9 +86,9 @@ describe('the demo', () => {
     expect([status, stdout]).toEqual([2, '']);
   });
 
-  it('lists its scenes with --help', async () => {
+  it('lists its chapters with --help', async () => {
     const { status, stdout } = await run('--help');
-    expect(stdout).toMatch(/11 {2}Chaos run/);
+    expect(stdout).toMatch(/12 {2}Chaos run/);
     expect(status).toBe(0);
   });
 

@@ -5,8 +5,8 @@ import { nobody, TerminalReader } from './narration/reader.ts';
 import type { Printer, WalkthroughSummary } from './narration/script.ts';
 import { TextPrinter, type TextStream } from './narration/text-printer.ts';
 import { chaos } from './scenes/chaos.ts';
-import { scenes, storyLength } from './scenes/index.ts';
-import type { Scene } from './scenes/stage.ts';
+import { chapters, storyLength } from './scenes/index.ts';
+import type { Chapter } from './scenes/stage.ts';
 import { CheckTally, runWalkthrough } from './walkthrough.ts';
 
 /** What a process gives the demo. */
@@ -23,20 +23,20 @@ export interface DemoSurroundings {
 const status = { held: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const kafkaPayments = 3_000;
 const whatElse = `
-More scenes:   npm run demo -- --all
-In a browser:  npm run demo:web
+More chapters:  npm run demo -- --all
+In a browser:   npm run demo:web
 `;
 
 /** Runs the demo and returns its exit status. */
 export async function runDemo(surroundings: DemoSurroundings): Promise<number> {
   const { args, stdout, stderr } = surroundings;
   const help = helpText(
-    scenes.map(({ title }) => title),
+    chapters.map(({ title }) => title),
     storyLength,
   );
   let demo: DemoArguments;
   try {
-    demo = readArguments(args, scenes.length);
+    demo = readArguments(args, chapters.length);
   } catch (error) {
     if (!(error instanceof UsageError)) throw error;
     stderr.write(`${error.message}\n\n${help}`);
@@ -47,7 +47,7 @@ export async function runDemo(surroundings: DemoSurroundings): Promise<number> {
     return status.held;
   }
   const printer = demo.json ? new JsonPrinter(stdout) : new TextPrinter(stdout);
-  if (demo.kafka === undefined) return statusOf(await playScenes(demo, printer, surroundings));
+  if (demo.kafka === undefined) return statusOf(await playChapters(demo, printer, surroundings));
   const signal = surroundings.catchInterrupts();
   try {
     return statusOf(await playOnKafka(demo.kafka, demo.seed, printer, signal));
@@ -66,29 +66,28 @@ export async function runDemo(surroundings: DemoSurroundings): Promise<number> {
 const statusOf = ({ failedChecks }: WalkthroughSummary): number =>
   failedChecks.length === 0 ? status.held : status.failed;
 
-/** By their numbers: the whole path and then the producer's story, unless others are asked for. */
-export function chosenScenes({ all, scene }: Pick<DemoArguments, 'all' | 'scene'>): ReadonlyMap<number, Scene> {
-  const numbered = scenes.map((each, index) => [index + 1, each] as const);
-  if (scene !== undefined) return new Map(numbered.slice(scene - 1, scene));
-  return new Map([numbered.at(-1)!, ...numbered.slice(0, all ? -1 : storyLength)]);
+export function chosenChapters({
+  all,
+  chapter,
+  scene,
+}: Pick<DemoArguments, 'all' | 'chapter' | 'scene'>): readonly Chapter[] {
+  if (chapter !== undefined) return chapters.filter(({ number }) => number === chapter);
+  if (scene !== undefined) return chapters.filter(({ sceneNumber }) => sceneNumber === scene);
+  return all ? chapters : chapters.slice(0, storyLength);
 }
 
-async function playScenes(
+async function playChapters(
   demo: DemoArguments,
   printer: Printer,
   { stdin, stdout }: DemoSurroundings,
 ): Promise<WalkthroughSummary> {
-  const { all, scene, seed, fast, json } = demo;
+  const { seed, fast, json } = demo;
   const somebodyReads = stdin.isTTY === true && stdout.isTTY === true && !fast && !json;
   const reader = somebodyReads ? new TerminalReader(stdin, stdout) : null;
+  const chosen = chosenChapters(demo);
   try {
-    const summary = await runWalkthrough({
-      scenes: chosenScenes(demo),
-      seed,
-      printer,
-      reader: reader ?? nobody,
-    });
-    if (!all && scene === undefined && !json) stdout.write(whatElse);
+    const summary = await runWalkthrough({ chapters: chosen, seed, printer, reader: reader ?? nobody });
+    if (chosen.length === storyLength && !json) stdout.write(whatElse);
     return summary;
   } finally {
     reader?.close();
@@ -104,7 +103,10 @@ async function playOnKafka(
   // Loaded only here: the walkthrough itself needs no Kafka client.
   const { playKafkaChaos } = await import('./kafka/kafka-chaos.ts');
   const tally = new CheckTally();
-  printer.sceneStarts(scenes.indexOf(chaos) + 1, 'Chaos run on a real broker');
+  printer.chapterStarts({
+    ...chapters.find(({ title }) => title === chaos.title)!,
+    title: 'Chaos run on a real broker',
+  });
   const narration = new Narration((item) => {
     printer.item(item);
     tally.note(item);

@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { nobody } from './narration/reader.ts';
-import type { Printer, ScriptItem } from './narration/script.ts';
+import type { ChapterHeading, Printer, ScriptItem } from './narration/script.ts';
 import type { Scene } from './scenes/stage.ts';
 import { runWalkthrough, type WalkthroughOptions } from './walkthrough.ts';
 
 class RecordingPrinter implements Printer {
   readonly shown: (string | ScriptItem)[] = [];
-  sceneStarts(index: number, title: string): void {
-    this.shown.push(`${index} ${title}`);
+  chapterStarts({ number, title }: ChapterHeading): void {
+    this.shown.push(`${number} ${title}`);
   }
   item(item: ScriptItem): void {
     this.shown.push(item);
@@ -21,8 +21,8 @@ const scene = (title: string, play: Scene['play']): Scene => ({ title, play });
 
 function run(scenes: Scene[], options: Partial<WalkthroughOptions> = {}) {
   const printer = new RecordingPrinter();
-  const numbered = new Map(scenes.map((scene, index) => [index + 1, scene]));
-  const summary = runWalkthrough({ scenes: numbered, seed: 1, printer, reader: nobody, ...options });
+  const chapters = scenes.map((scene, index) => ({ ...scene, number: index + 1, sceneNumber: index + 1 }));
+  const summary = runWalkthrough({ chapters, seed: 1, printer, reader: nobody, ...options });
   return { printer, summary };
 }
 

@@ -1,10 +1,9 @@
 import type { Reader } from './narration/reader.ts';
 import type { Printer, ScriptItem, WalkthroughSummary } from './narration/script.ts';
-import { type Scene, streamScene } from './scenes/stage.ts';
+import { type Chapter, streamScene } from './scenes/stage.ts';
 
 export interface WalkthroughOptions {
-  /** By their numbers. */
-  readonly scenes: ReadonlyMap<number, Scene>;
+  readonly chapters: readonly Chapter[];
   readonly seed: number;
   readonly printer: Printer;
   readonly reader: Reader;
@@ -28,20 +27,18 @@ export class CheckTally {
   }
 }
 
-/** Plays the scenes one after the other, as fast as the reader reads. */
+/** Plays the chapters one after the other, as fast as the reader reads. */
 export async function runWalkthrough({
-  scenes,
+  chapters,
   seed,
   printer,
   reader,
 }: WalkthroughOptions): Promise<WalkthroughSummary> {
   const tally = new CheckTally();
-  let isFirst = true;
-  for (const [number, scene] of scenes) {
-    if (!isFirst) await reader.turnPage(scene.chapter?.title ?? scene.title);
-    isFirst = false;
-    printer.sceneStarts(number, scene.title, scene.chapter);
-    for await (const item of streamScene(scene, seed)) {
+  for (const [index, chapter] of chapters.entries()) {
+    if (index > 0) await reader.turnPage(chapter.title);
+    printer.chapterStarts(chapter);
+    for await (const item of streamScene(chapter, seed)) {
       printer.item(item);
       tally.note(item);
       await reader.read(item);

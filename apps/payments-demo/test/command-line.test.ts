@@ -17,7 +17,7 @@ function start(file: string, ...args: string[]): Started {
 
 describe('the demo as a command', () => {
   it('stops at once on Ctrl-C, in the middle of a scene', async () => {
-    const child = start('main.ts', '--scene', '12');
+    const child = start('main.ts', '--chapter', '1');
     const closed = once(child, 'close');
     const stderr = text(child.stderr);
     await once(child.stdout, 'data');

@@ -15,6 +15,7 @@ describe('arguments', () => {
       scene: 3,
       seed: 7,
     });
+    expect(readArguments(['--chapter', '3'], 9).chapter).toBe(3);
     expect(readArguments(['--all'], 9).all).toBe(true);
     expect(readArguments(['-h'], 9).help).toBe(true);
   });
@@ -26,6 +27,8 @@ describe('arguments', () => {
   it.each([
     ['an unknown option', ['--fats'], /--fats/],
     ['a word that belongs to no option', ['fast'], /fast/],
+    ['a chapter that does not exist', ['--chapter', '0'], /--chapter takes a whole number from 1 to 9, not "0"/],
+    ['a chapter together with a scene', ['--chapter', '1', '--scene', '1'], /--chapter and --scene .*give one of them/],
     ['a scene that does not exist', ['--scene', '10'], /--scene takes a whole number from 1 to 9, not "10"/],
     ['a scene that is no number', ['--scene', 'chaos'], /not "chaos"/],
     ['a negative scene', ['--scene=-1'], /not "-1"/],

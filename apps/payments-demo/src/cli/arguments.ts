@@ -2,13 +2,15 @@ import { parseArgs } from 'node:util';
 
 export interface DemoArguments {
   readonly help: boolean;
-  /** Every scene, and not the first few. */
+  /** Every chapter, and not the first few. */
   readonly all: boolean;
   /** Waits for no reader. */
   readonly fast: boolean;
   /** One JSON object a line instead of text. */
   readonly json: boolean;
-  /** Number of the only scene to show, from 1. */
+  /** The number of the only chapter to show, from 1. */
+  readonly chapter?: number;
+  /** From the deprecated `--scene`: the `sceneNumber` of the only chapter to show. */
   readonly scene?: number;
   readonly seed: number;
   /** A real broker's address, or `start` to have one started; the memory broker when absent. */
@@ -43,12 +45,13 @@ function kafkaAddress(text: string): string {
  * Reads the demo's arguments.
  * @throws {UsageError}
  */
-export function readArguments(args: readonly string[], sceneCount: number): DemoArguments {
+export function readArguments(args: readonly string[], chapterCount: number): DemoArguments {
   let values: {
     help?: boolean;
     all?: boolean;
     fast?: boolean;
     json?: boolean;
+    chapter?: string;
     scene?: string;
     seed?: string;
     kafka?: string;
@@ -61,6 +64,7 @@ export function readArguments(args: readonly string[], sceneCount: number): Demo
         all: { type: 'boolean' },
         fast: { type: 'boolean' },
         json: { type: 'boolean' },
+        chapter: { type: 'string' },
         scene: { type: 'string' },
         seed: { type: 'string' },
         kafka: { type: 'string' },
@@ -72,7 +76,7 @@ export function readArguments(args: readonly string[], sceneCount: number): Demo
     const [, option] = /^Option '(?:-\w, )?(--\w+) <value>' argument missing/.exec(message) ?? [];
     throw new UsageError(option === undefined ? message : `${option} needs a value after it: see below.`);
   }
-  const chosen = (['all', 'scene', 'kafka'] as const).filter((name) => values[name] !== undefined);
+  const chosen = (['all', 'chapter', 'scene', 'kafka'] as const).filter((name) => values[name] !== undefined);
   if (chosen.length > 1) {
     throw new UsageError(`--${chosen[0]} and --${chosen[1]} each say what to show: give one of them.`);
   }
@@ -85,27 +89,27 @@ export function readArguments(args: readonly string[], sceneCount: number): Demo
     fast: values.fast ?? false,
     json: values.json ?? false,
     seed: values.seed === undefined ? defaultSeed : wholeNumber('seed', values.seed, 0, Number.MAX_SAFE_INTEGER),
-    ...(scene === undefined ? {} : { scene: wholeNumber('scene', scene, 1, sceneCount) }),
+    ...(values.chapter === undefined ? {} : { chapter: wholeNumber('chapter', values.chapter, 1, chapterCount) }),
+    ...(scene === undefined ? {} : { scene: wholeNumber('scene', scene, 1, chapterCount) }),
     ...(values.kafka === undefined ? {} : { kafka: kafkaAddress(values.kafka) }),
   };
 }
 
-export function helpText(sceneTitles: readonly string[], storyLength: number): string {
+export function helpText(chapterTitles: readonly string[], storyLength: number): string {
   const line = (title: string, index: number) => `                     ${String(index + 1).padStart(2)}  ${title}`;
   return `Usage: npm run demo -- [options]
 
-Chapter 1 (scene ${sceneTitles.length}) crashes a payment system, without and with sendonce. Chapter 2 shows the
-idempotent producer in ${storyLength} short scenes. Press Enter to continue, Ctrl-C to stop. It needs nothing
-but this repository.
+Shows chapters 1 to ${storyLength}. Press Enter to continue, Ctrl-C to stop. It needs nothing but this repository.
 
-  --all              every scene
-  --scene N          one scene:
-${sceneTitles.map(line).join('\n')}
+  --all              every chapter
+  --chapter N        one chapter:
+${chapterTitles.map(line).join('\n')}
   --fast             waits for nobody
   --json             one JSON object a line, without waiting
   --seed N           another chaos run (alone it implies --all); the same seed repeats it (default ${defaultSeed})
   --kafka HOST:PORT  the chaos run on a real broker, through a proxy that loses responses
   --kafka start      the same, on a broker that the demo starts and stops (needs Java 17 and Maven)
+  --scene N          deprecated: one chapter, by the number that it had as a scene
   --help             this
 
 Ends with status 0 when every check held, 1 when one did not, 2 when the arguments make no sense.

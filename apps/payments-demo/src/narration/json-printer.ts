@@ -1,17 +1,17 @@
-import type { Printer, ScriptItem, WalkthroughSummary } from './script.ts';
+import type { ChapterHeading, Printer, ScriptItem, WalkthroughSummary } from './script.ts';
 
 /** One JSON object a line; BigInts as text. */
 export class JsonPrinter implements Printer {
   readonly #stream: NodeJS.WritableStream;
-  #scene: number | null = null;
+  #heading: ChapterHeading | null = null;
 
   constructor(stream: NodeJS.WritableStream) {
     this.#stream = stream;
   }
 
-  sceneStarts(index: number, title: string): void {
-    this.#scene = index;
-    this.#write({ type: 'scene', title });
+  chapterStarts(heading: ChapterHeading): void {
+    this.#heading = heading;
+    this.#write({ type: 'scene', chapter: heading.number, title: heading.title });
   }
 
   item(item: ScriptItem): void {
@@ -19,12 +19,12 @@ export class JsonPrinter implements Printer {
   }
 
   end(summary: WalkthroughSummary): void {
-    this.#scene = null;
+    this.#heading = null;
     this.#write({ type: 'end', ...summary });
   }
 
   #write(object: object): void {
     const plain = (_name: string, value: unknown) => (typeof value === 'bigint' ? String(value) : value);
-    this.#stream.write(`${JSON.stringify({ scene: this.#scene, ...object }, plain)}\n`);
+    this.#stream.write(`${JSON.stringify({ scene: this.#heading?.sceneNumber ?? null, ...object }, plain)}\n`);
   }
 }

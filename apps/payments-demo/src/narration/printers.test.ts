@@ -15,7 +15,7 @@ const script: ScriptItem[] = [
 
 function printed(makePrinter: (stream: PassThrough) => Printer, stream = new PassThrough()): string {
   const printer = makePrinter(stream);
-  printer.sceneStarts(3, 'A scene');
+  printer.chapterStarts({ number: 2, sceneNumber: 3, title: 'A scene' });
   for (const item of script) printer.item(item);
   printer.end({ checks: 2, failedChecks: ['in order'] });
   return String(stream.read());
@@ -26,8 +26,8 @@ describe('text', () => {
     expect(printed((stream) => new TextPrinter(stream))).toBe(
       [
         '',
-        'Scene 3 · A scene',
-        '─────────────────',
+        'Chapter 2 · A scene',
+        '═══════════════════',
         '',
         'Three payments are sent.',
         '  » the reply is lost',
@@ -69,7 +69,7 @@ describe('JSON', () => {
       .trimEnd()
       .split('\n');
     expect(lines.map((line) => JSON.parse(line))).toEqual([
-      { scene: 3, type: 'scene', title: 'A scene' },
+      { scene: 3, type: 'scene', chapter: 2, title: 'A scene' },
       { scene: 3, ...script[0] },
       { scene: 3, ...script[1] },
       { scene: 3, ...script[2] },

@@ -24,15 +24,17 @@ export type ScriptItem =
   /** A claim, and whether it held. */
   | { readonly type: 'check'; readonly claim: string; readonly held: boolean; readonly detail?: string };
 
-export interface Chapter {
+export interface ChapterHeading {
+  /** The chapter's position in the walkthrough, from 1. */
   readonly number: number;
-  /** Absent if its only scene gives it its title. */
-  readonly title?: string;
+  readonly title: string;
+  /** The number that the deprecated `--scene` takes, and that JSON has as `scene`. It does not change when chapters move. */
+  readonly sceneNumber: number;
 }
 
 /** How the walkthrough is shown: as text, or as JSON. */
 export interface Printer {
-  sceneStarts(index: number, title: string, chapter?: Chapter): void;
+  chapterStarts(heading: ChapterHeading): void;
   item(item: ScriptItem): void;
   end(summary: WalkthroughSummary): void;
 }

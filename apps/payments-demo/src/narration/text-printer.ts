@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import type { Chapter, PictureRow, Printer, ScriptItem, WalkthroughSummary } from './script.ts';
+import type { ChapterHeading, PictureRow, Printer, ScriptItem, WalkthroughSummary } from './script.ts';
 import { squeezed, tableLines, wrap } from './text-layout.ts';
 
 type Style = Parameters<typeof styleText>[0];
@@ -20,9 +20,10 @@ export class TextPrinter implements Printer {
     this.#stream = stream;
   }
 
-  sceneStarts(index: number, title: string, chapter?: Chapter): void {
-    if (chapter !== undefined) this.#heading(`Chapter ${chapter.number} · ${chapter.title ?? title}`, '═');
-    if (chapter === undefined || chapter.title !== undefined) this.#heading(`Scene ${index} · ${title}`, '─');
+  chapterStarts({ number, title }: ChapterHeading): void {
+    const lines = wrap(`Chapter ${number} · ${title}`, this.#width - 1);
+    const rule = '═'.repeat(Math.max(...lines.map((line) => line.length)));
+    this.#write(`\n${this.#paint(['bold', 'cyan'], lines.join('\n'))}\n${this.#paint('cyan', rule)}\n`);
   }
 
   item(item: ScriptItem): void {
@@ -39,10 +40,6 @@ export class TextPrinter implements Printer {
       this.#write(`\n${this.#paint(['bold', 'red'], `${failedChecks.length} of ${checks} checks FAILED:`)}\n`);
       for (const claim of failedChecks) this.#write(`  ${claim}\n`);
     }
-  }
-
-  #heading(text: string, line: string): void {
-    this.#write(`\n${this.#paint(['bold', 'cyan'], text)}\n${this.#paint('cyan', line.repeat(text.length))}\n`);
   }
 
   #textOf(item: ScriptItem): string {

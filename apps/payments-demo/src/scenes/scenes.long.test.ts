@@ -3,7 +3,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import { readingTimeMs } from '../narration/reader.ts';
 import { Provider } from '../system/provider.ts';
 import { chaos } from './chaos.ts';
-import { scenes, storyLength } from './index.ts';
+import { chapters, storyLength } from './index.ts';
 import { playScene, type Scene } from './stage.ts';
 import { transactions } from './transactions.ts';
 import { wholePath } from './whole-path.ts';
@@ -75,8 +75,9 @@ const withNewRecordKeys: Sabotage = (options) => {
 };
 let renamed = 1_000;
 
-/** For each scene, something that breaks what the scene shows. */
+/** For each chapter, something that breaks what it shows. */
 const sabotages: readonly [what: string, sabotage: Sabotage][] = [
+  ['a provider that ignores idempotency keys', withProviderIgnoringKeys],
   ['a producer that is idempotent although configured not to be', (options) => ({ ...options, idempotence: true })],
   ['a producer without numbers', withoutIdempotence],
   ['an application that gives a payment another key when it sends it again', withNewRecordKeys],
@@ -91,28 +92,27 @@ const sabotages: readonly [what: string, sabotage: Sabotage][] = [
   ['a producer without numbers', withoutIdempotence],
   ['producers without numbers', withoutIdempotence],
   ['a producer without numbers', withoutIdempotence],
-  ['a provider that ignores idempotency keys', withProviderIgnoringKeys],
 ];
 
-describe.each(scenes.map(({ title }, index) => ({ title, index, number: index + 1 })))(
-  'scene $number, $title',
+describe.each(chapters.map(({ title }, index) => ({ title, index, number: index + 1 })))(
+  'chapter $number, $title',
   ({ index }) => {
     it('holds what it claims, whatever the seed', async () => {
       // What happens in real time depends on no seed.
-      const seeds = scenes[index]!.hasOwnClock ? [2026] : [1, 2026];
-      for (const seed of seeds) expect(await failedChecks(asWritten(scenes[index]!, seed))).toEqual([]);
+      const seeds = chapters[index]!.hasOwnClock ? [2026] : [1, 2026];
+      for (const seed of seeds) expect(await failedChecks(asWritten(chapters[index]!, seed))).toEqual([]);
     });
 
     const [what, sabotage] = sabotages[index]!;
     it(`fails with ${what}`, async () => {
       saboteur.change = sabotage;
-      expect(await failedChecks(playScene(scenes[index]!, 2026))).not.toEqual([]);
+      expect(await failedChecks(playScene(chapters[index]!, 2026))).not.toEqual([]);
     });
   },
 );
 
 it('the producer’s story uses Kafka’s terms, and names no colour', async () => {
-  const scripts = await Promise.all(scenes.slice(0, storyLength).map((scene) => asWritten(scene, 2026)));
+  const scripts = await Promise.all(chapters.slice(1, storyLength).map((scene) => asWritten(scene, 2026)));
   const text = scripts
     .flat()
     .flatMap((item) => (item.type === 'picture' ? item.rows.map((row) => row.text) : 'text' in item ? item.text : []))

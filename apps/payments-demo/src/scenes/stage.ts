@@ -2,17 +2,18 @@ import type { DedupHooks } from '@sendonce/consumer-dedup';
 import type { ProducerHooks } from '@sendonce/producer-core';
 import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import { Narration } from '../narration/narration.ts';
-import type { Chapter, ScriptItem } from '../narration/script.ts';
+import type { ChapterHeading, ScriptItem } from '../narration/script.ts';
 
 export interface Scene {
   readonly title: string;
-  /** The chapter that it opens. */
-  readonly chapter?: Chapter;
   /** Plays on another clock, and the stage's stands still: for real input and output, and for the stories of the page. */
   readonly hasOwnClock?: true;
   /** Plays the scene on the stage's runtime, and checks what it claims. */
   readonly play: (stage: Stage) => Promise<void>;
 }
+
+/** A scene at its position in the walkthrough. */
+export type Chapter = Scene & ChapterHeading;
 
 /** Hooks for the scene's producers and deduplicators. */
 export interface StageHooks {

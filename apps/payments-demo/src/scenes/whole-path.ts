@@ -3,7 +3,6 @@ import type { Scene } from './stage.ts';
 /** The same three crashes, first without sendonce, and then in the system of `npm run demo:web`. */
 export const wholePath: Scene = {
   title: 'One effect per event',
-  chapter: { number: 1 },
   hasOwnClock: true,
   async play(stage) {
     // The database takes some seconds to start, and so does reading this.
