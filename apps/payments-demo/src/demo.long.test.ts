@@ -28,7 +28,7 @@ describe('the demo', () => {
     expect(await runDemo({ args: [], stdin, stdout, stderr: new PassThrough(), catchInterrupts })).toBe(0);
     expect(text.match(/Press Enter to continue: .*\w/g)).toEqual([
       'Press Enter to continue: The idempotent producer',
-      'Press Enter to continue: The leader dies',
+      'Press Enter to continue: The producer’s five mechanisms',
       'Press Enter to continue: The service restarts',
     ]);
     expect(text.split(/\r|\n|Press Enter to continue: .*\w/).filter((line) => line.length > 45)).toEqual([]);
@@ -42,12 +42,14 @@ describe('the demo', () => {
     const tables = stdout.match(/^( +\d){4}$/gm)?.map((row) => row.trim().split(/ +/).join(' '));
     expect(tables).toEqual(['1 0 0 0', '2 1 2 1', '3 1 2 2', '1 1 1 1', '2 1 1 1', '3 1 1 1']);
     expect(stdout).not.toMatch(/Chapter 5|Enter/);
+    // npm prints four lines of its own first.
+    expect(stdout.split('\n').length + 4).toBeLessThanOrEqual(240);
     expect(stdout).toBe(stripVTControlCharacters(stdout));
     expect([status, stderr]).toEqual([0, '']);
   });
 
   it.each([
-    [{ all: true }, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]],
+    [{ all: true }, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13]],
     [{ all: false }, [1, 2, 3, 4]],
     [{ all: false, chapter: 8 }, [8]],
   ])('shows with %j the chapters %j', (chosen, numbers) => {
@@ -76,7 +78,7 @@ describe('the demo', () => {
   });
 
   it.each([
-    [['--scene', '99'], /--scene takes a whole number from 1 to 12/],
+    [['--scene', '99'], /--scene takes a whole number from 1 to 13/],
     [['--sede', '1'], /--sede/],
     [['--kafka', 'nowhere'], /--kafka takes HOST:PORT/],
   ])('responds to %j with what to write, on stderr, and status 2', async (args, message) => {
@@ -88,7 +90,7 @@ describe('the demo', () => {
 
   it('lists its chapters with --help', async () => {
     const { status, stdout } = await run('--help');
-    expect(stdout).toMatch(/12 {2}Chaos run/);
+    expect(stdout).toMatch(/13 {2}Chaos run/);
     expect(status).toBe(0);
   });
 

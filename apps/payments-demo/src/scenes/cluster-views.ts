@@ -1,3 +1,4 @@
+import { protocolErrorName } from '@sendonce/producer-core/transport';
 import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
 import { brokerLetter } from '../lab/cluster-observer.ts';
 import type { Narration } from '../narration/narration.ts';
@@ -43,7 +44,7 @@ export function producerStateTable(cluster: MemoryCluster, partition: number): T
 }
 
 /** From now on, shows the reader what happens in the cluster, and in which partition where it has more than one. */
-export function narrate(narration: Narration, cluster: MemoryCluster, partitions = 1): void {
+export function narrate(narration: Pick<Narration, 'event'>, cluster: MemoryCluster, partitions = 1): void {
   cluster.onEvent((event) => {
     const sentence = sentenceFor(event);
     const prefix = partitions > 1 && 'partition' in event ? `partition ${event.partition}: ` : '';
@@ -60,6 +61,8 @@ function sentenceFor(event: ClusterEvent): string | null {
       return `broker ${brokerLetter(event.brokerId)} recognises ${numbersOf(event)}: stored already, at offset ${event.baseOffset}`;
     case 'batch-refused':
       return `broker ${brokerLetter(event.brokerId)} refuses ${numbersOf(event)}: ${event.reason}`;
+    case 'error-injected':
+      return `broker ${brokerLetter(event.brokerId)} responds with ${protocolErrorName(event.errorCode)}`;
     case 'reply-lost':
       return `the response of broker ${brokerLetter(event.brokerId)} is lost`;
     case 'request-lost':
@@ -86,5 +89,5 @@ interface BatchNumbers {
 function numbersOf({ baseSequence, recordCount, producerEpoch }: BatchNumbers): string {
   if (baseSequence < 0) return `${recordCount} records without sequence numbers`;
   const epoch = producerEpoch === 0 ? '' : ` of epoch ${producerEpoch}`;
-  return `${range(baseSequence, baseSequence + recordCount - 1)}${epoch}`;
+  return `sequence ${range(baseSequence, baseSequence + recordCount - 1)}${epoch}`;
 }

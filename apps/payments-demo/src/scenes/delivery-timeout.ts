@@ -11,9 +11,6 @@ export const deliveryTimeout: Scene = {
   title: 'Time runs out: an unknown status, and a new epoch',
   async play(stage) {
     stage.say(
-      'Three more terms: the part of a service that sends is a producer, what it sends are records, and each log is a partition.',
-    );
-    stage.say(
       'Each batch has one budget of time, here three seconds, for everything: waiting, attempts and pauses. This one’s acknowledgements are lost every time. ' +
         'When its time is over the send fails, and the error says what is known: a request left, so the batch may be stored or not.',
     );

@@ -3,6 +3,7 @@ import { churn } from './churn.ts';
 import { deliveryTimeout } from './delivery-timeout.ts';
 import { expiry } from './expiry.ts';
 import { fiveInFlight } from './five-in-flight.ts';
+import { mechanisms } from './mechanisms/index.ts';
 import { noSilentFallback } from './no-silent-fallback.ts';
 import { fromPage } from './page-scenes.ts';
 import type { Chapter, Scene } from './stage.ts';
@@ -28,12 +29,13 @@ type Entry = readonly [scene: Scene, sceneNumber: number];
 const story: readonly Entry[] = [
   [wholePath, 12],
   [idempotentProducer, 1],
-  [fromPage('The leader dies', { 'leader-dies': 'once' }), 2],
+  [mechanisms, 13],
   [fromPage('The service restarts', { restart: 'twice', 'business-key': 'once' }), 3],
 ];
 
 /** What else can happen to a producer. */
 const more: readonly Entry[] = [
+  [fromPage('The leader dies', { 'leader-dies': 'once' }), 2],
   [fromPage('Lost, late, out of order', { order: 'once', late: 'once' }), 4],
   [deliveryTimeout, 5],
   [fiveInFlight, 6],

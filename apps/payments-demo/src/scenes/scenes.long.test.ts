@@ -83,6 +83,7 @@ const sabotages: readonly [what: string, sabotage: Sabotage][] = [
   ['an application that gives a payment another key when it sends it again', withNewRecordKeys],
   ['a producer without numbers', withoutIdempotence],
   ['a producer without numbers', withoutIdempotence],
+  ['a producer without numbers', withoutIdempotence],
   [
     'a producer that takes six for five',
     (options) => ({ ...options, maxInFlight: Math.min(5, options.maxInFlight ?? 5) }),
@@ -112,7 +113,7 @@ describe.each(chapters.map(({ title }, index) => ({ title, index, number: index 
 );
 
 it('the producer’s story uses Kafka’s terms, and names no colour', async () => {
-  const scripts = await Promise.all(chapters.slice(1, storyLength).map((scene) => asWritten(scene, 2026)));
+  const scripts = await Promise.all(chapters.slice(1, storyLength + 1).map((scene) => asWritten(scene, 2026)));
   const text = scripts
     .flat()
     .flatMap((item) => (item.type === 'picture' ? item.rows.map((row) => row.text) : 'text' in item ? item.text : []))

@@ -1,0 +1,39 @@
+import { payment, topic } from '../payments.ts';
+import { retire } from '../retire.ts';
+import type { Stage } from '../stage.ts';
+import {
+  deliveryStatusOf,
+  lastBatch,
+  narrateWithout,
+  shortTimeouts,
+  startHandWritten,
+  startProducer,
+  storedPayments,
+} from './set-up.ts';
+
+export async function epochBump(stage: Stage): Promise<void> {
+  stage.say(
+    '4. An epoch bump after a delivery timeout: the producer can’t know whether payment 1 used up its sequence number. So it takes the next epoch, which counts from 0 again, for payment 2.',
+  );
+  const { cluster, producer } = await startProducer(stage, shortTimeouts);
+  const lost = cluster.faults.loseReply({ topic, times: Number.POSITIVE_INFINITY });
+  const status = await deliveryStatusOf(stage, producer, 1);
+  lost.cancel();
+  await producer.send(payment(2));
+  await retire(stage, producer);
+  stage.checkEqual(
+    'payments 1 and 2 are each stored once',
+    [status, storedPayments(cluster), lastBatch(cluster)],
+    ['unknown', [0, 1, 2], { epoch: 1, sequence: 0 }],
+  );
+
+  // This producer assumes that payment 1 has failed, as if it had seen no response, and uses its sequence number again.
+  await using plain = await startHandWritten(stage);
+  await plain.send(1, 1);
+  narrateWithout(stage, plain);
+  stage.checkEqual(
+    'without it, payment 2 reuses sequence 1: it is acknowledged as a duplicate, and never stored',
+    [await plain.send(2, 1), storedPayments(plain.cluster)],
+    [null, [0, 1]],
+  );
+}
