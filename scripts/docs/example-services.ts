@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, createClient } from '@sendonce/client';
-import { createTopics, readAllRecords } from '@sendonce/test-services';
+import { createTopics, readAllRecords, withAdmin } from '@sendonce/test-services';
 import { Kafka, logLevel, type Message, Partitioners } from 'kafkajs';
 import pg from 'pg';
 
@@ -41,6 +41,18 @@ export async function sql(statements: string): Promise<unknown[]> {
 /** The test's timeout ends the wait. */
 export async function until(isDone: () => boolean | Promise<boolean>): Promise<void> {
   while (!(await isDone())) await sleep(50);
+}
+
+/** Waits until the group has committed every record of the topic. */
+export function untilConsumed(groupId: string, topic: string): Promise<void> {
+  return withAdmin(brokers, (admin) =>
+    until(async () => {
+      const ends = await admin.fetchTopicOffsets(topic);
+      const [committed] = await admin.fetchOffsets({ groupId, topics: [topic] });
+      const offsets = new Map(committed?.partitions.map(({ partition, offset }) => [partition, offset]));
+      return ends.every(({ partition, high }) => high === '0' || offsets.get(partition) === high);
+    }),
+  );
 }
 
 /** The tables of the guide's two services. */

@@ -15,8 +15,8 @@ export interface DocExample {
  * does not see, can say:
  *
  * - `<!-- run -->`: run it in the tests.
- * - `<!-- run: services -->`: run it with an empty Kafka at `localhost:9092` and KAFKA_BROKERS, and an empty database in the PG
- *   variables. Its hidden code can use `services`, which is `example-services.ts`.
+ * - `<!-- run: services -->`: run it with an empty Kafka at `localhost:9092` and KAFKA_BROKERS, an empty database in the PG
+ *   variables, and an empty Redis at REDIS_URL. Its hidden code can use `services`, which is `example-services.ts`.
  * - `<!-- check … -->`: code that is put after it, to assert its effect and close what it leaves running.
  * - `<!-- setup … -->`: code that the block takes for granted (imports, declarations), put in front of it.
  */

@@ -1,6 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
-import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
+import { Redis } from 'ioredis';
 import pg from 'pg';
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { extractExamples } from './extracted.ts';
@@ -8,12 +9,17 @@ import { gettingStarted, result, run } from './run-example.testkit.ts';
 
 let kafka: KafkaCluster;
 let postgres: PostgresService;
+let redis: RedisService;
 let pool: pg.Pool;
 let databases = 0;
 
 beforeAll(async () => {
   // Never a shared cluster, since all topics are deleted after each example.
-  [kafka, postgres] = await Promise.all([startKafka({ config: {} }), startPostgres({ own: true })]);
+  [kafka, postgres, redis] = await Promise.all([
+    startKafka({ config: {} }),
+    startPostgres({ own: true }),
+    startRedis({ own: true }),
+  ]);
   pool = new pg.Pool({ connectionString: postgres.url });
 });
 
@@ -27,18 +33,27 @@ afterEach(() =>
 
 afterAll(async () => {
   await pool?.end();
-  await Promise.all([kafka?.stop(), postgres?.close()]);
+  await Promise.all([kafka?.stop(), postgres?.close(), redis?.close()]);
 });
 
 const extracted = extractExamples('docs-services');
 const runnable = extracted.filter(({ example }) => example.runs === 'with services');
 
-/** The variables that name Kafka and a new, empty database. */
+/** The variables that name Kafka, a new database and an empty Redis. */
 async function newServices() {
   const database = `example_${++databases}`;
   await pool.query(`CREATE DATABASE ${database}`);
+  const keys = new Redis(redis.url);
+  await keys.flushall().finally(() => keys.disconnect());
   const { hostname, port, username } = new URL(postgres.url);
-  return { KAFKA_BROKERS: kafka.bootstrap[0]!, PGHOST: hostname, PGPORT: port, PGUSER: username, PGDATABASE: database };
+  return {
+    KAFKA_BROKERS: kafka.bootstrap[0]!,
+    PGHOST: hostname,
+    PGPORT: port,
+    PGUSER: username,
+    PGDATABASE: database,
+    REDIS_URL: redis.url,
+  };
 }
 
 it.for(runnable.map(({ markdown, example, file }) => [`${markdown}:${example.line}`, file] as const))(
