@@ -8,6 +8,15 @@ const { createMemoryCluster } = require('@sendonce/transport-memory');
 
 const record = { topic: 'payments', value: '20.00 EUR', headers: { 'idempotency-key': 'payment-1' } };
 
+test("a lost response, with default options and Jest's own time limit", async () => {
+  const cluster = createMemoryCluster({ topics: { payments: {} } });
+  const producer = await createProducer({ transport: cluster.transport() });
+  cluster.faults.loseReply({ topic: 'payments' });
+  await producer.send(record);
+  await producer.close();
+  expect(cluster.records('payments')).toHaveLength(1);
+});
+
 test('over TCP, compressed, with a lost response', async () => {
   const cluster = createMemoryCluster({ topics: { payments: {} } });
   const address = await cluster.listen();

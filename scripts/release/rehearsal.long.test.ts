@@ -90,8 +90,10 @@ async function runJest(where: string, scope: string, node = process.execPath): P
   writeFileSync(join(root, 'package.json'), JSON.stringify({ jest: { fakeTimers: { enableGlobally: true } } }));
   const code = readFileSync(join(import.meta.dirname, 'jest-example.cjs'), 'utf8');
   writeFileSync(join(root, 'example.test.js'), code.replaceAll('@sendonce/', `${scope}/`));
-  const output = await run(node, [join(where, 'node_modules/jest/bin/jest.js'), '--rootDir', root], where);
-  expect(output).toContain('2 passed');
+  const jest = [join(where, 'node_modules/jest/bin/jest.js'), '--rootDir', root, '--detectOpenHandles'];
+  const output = await run(node, jest, where);
+  expect(output).toContain('3 passed');
+  expect(output).not.toContain('open handle');
 }
 
 const entryPoints = published.flatMap(({ manifest }) =>

@@ -1,4 +1,5 @@
 import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
+import { SilenceWatch } from '@sendonce/kafka-protocol/transport';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
 import { addressText, type BrokerAddress, type ConnectionOpener } from './connection-opener.ts';
@@ -7,7 +8,6 @@ import { negotiateVersions, requestClusterId } from './handshake.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
 import { type RequestEvent, RequestEvents } from './request-events.ts';
 import { renewAfterMs, retryRenewalAfterMs } from './session-renewal.ts';
-import { SilenceWatch } from './silence-watch.ts';
 
 export interface LinkOptions {
   readonly address: BrokerAddress;
@@ -43,7 +43,7 @@ export class BrokerLink {
   #cancelDeadlineTimer: (() => void) | null = null;
   #deadlineTimerAtMs = Number.POSITIVE_INFINITY;
   #renewalTimer: TimerHandle | null = null;
-  readonly #silence: SilenceWatch;
+  readonly #silence: SilenceWatch<Connection>;
   readonly #events: RequestEvents | undefined;
 
   constructor(options: LinkOptions) {
@@ -356,6 +356,8 @@ export class BrokerLink {
       this.#use(suspect);
     } else {
       this.#silence.backOff();
+      // The retry starts the watch again. Otherwise the watch would miss a quick response, and stay backed off.
+      this.#silence.stop();
       this.#scheduleRenewal(fresh);
       this.#go({ name: 'ready', connection: fresh });
       const error = this.#silentError(silenceMs, 'but responded on another connection');

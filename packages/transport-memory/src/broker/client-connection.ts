@@ -86,6 +86,12 @@ export class ClientConnection implements SocketClient {
     return this.#state === 'open';
   }
 
+  /** The oldest request that was written and has no response yet. */
+  get awaitedRequest(): ClusterRequest | null {
+    const [oldest] = this.#pending.values();
+    return oldest?.isWritten ? oldest.request : null;
+  }
+
   /** Resolves once the connection is open. */
   opened(): Promise<void> {
     if (this.#state === 'open') return Promise.resolve();
@@ -250,9 +256,7 @@ export class ClientConnection implements SocketClient {
     const expired = [...this.#pending.values()].filter((pending) => pending.deadlineMs <= nowMs);
     const late = expired.find((pending) => pending.isWritten);
     if (late !== undefined) {
-      const { api } = late.request;
-      this.#options.events.record({ type: 'request-timed-out', brokerId: this.brokerId, api });
-      this.close(`broker ${this.brokerId} did not respond in time`, 'REQUEST_TIMEOUT');
+      this.giveUp(late.request, `broker ${this.brokerId} did not respond in time`, 'REQUEST_TIMEOUT');
       return;
     }
     for (const pending of expired) {
@@ -279,6 +283,12 @@ export class ClientConnection implements SocketClient {
   }
 
   // ---- the end
+
+  /** Closes the connection because a request has waited too long for its response. */
+  giveUp({ api }: ClusterRequest, why: string, code: string): void {
+    this.#options.events.record({ type: 'request-timed-out', brokerId: this.brokerId, api });
+    this.close(why, code);
+  }
 
   end(why: string): void {
     this.close(`${why} (broker ${this.brokerId})`, 'CONNECTION_LOST');

@@ -54,7 +54,7 @@ export type ClusterEventBody =
   | { readonly type: 'connection-refused'; readonly brokerId: number; readonly reason: string }
   /** An idle client connection was closed (`connections.max.idle.ms`). */
   | { readonly type: 'connection-expired'; readonly brokerId: number; readonly idleMs: number }
-  /** A client's request timed out. */
+  /** An in-process client gave up waiting for a response: its request timed out, or its connection was silent. */
   | { readonly type: 'request-timed-out'; readonly brokerId: number; readonly api: OfRequest['api'] }
   // Brokers and their controller.
   /** A broker crashed. */

@@ -218,6 +218,8 @@ describe('topics', () => {
       brokers: 2,
       topics: { payments: { replicationFactor: 2 } },
       replicationDelayMs: 100,
+      // The client's timeout then ends before the broker's, instead of at the same moment.
+      latencyMs: 1,
     });
     const sent = send({ producerId: 1, timeoutMs: 1_000 });
     await runtime.advance(50);

@@ -19,6 +19,7 @@ import type { ApiName } from '../config/api-names.ts';
 import { decodeRequest } from '../wire/decode-request.ts';
 import type { WireContext } from '../wire/served/served-api.ts';
 import { servedApis } from '../wire/served-apis.ts';
+import { WatchedRequests } from './watched-requests.ts';
 
 export interface MemoryTransportOptions {
   /**
@@ -62,6 +63,8 @@ export class MemoryTransport implements ProtocolTransport {
   readonly #requestTimeoutMs: number;
   /** By broker and name. */
   readonly #connections = new Map<string, ClientConnection>();
+  /** By broker ID. They outlive connections, as the Kafka transport's links do. */
+  readonly #watched = new Map<number, Record<'produce' | 'control', WatchedRequests>>();
   /** The broker tried first for requests that any broker can serve. */
   #contact: number;
   #isClosed = false;
@@ -74,6 +77,10 @@ export class MemoryTransport implements ProtocolTransport {
     });
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#requestTimeoutMs = requestTimeoutMs;
+    for (const [brokerId, broker] of connect.brokers) {
+      const watched = (): WatchedRequests => new WatchedRequests(broker, connect.runtime, connectTimeoutMs);
+      this.#watched.set(brokerId, { produce: watched(), control: watched() });
+    }
     this.#contact = [...connect.brokers.keys()][0]!;
   }
 
@@ -121,12 +128,15 @@ export class MemoryTransport implements ProtocolTransport {
       const { clusterId } = this.#connect.context.controller;
       if ((request.clusterId ?? clusterId) !== clusterId)
         throw new TransportError(`Broker ${brokerId} is in another cluster.`, { sent: 'no', code: 'CLUSTER_CHANGED' });
-      connection.send(
-        { api: 'produce', produce: request },
-        request.timeoutMs,
-        (reply) => (reply.api === 'produce' ? resolve(reply.results) : reject(protocolError('produce', reply))),
-        reject,
-      );
+      this.#watched
+        .get(brokerId)!
+        .produce.send(
+          connection,
+          { api: 'produce', produce: request },
+          request.timeoutMs,
+          (reply) => (reply.api === 'produce' ? resolve(reply.results) : reject(protocolError('produce', reply))),
+          reject,
+        );
     });
   }
 
@@ -178,8 +188,11 @@ export class MemoryTransport implements ProtocolTransport {
 
   async #sendToAnyBroker(request: ClusterRequest): Promise<ClusterReply> {
     const connection = await this.#anyConnection();
+    const { control } = this.#watched.get(connection.brokerId)!;
     try {
-      return await new Promise((resolve, reject) => connection.send(request, this.#requestTimeoutMs, resolve, reject));
+      return await new Promise((resolve, reject) =>
+        control.send(connection, request, this.#requestTimeoutMs, resolve, reject),
+      );
     } catch (error) {
       this.#turnFrom(connection.brokerId);
       throw error;

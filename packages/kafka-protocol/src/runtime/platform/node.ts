@@ -5,7 +5,14 @@ export { channel } from 'node:diagnostics_channel';
 export { afterMicrotasks, cancelTimeout, endOfTurn, monotonicMs, startTimeout, type Timeout } from './node-timers.ts';
 
 /** As `AsyncLocalStorage.snapshot()`, whose calls take 125 ns where these take 13. */
-const programStart = new AsyncResource('sendonce');
+class ContextSnapshot extends AsyncResource {
+  /** Jest's `--detectOpenHandles` reports every live resource, unless this method says that it cannot keep the process alive. */
+  hasRef(): boolean {
+    return false;
+  }
+}
+
+const programStart = new ContextSnapshot('sendonce');
 
 /**
  * Rule C17: the sender's timers, sockets and requests belong to no caller. Without this, a batch would be traced as the child

@@ -1,5 +1,6 @@
-import { AdaptiveTimeout, type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
-import type { Connection } from './connection.ts';
+import type { Runtime } from '../runtime/runtime.ts';
+import { AdaptiveTimeout } from '../time/adaptive-timeout.ts';
+import { scheduleLastCall } from '../time/last-call.ts';
 
 // Dead connections are detected after three seconds (T4). A lost response leaves a connection open and silent for the
 // whole request timeout. The transport opens a second connection, and drops the first if only the second responds. If
@@ -9,13 +10,26 @@ import type { Connection } from './connection.ts';
 
 const pollIntervalMs = 500;
 
+/** What a {@link SilenceWatch} reads from a connection. */
+export interface WatchedConnection {
+  /** How many responses have arrived in the order of their requests. */
+  readonly replies: number;
+  readonly inFlight: number;
+  /** Whether the next response is one that the broker has no reason to delay. */
+  readonly isResponseDue: boolean;
+  /** Whether the broker has announced a throttle time that has not passed yet. */
+  readonly isThrottled?: boolean;
+  /** Bytes that the operating system has not accepted yet. */
+  readonly bufferedBytes?: number;
+}
+
 /**
  * Detects connections that are dead but not closed (a middlebox dropped its state, or the broker is frozen). TCP does
  * not report these, and the request timeout is much longer.
  *
  * Polls twice a second while requests are in flight, which avoids a timer per request.
  */
-export class SilenceWatch {
+export class SilenceWatch<Connection extends WatchedConnection> {
   readonly #runtime: Runtime;
   readonly #connection: () => Connection | null;
   readonly #onSilent: (connection: Connection, silenceMs: number) => void;
@@ -43,6 +57,11 @@ export class SilenceWatch {
     this.#poll();
   }
 
+  /** How long a connection may be silent before it is reported, which happens at every poll from then on. */
+  get thresholdMs(): number {
+    return this.#timeout.ms;
+  }
+
   backOff(): void {
     this.#timeout.backOff();
   }
@@ -50,6 +69,17 @@ export class SilenceWatch {
   stop(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
+  }
+
+  /** Stops polling after the last request has ended, and learns from any response since the last poll. */
+  finish(): void {
+    this.stop();
+    if (this.#watched !== null) this.#learn(this.#watched, this.#runtime.monotonicMs());
+    this.#watched = null;
+  }
+
+  #learn(connection: Connection, nowMs: number): void {
+    if (connection.replies !== this.#seenReplies) this.#timeout.succeeded(nowMs - this.#silentSinceMs);
   }
 
   readonly #poll = (): void => {
@@ -60,8 +90,7 @@ export class SilenceWatch {
       const silenceMs = nowMs - this.#silentSinceMs;
       if (silenceMs >= this.#timeout.ms) this.#onSilent(connection, silenceMs);
     } else {
-      if (connection !== null && connection === this.#watched && connection.replies !== this.#seenReplies)
-        this.#timeout.succeeded(nowMs - this.#silentSinceMs);
+      if (connection !== null && connection === this.#watched) this.#learn(connection, nowMs);
       this.#watched = connection;
       this.#silentSinceMs = nowMs;
     }
@@ -78,8 +107,8 @@ export class SilenceWatch {
   #hasProgress(connection: Connection): boolean {
     return (
       connection.replies !== this.#seenReplies ||
-      connection.bufferedBytes < this.#seenBufferedBytes ||
-      connection.isThrottled ||
+      (connection.bufferedBytes ?? 0) < this.#seenBufferedBytes ||
+      connection.isThrottled === true ||
       !connection.isResponseDue
     );
   }

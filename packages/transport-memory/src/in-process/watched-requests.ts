@@ -1,0 +1,80 @@
+import type { Runtime, TransportError } from '@sendonce/kafka-protocol/common';
+import { SilenceWatch, type WatchedConnection } from '@sendonce/kafka-protocol/transport';
+import type { Broker } from '../broker/broker.ts';
+import type { ClientConnection } from '../broker/client-connection.ts';
+import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';
+
+/**
+ * Drops a silent connection when the Kafka transport would (T4). An instance watches the requests to one broker that the Kafka
+ * transport sends on one connection: either Produce, or Metadata and InitProducerId. They share a connection here, but quick
+ * Metadata responses must not shorten the wait for slow Produce responses.
+ */
+export class WatchedRequests implements WatchedConnection {
+  /** A response that overtakes a lost one is not counted, so that it cannot hide the loss. */
+  replies = 0;
+  readonly #broker: Broker;
+  readonly #connectTimeoutMs: number;
+  readonly #watch: SilenceWatch<WatchedRequests>;
+  /** Oldest first. */
+  readonly #requests: ClusterRequest[] = [];
+  #connection: ClientConnection | null = null;
+
+  constructor(broker: Broker, runtime: Runtime, connectTimeoutMs: number) {
+    this.#broker = broker;
+    this.#connectTimeoutMs = connectTimeoutMs;
+    this.#watch = new SilenceWatch<WatchedRequests>(
+      runtime,
+      () => this,
+      (_, silenceMs) => this.#onSilent(silenceMs),
+    );
+  }
+
+  get inFlight(): number {
+    return this.#requests.length;
+  }
+
+  get isResponseDue(): boolean {
+    return this.#connection?.awaitedRequest === this.#requests[0];
+  }
+
+  send(
+    connection: ClientConnection,
+    request: ClusterRequest,
+    timeoutMs: number,
+    resolve: (reply: ClusterReply) => void,
+    reject: (error: TransportError) => void,
+  ): void {
+    this.#connection = connection;
+    this.#requests.push(request);
+    this.#watch.start();
+    connection.send(
+      request,
+      timeoutMs,
+      (reply) => {
+        if (request === this.#requests[0]) this.replies++;
+        this.#remove(request);
+        resolve(reply);
+      },
+      (error) => {
+        this.#remove(request);
+        reject(error);
+      },
+    );
+  }
+
+  #remove(request: ClusterRequest): void {
+    this.#requests.splice(this.#requests.indexOf(request), 1);
+    if (this.#requests.length === 0) this.#watch.finish();
+  }
+
+  /** The broker's state shows what the Kafka transport learns by opening a second connection. */
+  #onSilent(silenceMs: number): void {
+    const isStillConnecting = silenceMs < this.#watch.thresholdMs + this.#connectTimeoutMs;
+    if (this.#broker.state === 'paused' && isStillConnecting) return;
+    this.#watch.backOff();
+    const request = this.#requests[0]!;
+    if (this.#broker.isRunning && request.api === 'produce' && request.produce.mayBeThrottled) return;
+    const why = `the connection was dropped: broker ${this.#broker.brokerId} sent no response on it for ${Math.round(silenceMs)} ms`;
+    this.#connection?.giveUp(request, why, 'CONNECTION_LOST');
+  }
+}

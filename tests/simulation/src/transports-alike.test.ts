@@ -1,0 +1,111 @@
+import { createProducer, type ProducerOptions } from '@sendonce/producer-core';
+import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
+import type { Transport } from '@sendonce/producer-core/transport';
+import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
+import { describe, expect, test } from 'vitest';
+import { SimulatedSocket } from './wire/simulated-socket.ts';
+
+const connectTimeoutMs = 5_000;
+
+function kafkaTransport(cluster: MemoryCluster, runtime: SimulatedRuntime): Transport {
+  const { host, port } = cluster.addressOf(1);
+  const open = async () => {
+    const path = { runtime, delayMs: () => 0, cut: (bytes: number) => bytes };
+    const [socket, atBroker] = SimulatedSocket.pair(path, (deliver) => deliver());
+    cluster.serve(1, atBroker);
+    const onData = (listener: (chunk: Buffer) => void) => socket.on('data', listener);
+    return { socket: socket.asSocket, tcpSocket: socket.asSocket, onData, sessionLifetimeMs: 0 };
+  };
+  return createKafkaTransport({
+    brokers: [`${host}:${port}`],
+    connectionOpener: { open },
+    connectionTimeoutMs: connectTimeoutMs,
+    authenticationTimeoutMs: 1,
+    runtime,
+  });
+}
+
+describe.each([
+  ['Kafka', kafkaTransport],
+  ['in-memory', (cluster: MemoryCluster): Transport => cluster.transport({ connectTimeoutMs })],
+])('T4: the %s transport', (_, transportTo) => {
+  async function start(options: Partial<ProducerOptions> = {}) {
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const cluster = createMemoryCluster({ topics: { payments: {}, refunds: {} }, runtime });
+    const transport = transportTo(cluster, runtime);
+    const producer = await runtime.runUntilSettled(
+      createProducer({ transport, runtime, logger: () => {}, ...options }),
+    );
+    const wholeSecondsOf = async (work: Promise<unknown>): Promise<number> => {
+      const startedMs = runtime.monotonicMs();
+      await runtime.runUntilSettled(work);
+      return Math.floor((runtime.monotonicMs() - startedMs) / 1_000);
+    };
+    const secondsToSend = (topic = 'payments') => wholeSecondsOf(producer.send({ topic, value: '20.00 EUR' }));
+    await secondsToSend();
+    await runtime.advance(1_000);
+    const partitions = [{ topic: 'payments', partition: 0, batch: cluster.partition('payments', 0).batches()[0]! }];
+    const produce = () => transport.produce(1, { acks: 'all', timeoutMs: 30_000, partitions });
+    return { runtime, cluster, produce, producer, wholeSecondsOf, secondsToSend };
+  }
+
+  test.each(['loseReply', 'loseRequest', 'holdReplies'] as const)(
+    "retries within a test's 5 s after %s, each time",
+    async (fault) => {
+      const { cluster, secondsToSend } = await start();
+      for (let sent = 2; sent < 5; sent++) {
+        cluster.faults[fault]({ topic: 'payments', times: 1 });
+        // The watch polls twice a second.
+        expect(await secondsToSend()).toBeOneOf([3, 4]);
+        expect(cluster.records('payments')).toHaveLength(sent);
+      }
+    },
+  );
+
+  test('gives up 3 s after a lost Metadata response', async () => {
+    const { cluster, secondsToSend } = await start();
+    cluster.faults.loseReply({ api: 'metadata' });
+    expect(await secondsToSend('refunds')).toBe(3);
+  });
+
+  test('notices a lost response although other requests get theirs', async () => {
+    const { runtime, cluster, producer, secondsToSend } = await start();
+    await secondsToSend('refunds');
+    cluster.faults.loseReply({ topic: 'payments' });
+    for (let atMs = 200; atMs < 10_000; atMs += 200)
+      runtime.schedule(atMs, () => void producer.send({ topic: 'refunds', value: '5.00 EUR' }));
+    expect(await secondsToSend()).toBeLessThanOrEqual(3);
+    expect(cluster.records('payments')).toHaveLength(2);
+  });
+
+  test('waits twice as long for a retry, and then adapts to a slow broker', async () => {
+    const { cluster, secondsToSend } = await start();
+    cluster.faults.delay({ topic: 'payments', times: 3 }, { replyMs: 5_000 });
+    expect(await secondsToSend()).toBe(3 + 5);
+    expect(await secondsToSend()).toBe(5);
+  });
+
+  test.each([
+    [{ requestTimeoutMs: 20_000 }, 20],
+    [{ idempotence: false }, 30],
+  ])('waits for the whole request timeout with %o', async (options, seconds) => {
+    const { cluster, secondsToSend } = await start(options);
+    cluster.faults.loseRequest({ topic: 'payments' });
+    expect(await secondsToSend()).toBe(seconds);
+  });
+
+  test('gives up on a frozen broker once a new connection has timed out too', async () => {
+    const { cluster, produce, wholeSecondsOf } = await start();
+    cluster.broker(1).pause();
+    const lost = expect(produce()).rejects.toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
+    expect(await wholeSecondsOf(lost)).toBe(3 + 5);
+  });
+
+  test('keeps the connection to a broker that resumes before that', async () => {
+    const { runtime, cluster, produce, wholeSecondsOf } = await start();
+    cluster.broker(1).pause();
+    runtime.schedule(6_000, () => cluster.broker(1).resume());
+    expect(await wholeSecondsOf(produce())).toBe(6);
+  });
+});
