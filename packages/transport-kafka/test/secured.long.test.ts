@@ -193,6 +193,7 @@ describe('TLS and SASL on a real broker', () => {
       onProducerIdAnswered: report,
       onRecord: report,
       onRecordRefused: report,
+      onPoolRefused: report,
       onBatchDrained: report,
       onBatchSplit: report,
       onAttemptStarted: report,
