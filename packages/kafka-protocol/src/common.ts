@@ -42,6 +42,7 @@ export {
   endOfTurn,
   type OutsideCallers,
   outsideCallers,
+  withRejectionsHandled,
 } from './runtime/platform-calls.ts';
 export { RunningItems } from './runtime/running-items.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';

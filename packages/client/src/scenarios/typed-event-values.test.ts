@@ -1,10 +1,12 @@
 import { randomUUID } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
 import { decodeFunctionOf } from '@sendonce/consumer';
 import { type } from 'arktype';
 import * as v from 'valibot';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { keyBasis } from '../model/key-basis.ts';
+import { validated } from '../model/validating.ts';
 import { defineTopic } from '../topic.ts';
 
 const topicOf = (one) => defineTopic('t', { key: ({ id }) => id ?? null, events: { one } });
@@ -300,5 +302,41 @@ describe('a long number', () => {
 
   it('is invalid if the field takes no form of it', () => {
     expect(() => read(zod(z.int()), `{"type":"one","ids":[${digits}],"other":1}`)).toThrow('ids.0: Too small');
+  });
+});
+
+describe('an async function in a schema throws for a probe, and nothing is left unhandled', () => {
+  const isCustomer = async (id) => id.startsWith('cus_');
+  const untyped = z.object({ customer: z.unknown() });
+  const checked = (schema) => schema.refine(({ customer }) => isCustomer(customer));
+  const renamed = (schema) => schema.transform(({ customer }) => ({ id: customer }));
+
+  function unhandledRejections() {
+    const reasons = [];
+    const listener = (reason) => reasons.push(reason);
+    process.on('unhandledRejection', listener);
+    onTestFinished(() => void process.off('unhandledRejection', listener));
+    return () => setImmediate(reasons);
+  }
+
+  it.each([
+    ['one refinement', renamed(checked(untyped))],
+    ['two, after an await', renamed(checked(checked(untyped.transform((value) => setImmediate(value)))))],
+    ['a preprocess', z.preprocess(async ({ customer }) => ({ id: customer.trim() }), z.object({ id: z.string() }))],
+    [
+      'a branch that the event does not reach',
+      renamed(z.union([z.object({ customer: z.string() }), checked(untyped)])),
+    ],
+  ])('%s', async (_, schema) => {
+    const unhandled = unhandledRejections();
+    const [{ value }] = await validated(topicOf(schema).event('one', { customer: 'cus_1', secret: 'x' }));
+    expect([value, await unhandled()]).toEqual([{ type: 'one', customer: 'cus_1' }, []]);
+  });
+
+  it('in a consumer that looks for the type of a long number', async () => {
+    const unhandled = unhandledRejections();
+    const schema = z.object({ id: z.unknown().refine(async (id) => `${id}` !== '') });
+    await read(schema, '{"type":"one","id":12345678901234567890}');
+    expect(await unhandled()).toEqual([]);
   });
 });

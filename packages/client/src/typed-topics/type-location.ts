@@ -1,4 +1,5 @@
 import type { SchemaResult } from '@sendonce/consumer';
+import { withRejectionsHandled } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
 import { andThen, copyOf, type Fields, isFields, validateFields, withType } from './event-fields.ts';
 import type { EventSchema } from './types.ts';
@@ -130,7 +131,7 @@ function ask(schema: EventSchema, input: object, test: (output: object | null) =
     isTrue: test(result === undefined || result.issues !== undefined ? null : result.value),
   });
   try {
-    const result = schema['~standard'].validate(input);
+    const result = withRejectionsHandled(() => schema['~standard'].validate(input));
     return 'then' in result ? Promise.resolve(result).then(answer, () => answer()) : answer(result);
   } catch {
     return answer();

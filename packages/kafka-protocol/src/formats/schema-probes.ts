@@ -1,5 +1,7 @@
 // A Standard Schema does not describe its fields. What it does with one shows only in its results for different inputs.
 
+import { withRejectionsHandled } from '../runtime/platform-calls.ts';
+
 export type FieldPath = readonly (string | number)[];
 
 /** A result of a Standard Schema. */
@@ -13,7 +15,7 @@ export type Probing<Result> = Generator<unknown, Result, ProbeResult>;
 
 /**
  * Stays synchronous if the schema is so for the first input, which is the real one. For the others, a throw counts as a rejection
- * unless it `isFatal`.
+ * unless it `isFatal`. Those inputs are invented, so the schema's own functions may well throw, also where nothing awaits them.
  */
 export function runProbes<Result>(
   probing: Probing<Result>,
@@ -26,7 +28,7 @@ export function runProbes<Result>(
   };
   const probe = (input: unknown): ProbeResult | Promise<ProbeResult> => {
     try {
-      const result = validate(input);
+      const result = withRejectionsHandled(() => validate(input));
       return 'then' in result ? Promise.resolve(result).catch(rejection) : result;
     } catch (thrown) {
       return rejection(thrown);

@@ -13,6 +13,9 @@ export const afterMicrotasks: (callback: () => void) => void = platform.afterMic
 /** As `setImmediate`, also under fake timers. */
 export const endOfTurn: (callback: () => void) => void = platform.endOfTurn;
 
+/** Runs `work`, and keeps the promises that it drops from ending the process if they reject. */
+export const withRejectionsHandled: <T>(work: () => T) => T = platform.withRejectionsHandled;
+
 /** A value that goes with some work through all that it awaits. */
 export interface CallerContext<Value> {
   run<T>(value: Value, work: () => T): T;

@@ -14,6 +14,9 @@ export const createCallerContext: typeof node.createCallerContext = () => ({
   disable() {},
 });
 
+/** An unhandled rejection does not end a page. */
+export const withRejectionsHandled: typeof node.withRejectionsHandled = (work) => work();
+
 export const monotonicMs: typeof node.monotonicMs = () => performance.now();
 
 export const startTimeout: typeof node.startTimeout = (callback, delayMs) => setTimeout(callback, delayMs);

@@ -2,6 +2,7 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 
 export { channel } from 'node:diagnostics_channel';
+export { withRejectionsHandled } from './node-rejections.ts';
 export { afterMicrotasks, cancelTimeout, endOfTurn, monotonicMs, startTimeout, type Timeout } from './node-timers.ts';
 
 /** As `AsyncLocalStorage.snapshot()`, whose calls take 125 ns where these take 13. */
