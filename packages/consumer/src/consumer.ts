@@ -351,9 +351,7 @@ export class Consumer implements AsyncDisposable {
     this.#group.close();
     this.#storeWatch.close();
     this.#changes.notify();
-    await this.#assigned
-      .release(this.#assigned.list, Number.POSITIVE_INFINITY)
-      .catch((error: unknown) => this.#supervisor.report(error));
+    await this.#assigned.close().catch((error: unknown) => this.#supervisor.report(error));
     this.#supervisor.close();
     const leaving = this.#membership.leave(Math.min(leaveMaxMs, end.leftMs)).catch((error: unknown) => {
       const what = `Cannot leave the group, so this member's partitions wait until its session expires: ${textOf(error)}`;

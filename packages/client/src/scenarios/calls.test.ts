@@ -182,7 +182,10 @@ describe('call', () => {
     await consumer.close({ timeoutMs: 50 });
     expect(logs.find(({ code }) => code === 'SENDONCE_DRAIN_TIMEOUT').message).toContain('The call "charge" has not');
     await ended.promise;
-    expect(work.mock.calls[0][0].signal.reason).toMatchObject({ code: 'PARTITION_REVOKED' });
+    expect(work.mock.calls[0][0].signal.reason).toMatchObject({
+      code: 'PARTITION_REVOKED',
+      message: expect.stringContaining('shutdown'),
+    });
     expect(await idsIn(db, 'invoices')).toEqual([]);
   });
 

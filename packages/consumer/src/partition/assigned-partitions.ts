@@ -44,6 +44,7 @@ export class AssignedPartitions {
   readonly #undrained = new WeakSet<Partition>();
   /** Whether partitions start paused. */
   #isPaused = false;
+  #isClosing = false;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -126,13 +127,13 @@ export class AssignedPartitions {
     const { drain, commit } = this.closeDeadlines;
     const startMs = runtime.monotonicMs();
     const isAwaited = Math.min(timeoutMs, drain.leftMs) > 0;
-    for (const partition of released) partition.end();
+    for (const partition of released) partition.end(this.#isClosing);
     const ending = released.map(({ name }) => this.#working.get(name)?.ended);
     const isDrained = await drain.wait(Promise.all(ending), timeoutMs);
     const waitedMs = runtime.monotonicMs() - startMs;
     if (!isDrained && isAwaited) this.#reportUndrained(released, waitedMs);
     if (!isDrained) for (const partition of released) partition.handling.worker?.strategy.countMarked?.();
-    for (const partition of released) partition.abandon();
+    for (const partition of released) partition.abandon(this.#isClosing);
     // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
     const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
     await commit.wait(this.#commitAll(released, runtime.monotonicMs() + leftMs), leftMs);
@@ -141,6 +142,12 @@ export class AssignedPartitions {
     if (left.length === 0) return;
     this.#drop(left);
     observer.event({ type: 'partitions-revoked', partitions: left.map(plain) });
+  }
+
+  /** Revokes all partitions for the consumer's shutdown, within the `closeDeadlines`. */
+  close(): Promise<void> {
+    this.#isClosing = true;
+    return this.release(this.list, Number.POSITIVE_INFINITY);
   }
 
   #reportUndrained(released: readonly Partition[], waitedMs: number): void {

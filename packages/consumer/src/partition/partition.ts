@@ -246,17 +246,21 @@ export class Partition implements TopicPartition {
   }
 
   /** Begins the revocation and signals running handlers. */
-  end(): void {
+  end(isShutdown = false): void {
     if (!this.isActive) return;
     this.#become('ending');
     this.#draining = this.#pass;
     this.#interrupt();
-    this.#revocation.abort(new SendonceError(`Partition ${this.name} was revoked.`, { code: 'PARTITION_REVOKED' }));
+    this.#revocation.abort(new SendonceError(`${this.#revoked(isShutdown)}.`, { code: 'PARTITION_REVOKED' }));
   }
 
-  abandon(): void {
-    const message = `Partition ${this.name} was revoked, and its handlers are no longer waited for.`;
+  abandon(isShutdown = false): void {
+    const message = `${this.#revoked(isShutdown)}, and its handlers are no longer waited for.`;
     if (!this.abandoned.aborted) this.#abandonment.abort(new SendonceError(message, { code: 'PARTITION_REVOKED' }));
+  }
+
+  #revoked(isShutdown: boolean): string {
+    return `Partition ${this.name} was revoked${isShutdown ? " for the consumer's shutdown" : ''}`;
   }
 
   /** Completes the revocation: nothing more is committed. */
