@@ -142,6 +142,39 @@ describe('call', () => {
     expect(work.mock.calls[1][0].idempotencyKey).toBe(work.mock.calls[0][0].idempotencyKey);
   });
 
+  it.each([
+    ['another call', (call, state) => call(`mail ${state}`, () => state)],
+    ['its commit', (_, state) => state],
+  ])('that fails late does not hide another consumer’s result from %s', async (_, next) => {
+    const { sendonce, admin, kafka, logs } = await setUp();
+    const [slow, booking] = [Promise.withResolvers(), Promise.withResolvers()];
+    const work = vi.fn().mockReturnValueOnce(slow.promise).mockReturnValue('paid');
+    const charged = vi.fn(() => booking.promise);
+    const optionsFor = (groupId, afterCharge = () => {}) => ({
+      ...billing,
+      groupId,
+      dedup: { namespace: 'billing', allowSharedNamespace: true, commitOffsets: false },
+      async handle(_, { call, client }) {
+        const state = await call('charge', work).catch(() => 'unpaid');
+        await afterCharge();
+        await invoice(client, await next(call, state));
+      },
+    });
+    await sendonce.consume(optionsFor('old'));
+    await sendonce.publish(order('a'));
+    await until(() => expect(work).toHaveBeenCalled());
+    const other = await start({ postgres: admin, kafka });
+    await other.sendonce.consume(optionsFor('new', charged));
+    await until(() => expect(charged).toHaveBeenCalled());
+    slow.reject(Object.assign(new Error('Too many requests'), { status: 429 }));
+    await sendonce.idle();
+    booking.resolve();
+    await other.sendonce.idle();
+    expect([await idsIn(admin, 'invoices'), work.mock.calls.length]).toEqual([['paid'], 2]);
+    expect((await admin.query(`TABLE ${calls}`)).rows).toEqual([]);
+    expect(logs.filter(({ code }) => code === 'SENDONCE_CALL_UNSETTLED')).toEqual([]);
+  });
+
   it('is not repeated after serialization failures', async () => {
     const { sendonce, admin, one } = await setUp({ store: { isolationLevel: 'serializable' } });
     await admin.query("INSERT INTO orders VALUES ('sum', 0)");
@@ -242,6 +275,58 @@ describe('call', () => {
     await sendonce.idle();
     expect(await idsIn(admin, 'invoices')).toHaveLength(19);
     expect(kafka.records('billing.dlq').map(({ key }) => String(key))).toEqual(['o3']);
+  });
+});
+
+describe('after a failover that has lost the previous event of its key', () => {
+  const ofEachTable = (statement) => `DO $$ DECLARE t regclass; BEGIN FOR t IN SELECT oid FROM pg_class
+    WHERE relkind = 'r' AND relname ~ '^(orders|invoices|sendonce_dedup.*(keys|offsets|calls))'
+    LOOP EXECUTE format('${statement}', t, 'standby_' || t::oid); END LOOP; END $$`;
+
+  /** An account of 100 spends 80, and is then paid out. `failsOver` says when the database loses the first of these. */
+  async function payOut({ concurrency, isolationLevel, failsOver = 'before', pay }) {
+    const { sendonce, admin, one, kafka, warnings } = await setUp({ store: { isolationLevel } });
+    const upstream = await start({ kafka });
+    await admin.query("INSERT INTO orders VALUES ('a', 100)");
+    let failover = null;
+    const failOver = () => (failover ??= admin.query(ofEachTable('DELETE FROM %1$s; INSERT INTO %1$s TABLE %2$s')));
+    const paid = [];
+    await sendonce.consume({
+      ...billing,
+      concurrency,
+      commitIntervalMs: 60_000,
+      async handle({ value: { total } }, { call, client }) {
+        // This makes the consumer claim keys late.
+        if (total > 0 && failsOver === 'in the handler') await call('check', () => {});
+        if (total > 0) return client.query('UPDATE orders SET total = total - $1', [total]);
+        if (failsOver === 'in the handler') await failOver();
+        const { rows } = await client.query('SELECT total FROM orders');
+        await pay(call, () => paid.push(rows[0].total));
+        await invoice(client, 'closed');
+      },
+    });
+    await admin.query(ofEachTable('CREATE TABLE %2$s AS TABLE %1$s'));
+    await upstream.sendonce.publish(order('a', 80));
+    await until(async () => expect(await one('SELECT total FROM orders')).toBe(20));
+    if (failsOver === 'before') await failOver();
+    await upstream.sendonce.publish(order('a', 0));
+    await until(async () => expect(await idsIn(admin, 'invoices')).toEqual(['closed']));
+    expect(warnings()).toContain('SENDONCE_STORE_BEHIND');
+    return paid;
+  }
+
+  it.each([
+    { concurrency: 4 },
+    { concurrency: 4, isolationLevel: 'serializable' },
+    { concurrency: 4, isolationLevel: 'serializable', failsOver: 'in the handler' },
+    { concurrency: 1 },
+    { concurrency: 1, failsOver: 'in the handler' },
+  ])('no call acts on what the database has then, with %j', async (options) => {
+    expect(await payOut({ ...options, pay: (call, work) => call('payout', work) })).toEqual([20]);
+  });
+
+  it('with concurrency, no handler reads it', async () => {
+    expect(await payOut({ concurrency: 4, pay: (_, work) => work() })).toEqual([20]);
   });
 });
 

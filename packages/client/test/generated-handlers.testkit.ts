@@ -5,12 +5,32 @@ import { currentContext, joined, outside } from '../src/index.ts';
 
 const kindOf = (kind, fields = {}) => fc.record({ kind: fc.constant(kind), ...fields });
 
+/** The fields of an error that no list of known errors could have, and that shows no refusal. */
+const oddFields = fc.record(
+  {
+    name: fc.string(),
+    type: fc.string(),
+    code: fc.oneof(fc.string(), fc.nat(16)),
+    statusCode: fc.constantFrom(200, 408, 409, 500, 502),
+    cause: fc.dictionary(fc.string(), fc.oneof(fc.string(), fc.boolean()), { maxKeys: 2 }),
+  },
+  { requiredKeys: [] },
+);
+
 /** In a tame case the handler depends on its calls alone, and no response or process is lost. Then nothing may need a report. */
-function caseOf(isTame) {
+function caseOf(isTame, mayCrash) {
   const wild = (...values) => (isTame ? [] : values);
+  const failure = fc.oneof(
+    { weight: 12, arbitrary: fc.constantFrom('unavailable', 'refused', ...wild('timeout', 'reset')) },
+    ...wild(
+      { weight: 4, arbitrary: fc.record({ odd: oddFields, retriable: fc.boolean() }) },
+      // These ignore their signal, and take two seconds each.
+      { weight: 1, arbitrary: fc.constantFrom('never', 'late') },
+    ),
+  );
   const request = fc.record({
     /** Of its first requests. Later ones succeed. */
-    failures: fc.array(fc.constantFrom('unavailable', 'refused', ...wild('timeout', 'reset')), { maxLength: 2 }),
+    failures: fc.array(failure, { maxLength: 2 }),
     turns: fc.nat(20),
   });
   const { block } = fc.letrec((tie) => ({
@@ -25,6 +45,7 @@ function caseOf(isTame) {
       kindOf('all', { branches: fc.tuple(tie('block'), tie('block')) }),
       kindOf('returnOnError', { body: tie('block') }),
       ...wild(kindOf('compensate', { body: tie('block'), request }), kindOf('returnInRun', { run: fc.nat(3) })),
+      ...wild(kindOf('notify', { odd: oddFields })),
     ),
   }));
   return fc.record({
@@ -33,16 +54,21 @@ function caseOf(isTame) {
     way: fc.constantFrom('client', 'joined', 'joined transaction'),
     /** A further write, which is not in its transaction. */
     audit: fc.constantFrom(null, 'outside', ...wild('escaping')),
+    /** Whether it runs at repeatable read, and first reads a row that changes during each request. */
+    hasConflicts: fc.boolean(),
     block,
     /** One for each of the first runs: at that point of it, or else at its end. */
     interruptions: fc.array(
-      fc.record({ how: fc.constantFrom('error', 'conflict', ...wild('crash', 'crash')), at: fc.nat(12) }),
+      fc.record({
+        how: fc.constantFrom('error', 'conflict', ...(mayCrash ? wild('crash', 'crash') : [])),
+        at: fc.nat(12),
+      }),
       { minLength: 1, maxLength: 2 },
     ),
   });
 }
 
-export const cases = fc.oneof(caseOf(true), caseOf(false));
+export const cases = ({ mayCrash }) => fc.oneof(caseOf(true, mayCrash), caseOf(false, mayCrash));
 
 const earlyReturn = Symbol('return');
 const providerError = (fields) => Object.assign(new Error('from the provider'), { isProviders: true, ...fields });
@@ -64,14 +90,28 @@ export class GeneratedEvent {
   repeats = [];
   /** Whether a run has stopped where its process is to die. */
   awaitsCrash = false;
+  /** Those that have run its handler. */
+  members = new Set();
   #received = new Set();
   #requests = new Map();
+  /** How many requests of each call fail, unless all do. */
+  #failing = new Map();
+  #attempts = new Set();
   #runs = 0;
   #crashes = 0;
 
-  constructor(id, generated) {
+  /** `touch` changes the row that the handler reads. */
+  constructor(id, generated, touch) {
     this.id = id;
     this.generated = generated;
+    this.touch = touch;
+  }
+
+  /** The calls that were made more often than their own failures and the handler's attempts explain. */
+  excessRequests(perAttempt) {
+    return [...this.#requests].filter(
+      ([name, count]) => count > this.#failing.get(name) + perAttempt * this.#attempts.size,
+    );
   }
 
   noteCrash() {
@@ -80,9 +120,14 @@ export class GeneratedEvent {
   }
 
   async handle(context, pool) {
-    const { way, audit } = this.generated;
+    const { way, audit, hasConflicts } = this.generated;
     const { call, publish } = way === 'client' ? context : currentContext();
-    const client = way === 'client' ? context.client : way === 'joined' ? joined(pool) : await joined(pool).connect();
+    const hasTransaction = hasConflicts || way === 'joined transaction';
+    const client = way === 'client' ? context.client : hasTransaction ? await joined(pool).connect() : joined(pool);
+    if (hasTransaction) await client.query(hasConflicts ? 'BEGIN ISOLATION LEVEL REPEATABLE READ' : 'BEGIN');
+    if (hasConflicts) await client.query('SELECT visits FROM busy WHERE id = $1', [this.id]);
+    this.members.add(pool);
+    this.#attempts.add(`${pool.options.application_name} ${context.attempt}`);
     const run = this.#runs++;
     const { how, at } = this.generated.interruptions[run] ?? {};
     const crashes = this.#crashes;
@@ -96,24 +141,35 @@ export class GeneratedEvent {
       if (how === 'conflict' && isLast) await client.query("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$");
       if (how === 'error') throw new Error('interrupted');
     };
-    const make = async (name, { failures, turns }) => {
-      const failure = failures[this.#requests.get(name) ?? 0];
+    const make = async (name, { failures, turns, otherwise }) => {
+      const failure = failures[this.#requests.get(name) ?? 0] ?? otherwise;
+      const ended = Promise.withResolvers();
+      this.#failing.set(name, failures.length);
       const provider = async ({ idempotencyKey, signal }) => {
         this.#requests.set(name, (this.#requests.get(name) ?? 0) + 1);
         if (this.#received.has(name)) this.repeats.push(name);
         await point({ isInProvider: true });
         for (let turn = 0; turn < turns; turn++) await setImmediate();
-        if (failure === 'unavailable' || failure === 'refused')
-          throw providerError({ retriable: failure === 'unavailable' });
+        if (hasConflicts) await this.touch();
+        if (failure === 'unavailable') throw providerError({ status: 503, retriable: true });
+        if (failure === 'refused') throw providerError({ status: 402, retriable: false });
         this.ledger.set(idempotencyKey, name);
         await point({ isInProvider: true });
         if (failure === 'reset') throw providerError({ code: 'ECONNRESET', retriable: true });
+        if (failure?.odd) throw providerError({ ...failure.odd, retriable: failure.retriable });
+        if (failure === 'never') await new Promise(() => {});
+        if (failure === 'late') return ended.promise.then(() => name);
         if (failure === 'timeout' && !signal.aborted)
           await new Promise((resolve) => signal.addEventListener('abort', resolve));
         signal.throwIfAborted();
         return name;
       };
-      results.push(await call(name, provider, failure === 'timeout' ? { timeoutMs: 1 } : {}));
+      const options = ['timeout', 'never', 'late'].includes(failure) ? { timeoutMs: 1 } : {};
+      try {
+        results.push(await call(name, provider, options));
+      } finally {
+        ended.resolve();
+      }
       this.#received.add(name);
       return name;
     };
@@ -133,6 +189,8 @@ export class GeneratedEvent {
       returnOnError: (path, { body }) => attempt(block(path, body), () => Promise.reject(earlyReturn)),
       compensate: (path, { body, request }) =>
         attempt(block(path, body), (error) => make(`${path} undo`, request).then(() => Promise.reject(error))),
+      // Every request has an effect and fails, and the handler goes on.
+      notify: (path, { odd }) => attempt(make(path, { failures: [], turns: 0, otherwise: { odd } }), () => {}),
       returnInRun: (_, step) => step.run === run && Promise.reject(earlyReturn),
     };
     const block = async (path, given) => {
@@ -141,10 +199,9 @@ export class GeneratedEvent {
         await steps[step.kind](`${path}/${index}`, step);
       }
     };
-    if (way === 'joined transaction') await client.query('BEGIN');
     await block('', this.generated.block).catch((error) => error === earlyReturn || Promise.reject(error));
     await client.query('INSERT INTO booked VALUES ($1, $2)', [this.id, results]);
-    if (way === 'joined transaction') await client.query('COMMIT');
+    if (hasTransaction) await client.query('COMMIT');
     const auditSql = `INSERT INTO audit_${this.id} DEFAULT VALUES`;
     if (audit !== null)
       await (audit === 'outside' ? outside(() => joined(pool).query(auditSql)) : pool.query(auditSql));

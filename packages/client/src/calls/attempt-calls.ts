@@ -2,12 +2,12 @@ import { UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka-protocol/option-reader';
-import { type Attempt, type CallRecords, type Claim, sqlState } from '@sendonce/postgres';
+import { type Attempt, type CallRecords, type Claim, type FoundCalls, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
 import { afterEnd, misused, unusableResult, waiting } from './errors.ts';
 import type { GroupCalls } from './group-calls.ts';
 import { CallHistory, type Outcome } from './history.ts';
-import { errorsIn, fieldOf, leavesDoubt, retriableIn, retryAfterMsOf } from './provider-errors.ts';
+import { errorsIn, fieldOf, retriableIn, retryAfterMsOf } from './provider-errors.ts';
 import { ReplayOrder } from './replay-order.ts';
 import { after, type Request, send } from './request.ts';
 import { decodeResult, encodeResult } from './result.ts';
@@ -64,8 +64,12 @@ export class AttemptCalls {
     this.#claim = attempt.claim;
     this.#host = host;
     this.#records = records;
-    this.#history = found && new CallHistory(found);
+    this.#history = found && this.#historyOf(found);
     records?.onEnd(async (isCommitted) => (isCommitted ? this.#reportUnsettled() : this.#keep(records)));
+  }
+
+  #historyOf(found: FoundCalls): CallHistory {
+    return new CallHistory(found, this.#records && this.#group.previousRunOf(this.#host));
   }
 
   call(name: unknown, work: unknown, options: unknown = {}): Promise<unknown> {
@@ -168,7 +172,7 @@ export class AttemptCalls {
       // A recorded outcome leaves the transaction open.
       outcome = await (this.#replay(call) ??
         this.#records?.during(call.name, (found) => {
-          this.#history ??= new CallHistory(found);
+          this.#history ??= this.#historyOf(found);
           return this.#replay(call) ?? this.#make(call);
         }) ??
         this.#make(call));
@@ -222,9 +226,15 @@ export class AttemptCalls {
       history.withdraw(name);
       throw error;
     }
+    const late = this.#group.takeLateResult(idempotencyKey);
+    if (late !== undefined) {
+      history.succeed(name, late);
+      return { result: late };
+    }
     let returned: unknown;
     try {
-      returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, runtime));
+      const onLateResult = (late: unknown): void => void this.#keepLate(call, idempotencyKey, late);
+      returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, runtime, onLateResult));
     } catch (error) {
       if (abandoned.aborted) throw abandoned.reason;
       if (this.#mustAskAgain(call, error)) {
@@ -241,10 +251,19 @@ export class AttemptCalls {
     return { result };
   }
 
+  /** Never rejects: if the result cannot be kept, the call's outcome stays unknown. */
+  async #keepLate(call: OneCall, idempotencyKey: string, returned: unknown): Promise<void> {
+    try {
+      const json = encodeResult(call.name, returned);
+      if (this.#records === null) this.#group.keepLateResult(idempotencyKey, json);
+      else await this.#record(call, json, this.#records, true);
+    } catch {}
+  }
+
   /** An outage says nothing about an earlier request, but a handler would take it for a refusal, and fall back. */
   #mustAskAgain({ name, maxWaitMs }: OneCall, error: unknown): boolean {
-    const startedAtMs = this.#history!.inDoubtSince(name);
-    if (startedAtMs === null || retriableIn(error) === null || leavesDoubt(error)) return false;
+    const startedAtMs = this.#history!.hidesDoubtSince(name, error);
+    if (startedAtMs === null || retriableIn(error) === null) return false;
     const nowMs = this.#group.settings.runtime.wallClockMs();
     const endMs =
       maxWaitMs === undefined
@@ -254,13 +273,13 @@ export class AttemptCalls {
   }
 
   /** Only this process has the result, so it waits out an outage of the database for as long as it has the partition. */
-  async #record(call: OneCall, json: string | null, records: CallRecords): Promise<string | null> {
+  async #record(call: OneCall, json: string | null, records: CallRecords, isLate = false): Promise<string | null> {
     const { abandoned } = this.#host;
     const description = `The call "${call.name}" waits for Postgres to record its result`;
     call.description = description;
     for (let backoffMs = firstRecordBackoffMs; ; backoffMs = Math.min(2 * backoffMs, longestRecordBackoffMs)) {
       try {
-        return await records.record(call.name, json);
+        return await records.record(call.name, json, isLate);
       } catch (error) {
         const state = sqlState(fieldOf(error, 'cause')) ?? '';
         if (refusesValue.test(state)) throw unusableResult(call.name, `Postgres refuses it with SQLSTATE ${state}`);
@@ -275,7 +294,8 @@ export class AttemptCalls {
   async #keep(records: CallRecords): Promise<void> {
     const { abandoned, longestDelayMs } = this.#host;
     const states = this.#history?.allStates();
-    // The partition's next owner may have written newer states.
+    if (this.#history !== null) this.#group.noteRun(this.#host, this.#history);
+    // A write would make the partition's next owner run its handler again.
     if (states?.size && !abandoned.aborted)
       await records.write(states, longestDelayMs + this.#retryAfterMs).catch(() => {});
   }

@@ -4,7 +4,7 @@ import { callKeyReader } from '@sendonce/consumer-dedup/internal';
 import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
 import type { CallTelemetry } from '../model/call.ts';
 import type { Log } from '../model/log.ts';
-import type { UnsettledCall } from './history.ts';
+import type { CallHistory, UnsettledCall } from './history.ts';
 
 export interface CallSettings {
   readonly groupId: string;
@@ -16,11 +16,16 @@ export interface CallSettings {
 }
 
 const maxRememberedWaits = 10_000;
+const maxLateResults = 1_000;
 
-/** What the calls of one consumer's handlers share: reports, and substitutes for a claim and for records. */
+/** What the calls of one consumer's handlers share: reports, what one run leaves to the next, and substitutes for a claim and for records. */
 export class GroupCalls {
   readonly settings: CallSettings;
   readonly #firstTries = new Map<string, number>();
+  /** Without records, a function that always outlasts its timeout would otherwise be repeated for ever. */
+  readonly #lateResults = new Map<string, string | null>();
+  /** By message. */
+  readonly #previousRuns = new WeakMap<object, { readonly attempt: number; readonly history: CallHistory }>();
   #readKey: ReturnType<typeof callKeyReader> | undefined;
   #hasWarned = false;
 
@@ -49,6 +54,30 @@ export class GroupCalls {
     return firstMs;
   }
 
+  keepLateResult(idempotencyKey: string, json: string | null): void {
+    const results = this.#lateResults.set(idempotencyKey, json);
+    if (results.size > maxLateResults) results.delete(results.keys().next().value!);
+  }
+
+  /** `undefined` if there is none, since `null` is the result of a function that returned nothing. */
+  takeLateResult(idempotencyKey: string): string | null | undefined {
+    const json = this.#lateResults.get(idempotencyKey);
+    this.#lateResults.delete(idempotencyKey);
+    return json;
+  }
+
+  /** Called after a run that has not committed. */
+  noteRun({ fetched, attempt }: HandlerHost, history: CallHistory): void {
+    if (history.hasCaughtFailures) this.#previousRuns.set(fetched, { attempt, history });
+    else this.#previousRuns.delete(fetched);
+  }
+
+  /** `null` unless the handler runs again without having used an attempt, as after a conflict or an outage. */
+  previousRunOf({ fetched, attempt }: HandlerHost): CallHistory | null {
+    const previous = this.#previousRuns.get(fetched);
+    return previous?.attempt === attempt ? previous.history : null;
+  }
+
   warnOfNoRecords(): void {
     const { groupId, log } = this.settings;
     if (this.#hasWarned) return;
@@ -70,7 +99,7 @@ export class GroupCalls {
     const event = `${eventKey === undefined ? '' : `${JSON.stringify(eventKey)} `}at offset ${offset} of ${topic}-${partition}`;
     const what = hasResult
       ? `without reaching the call "${name}" or awaiting its result, although it has succeeded`
-      : `although the outcome of the call "${name}" is unknown, as after a timeout or a crash`;
+      : `although the outcome of the call "${name}" is unknown: it was interrupted, or its error shows no refusal`;
     log(
       `Group "${groupId}" has handled the event ${event} ${what}. Check what the provider did for the idempotency key ${idempotencyKey}.`,
       { code: 'SENDONCE_CALL_UNSETTLED', groupId, topic, partition },

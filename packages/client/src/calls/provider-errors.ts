@@ -3,8 +3,11 @@ import { UnprocessableError } from '@sendonce/consumer';
 
 const maxErrors = 1_000;
 const longestRetryAfterMs = 3_600_000;
-const lostResponse =
-  /time_?d?_?out|abort|ConnectionError|PREMATURE_CLOSE|LENGTH_MISMATCH|^(ECONNRESET|EPIPE|UND_ERR_SOCKET|ERR_CANCELED|SyntaxError|504|524)$/i;
+/** Every 4xx but a timeout and a conflict with a running request, 503, and SMTP's rejections. */
+const refusingStatus = /^(4(?!08|09)\d\d|503|55[0-4])$/;
+const neverConnected = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
+const brokenConnection = /^(ECONNRESET|EPIPE|UND_ERR_SOCKET)$/;
+const interruption = new RegExp(`time_?d?_?out|abort|ConnectionError|^504$|${brokenConnection.source}`, 'i');
 
 /** Anything can be thrown, and a getter may throw too. */
 export function fieldOf(error: unknown, name: string): unknown {
@@ -20,11 +23,14 @@ export function errorsIn(error: unknown, isOpaque: (error: unknown) => boolean =
   const found = new Set([error]);
   for (const each of found) {
     if (found.size >= maxErrors || isOpaque(each)) continue;
-    const members = fieldOf(each, 'errors');
-    for (const inner of [fieldOf(each, 'cause'), ...(Array.isArray(members) ? members : [])])
-      if (inner) found.add(inner);
+    for (const inner of innerErrorsOf(each)) found.add(inner);
   }
   return [...found];
+}
+
+function innerErrorsOf(error: unknown): unknown[] {
+  const members = fieldOf(error, 'errors');
+  return [fieldOf(error, 'cause'), ...(Array.isArray(members) ? members : [])].filter(Boolean);
 }
 
 /** Whether the error itself says that waiting cannot cure it, whatever its causes say. */
@@ -43,27 +49,56 @@ export function retryAfterMsOf(error: unknown): number {
   return Math.min(Math.max(0, ...given), longestRetryAfterMs);
 }
 
-/** Whether the provider may have acted all the same: the request timed out or was aborted, or its response broke off or is unreadable. */
-export function leavesDoubt(error: unknown): boolean {
-  return errorsIn(error).some((each) => {
-    const [code, status] = [fieldOf(each, 'code'), statusOf(each)];
-    // Axios has one code for a 5xx and for a body that breaks off.
-    if (code === 'ERR_BAD_RESPONSE' && Number(status) < 300) return true;
-    // gRPC's codes are numbers.
-    if (code === 4 && String(fieldOf(each, 'message')).includes('DEADLINE_EXCEEDED')) return true;
-    return [code, status, ...['name', 'type', 'statusCode'].map((name) => fieldOf(each, name))]
-      .concat(fieldOf(fieldOf(each, 'constructor'), 'name'))
-      .some((value) => typeof value !== 'object' && lostResponse.test(String(value)));
-  });
+/** Whether the error shows that the provider has not acted. After any other error, the call's outcome is unknown. */
+export function isRefusal(error: unknown, seen: Set<unknown> = new Set()): boolean {
+  const stated = fieldOf(error, 'hadEffect');
+  if (typeof stated === 'boolean') return !stated;
+  if (seen.add(error).size > maxErrors || matches(brokenConnection, fieldOf(error, 'code'))) return false;
+  const inner = innerErrorsOf(error).filter((each) => !seen.has(each));
+  const areRefusals = (errors: unknown[]): boolean => errors.every((each) => isRefusal(each, seen));
+  const status = statusOf(error);
+  if (status === undefined && !hasNeverConnected(error)) return inner.length > 0 && areRefusals(inner);
+  // An application may wrap a lost response in a 503 of its own. Inner values that are not errors are parts of a response's body.
+  return (status === undefined || refusingStatus.test(String(status))) && areRefusals(inner.filter(hasStack));
 }
 
-/** Wherever its HTTP client puts it. */
-function statusOf(error: unknown): unknown {
-  const response = fieldOf(error, 'response');
-  return (
-    fieldOf(error, 'status') ??
-    fieldOf(response, 'status') ??
-    fieldOf(response, 'statusCode') ??
-    fieldOf(fieldOf(error, '$metadata'), 'httpStatusCode')
+/**
+ * Whether the error is positive evidence that a request was cut off, or has acted. That justifies stopping an event, where an error that is
+ * merely not understood is only reported. So this list need not be complete.
+ */
+export function wasInterrupted(error: unknown): boolean {
+  const signsOf = (each: unknown): unknown[] => [
+    ...['code', 'name', 'type'].map((name) => fieldOf(each, name)),
+    fieldOf(fieldOf(each, 'constructor'), 'name'),
+    statusOf(each),
+  ];
+  return errorsIn(error).some(
+    (each) => fieldOf(each, 'hadEffect') === true || signsOf(each).some((sign) => matches(interruption, sign)),
   );
+}
+
+function hasNeverConnected(error: unknown): boolean {
+  // Stripe's SDK shows only the last of its own attempts, and keeps that error in `detail`.
+  if (matches(/was retried/, fieldOf(error, 'message'))) return false;
+  return [error, fieldOf(error, 'detail')].some(
+    (each) => matches(neverConnected, fieldOf(each, 'code')) || fieldOf(each, 'syscall') === 'connect',
+  );
+}
+
+/** Wherever its client puts it. */
+function statusOf(error: unknown): number | undefined {
+  const response = fieldOf(error, 'response');
+  return [
+    ...['status', 'statusCode'].flatMap((name) => [fieldOf(error, name), fieldOf(response, name)]),
+    fieldOf(error, 'responseCode'),
+    fieldOf(fieldOf(error, '$metadata'), 'httpStatusCode'),
+  ].find((each) => typeof each === 'number');
+}
+
+function matches(pattern: RegExp, value: unknown): boolean {
+  return (typeof value === 'string' || typeof value === 'number') && pattern.test(String(value));
+}
+
+function hasStack(value: unknown): boolean {
+  return typeof fieldOf(value, 'stack') === 'string';
 }

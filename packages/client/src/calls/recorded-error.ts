@@ -17,7 +17,7 @@ const maxMembers = 4;
 const maxFields = 32;
 const maxTextLength = 1_000;
 /** Also where they are inherited or not enumerable. */
-const usualFields = ['name', 'message', 'code', 'status', 'statusCode', 'retriable', 'retryAfterMs'];
+const usualFields = ['name', 'message', 'code', 'status', 'statusCode', 'retriable', 'retryAfterMs', 'hadEffect'];
 
 /** Other classes get an ID that only this process knows, since two libraries may use the same name. */
 const everywhere = Object.entries({ Error, TypeError, AggregateError, SendonceError, UnprocessableError });

@@ -1,4 +1,4 @@
-import { RunningItems, type Runtime } from '@sendonce/kafka-protocol/common';
+import { RunningItems, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
 import type { CallContext } from '../model/call.ts';
 import { timedOut } from './errors.ts';
 import { isPermanent } from './provider-errors.ts';
@@ -9,19 +9,37 @@ export interface Request {
   work(context: CallContext): unknown;
 }
 
-/** Runs a call's function. Waits for it even after its signal has aborted: many SDKs take none, and a late result is still worth recording. */
+/** How long a function may take to react to its signal. */
+const graceMs = 2_000;
+
+/**
+ * Runs a call's function, and rejects if that has not ended `graceMs` after its signal aborted. Many SDKs take no signal, so a result may still
+ * arrive, which `onLateResult` gets.
+ */
 export async function send(
   { name, timeoutMs, work }: Request,
   idempotencyKey: string,
   abandoned: AbortSignal,
   runtime: Runtime,
+  onLateResult: (result: unknown) => void,
 ): Promise<unknown> {
   const controller = new AbortController();
-  const stop = after(timeoutMs, abandoned, runtime, () =>
-    controller.abort(abandoned.aborted ? abandoned.reason : timedOut(name, timeoutMs)),
-  );
+  const { promise, resolve, reject } = Promise.withResolvers<unknown>();
+  let grace: TimerHandle | undefined;
+  let isOverdue = false;
+  const stop = after(timeoutMs, abandoned, runtime, () => {
+    grace = runtime.schedule(graceMs, () => {
+      isOverdue = true;
+      reject(controller.signal.reason);
+    });
+    controller.abort(abandoned.aborted ? abandoned.reason : timedOut(name, timeoutMs));
+  });
   try {
-    return await work(contextOf(idempotencyKey, controller));
+    Promise.resolve(work(contextOf(idempotencyKey, controller))).then(
+      (result) => (isOverdue ? onLateResult(result) : resolve(result)),
+      reject,
+    );
+    return await promise;
   } catch (cause) {
     const { aborted, reason } = controller.signal;
     // Each library has its own error for an aborted request.
@@ -30,6 +48,7 @@ export async function send(
       : timedOut(name, timeoutMs, { cause });
   } finally {
     stop();
+    if (grace !== undefined) runtime.cancel(grace);
   }
 }
 

@@ -8,7 +8,8 @@ export interface CallContext {
 
 export interface CallOptions {
   /**
-   * When the call's `signal` aborts. The call is then tried again, as after an error with `retriable: true`.
+   * When the call's `signal` aborts. The call fails at most two seconds later, with an unknown outcome, and is tried again as after an error
+   * with `retriable: true`.
    * @defaultValue `30_000`
    */
   readonly timeoutMs?: number | undefined;
@@ -35,7 +36,8 @@ export type Recorded<T> = unknown extends T
 
 /**
  * Calls an external service, before the handler's first write. With Postgres the result, JSON of at most 64 KiB, is recorded at once:
- * when the handler runs again for the same event, it gets that result and `work` does not run.
+ * when the handler runs again for the same event, it gets that result and `work` does not run. If `work` throws, its outcome is unknown unless
+ * the error shows a refusal, such as status 402 or `hadEffect: false`.
  */
 export type Call = <T>(
   name: string,

@@ -1,5 +1,6 @@
 /** What a handler that catches and branches gets when it runs again, and what is reported. */
 import { callSummaries } from '@sendonce/consumer-dedup/internal';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import { describe, expect, it, vi } from 'vitest';
 import { UnprocessableError } from '../index.ts';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
@@ -118,6 +119,65 @@ describe('a caught failure', () => {
     expect([await idsIn(db, 'invoices'), reports().length]).toEqual([[booked], reported]);
   });
 
+  it('of a call that is made again after another is replayed before its result', async () => {
+    const charge = vi.fn(() => 'paid').mockRejectedValueOnce(new Unavailable());
+    const { deliver, reports } = await serve(async (_, { call, client, attempt }) => {
+      const state = await call('charge', charge).catch(() =>
+        call('top up', () => 1).then(() => call('charge', charge)),
+      );
+      if (attempt === 1) throw new Error('once');
+      await invoice(client, state);
+    });
+    await deliver();
+    expect([await idsIn(db, 'invoices'), charge.mock.calls.length, reports()]).toEqual([['paid'], 2, []]);
+  });
+
+  it.each([
+    [
+      'conflicts, beyond the store’s maxAttempts',
+      1,
+      (client) => client.query("DO $$ BEGIN RAISE SQLSTATE '40001'; END $$"),
+    ],
+    ['another provider’s outage', 1, (_, charging) => charging],
+    ['an error of the handler', 2, fail(new Error('a bug'))],
+  ])('as the last call, followed by %s, costs %i requests', async (_, requests, interrupt) => {
+    const mail = vi.fn(fail(new Error('Connection closed unexpectedly')));
+    const charge = vi.fn().mockRejectedValueOnce(new Unavailable()).mockRejectedValueOnce(new Unavailable());
+    let runs = 0;
+    const handle = async (_, { call, client }) => {
+      const charging = call('charge', charge);
+      await Promise.allSettled([charging, call('mail', mail)]);
+      if (++runs <= (requests === 1 ? 2 : 1)) await interrupt(client, charging);
+      await invoice(client, 'a');
+    };
+    const { deliver, reports } = await serve(handle, {}, { postgres: db, store: { maxAttempts: 2 } });
+    await deliver();
+    expect([await idsIn(db, 'invoices'), mail.mock.calls.length, reports().length]).toEqual([['a'], requests, 1]);
+  });
+
+  it('is tried again while the event waits, if waiting can cure it', async () => {
+    const second = vi.fn(() => 'second').mockRejectedValueOnce(new Unavailable());
+    const { deliver } = await serve(async (_, { call, client }) => {
+      const first = call('first', fail(new Unavailable()));
+      const [, other] = await Promise.allSettled([first, call('second', second)]);
+      await invoice(client, other.value ?? (await first));
+    });
+    await deliver();
+    expect(await idsIn(db, 'invoices')).toEqual(['second']);
+  });
+
+  it.each([
+    [{}, 1],
+    [{ status: 402 }, 0],
+    [{ hadEffect: false }, 0],
+    [{ status: 402, hadEffect: true }, 1],
+  ])('with the fields %j has %i reports', async (fields, count) => {
+    const error = Object.assign(new Error('from the provider'), fields);
+    const { deliver, reports, failures } = await serve((_, { call }) => call('charge', fail(error)).catch(() => {}));
+    await deliver();
+    expect([reports().length, (await records()).length, failures]).toEqual([count, count, []]);
+  });
+
   it('is reported if it was a timeout', async () => {
     const slow = ({ signal }) =>
       new Promise((_, reject) => signal.addEventListener('abort', () => reject(new Error('no'))));
@@ -173,13 +233,41 @@ describe('a record', () => {
     expect(deadLetters()).toEqual([/a bug/, /different payload/, /a bug/].map((text) => expect.stringMatching(text)));
   });
 
-  it('of a refusal lets the corrected event through', async () => {
-    const charge = ({ total }) => (total > 0 ? total : Promise.reject(new UnprocessableError('invalid amount')));
-    const { deliver } = await serve(async ({ value }, { call, client }) =>
+  it.each([
+    ['a refusal lets the corrected event through', { status: 400 }, ['20'], []],
+    ['an error that is not understood does too, and is reported', {}, ['20'], ['charge succeeded']],
+    ['a lost response stops the corrected event', { code: 'ECONNRESET' }, [], ['charge unknown']],
+  ])('of %s', async (_, fields, booked, kept) => {
+    const invalid = Object.assign(new UnprocessableError('invalid amount'), fields);
+    const charge = ({ total }) => (total > 0 ? total : Promise.reject(invalid));
+    const { deliver, reports } = await serve(async ({ value }, { call, client }) =>
       invoice(client, await call('charge', () => charge(value))),
     );
     await deliver([keyed(-20), keyed(20)]);
-    expect([await idsIn(db, 'invoices'), await records()]).toEqual([['20'], []]);
+    expect([await idsIn(db, 'invoices'), await records()]).toEqual([booked, kept]);
+    expect(reports()).toHaveLength(booked.length * kept.length);
+  });
+
+  it('with a result stands, although an old owner on release b19a2fe1 has put a failure before it', async () => {
+    const work = vi.fn();
+    const { deliver, reports } = await serve(async (_, { call, client }) => {
+      const state = await call('charge', work).catch(() => 'unpaid');
+      await invoice(client, await call(`mail ${state}`, () => state));
+    });
+    const common = { startedAtMs: 1, isInDoubt: true, fingerprint: null, note: null };
+    const failures = [{ step: 2, error: { class: 'Error', fields: { code: 'ECONNRESET' } } }];
+    for (const [name, row] of [
+      ['charge', 'paid'],
+      ['\x1fcharge', { ...common, startStep: 1, failures }],
+      ['\x1fmail unpaid', { ...common, startStep: 3, failures: [] }],
+    ])
+      await db.query(`INSERT INTO ${table} VALUES ('billing', 'orders//placed-a', $1, $2, now())`, [
+        name,
+        JSON.stringify(row),
+      ]);
+    await deliver();
+    expect([await idsIn(db, 'invoices'), work.mock.calls]).toEqual([['paid'], []]);
+    expect(reports()).toEqual([expect.stringContaining('"mail unpaid"')]);
   });
 
   it('is kept for the delay of a retry topic as well', async () => {
@@ -235,6 +323,59 @@ it('one consumer runs one of the copies that arrive together', async () => {
     Array.from({ length: 12 }, (_, index) => ({ topic: 'orders', value: 1, idempotencyKey: `mail-${index >> 2}` })),
   );
   expect(handle).toHaveBeenCalledTimes(3);
+});
+
+describe('a function that ignores its signal', () => {
+  /** Shortens the two seconds that such a function is given. */
+  const runtime = { ...platformRuntime, schedule: (ms, then) => platformRuntime.schedule(ms === 2_000 ? 5 : ms, then) };
+
+  /** The handler waits for `afterTimeout`, which gets the means to end the first request. */
+  async function serveHung(afterTimeout, clientOptions = { postgres: db }) {
+    const response = Promise.withResolvers();
+    const work = vi.fn(() => 'second request').mockReturnValueOnce(response.promise);
+    const booked = [];
+    const handle = async (_, { call, client }) => {
+      const result = await call('charge', work, { timeoutMs: 1 }).catch((error) => afterTimeout(error, response));
+      booked.push(result);
+      if (client) await invoice(client, result);
+    };
+    return { ...(await serve(handle, { runtime }, clientOptions)), response, work, booked };
+  }
+
+  it('fails with a timeout and is tried again, and its late rejection is handled', async () => {
+    const { deliver, response, failures } = await serveHung((error) => Promise.reject(error));
+    await deliver();
+    response.reject(new Error('late'));
+    expect(failures.map(({ error }) => error.cause.code)).toEqual(['CALL_TIMEOUT']);
+    expect([await idsIn(db, 'invoices'), await records()]).toEqual([['second request'], []]);
+  });
+
+  it('has its late result recorded, also after the commit', async () => {
+    const { deliver, response, reports } = await serveHung(() => 'unpaid');
+    await deliver();
+    expect([await records(), reports().length]).toEqual([['charge unknown'], 1]);
+    response.resolve('paid');
+    await until(async () => expect(await records()).toEqual(['charge succeeded']));
+  });
+
+  it('makes a handler that is about to commit without its late result run again', async () => {
+    const { deliver, work, reports } = await serveHung(async (_, response) => {
+      response.resolve('paid');
+      await until(async () => expect(await records()).toEqual(['charge succeeded']));
+      return 'unpaid';
+    });
+    await deliver();
+    expect([await idsIn(db, 'invoices'), work.mock.calls.length, reports()]).toEqual([['paid'], 1, []]);
+  });
+
+  it('has its late result used without a database too', async () => {
+    const { deliver, booked } = await serveHung(
+      (error, response) => response.resolve('paid') ?? Promise.reject(error),
+      {},
+    );
+    await deliver();
+    expect(booked).toEqual(['paid']);
+  });
 });
 
 describe('waiting', () => {

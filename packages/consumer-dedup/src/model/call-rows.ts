@@ -31,7 +31,7 @@ export function callsIn<Row extends CallRow>(
 
 export interface CallSummary {
   readonly name: string;
-  /** `unknown`: it is running, or its response was lost. */
+  /** `unknown`: it is running, or its error shows no refusal. */
   readonly outcome: 'succeeded' | 'unknown' | 'failed';
   readonly atMs: number;
   readonly result: string | null;

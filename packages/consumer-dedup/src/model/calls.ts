@@ -1,10 +1,25 @@
 import type { Transaction } from '@sendonce/postgres';
 import type { CallRow } from './call-rows.ts';
-import type { DedupTransaction } from './store.ts';
+import type { CommittedKey, DedupTransaction } from './store.ts';
 
 export interface EventId {
   readonly namespace: string;
   readonly key: Buffer;
+}
+
+/** What the database must have before an event's calls, or a failover has lost an earlier event: the key, or else the offset. */
+export interface Predecessor {
+  readonly key: CommittedKey | null;
+  readonly topic: string;
+  readonly partition: number;
+  readonly expectedOffset: bigint;
+}
+
+/** One run's knowledge of an event's records. */
+export interface CallView extends EventId {
+  readonly predecessor: Predecessor | null;
+  /** The hashes of the rows that the run has read or written, by their names. The store maintains them. */
+  readonly seen: Map<string, bigint>;
 }
 
 export interface LookedUp {
@@ -16,13 +31,15 @@ export interface LookedUp {
 /** Where external calls are recorded. */
 export interface CallStore {
   hasRecords(namespace: string): Promise<boolean>;
-  lookUp(event: EventId): Promise<LookedUp>;
+  /** @throws {StoreBehindError} if the event is new and its predecessor is lost. */
+  lookUp(view: CallView): Promise<LookedUp>;
   /**
-   * Replaces states, and keeps the first result. Resolves to the rows as they are then, or to `null` if another consumer has committed the
-   * key and settled the call.
+   * Replaces states, and keeps the first result. Resolves to the rows as they are then, or to `null` if they were not written: states, if the
+   * view is stale or its predecessor is lost; a result, if another consumer has committed the key and settled the call.
    */
-  write(event: EventId, rows: readonly CallRow[], keepMs: number): Promise<readonly CallRow[] | null>;
-  removeWithCommit(transaction: Transaction<unknown>, event: EventId, rowNames: readonly string[]): void;
+  write(view: CallView, rows: readonly CallRow[], keepMs: number): Promise<readonly CallRow[] | null>;
+  /** The transaction rejects with {@link StaleRun} if the view is stale. */
+  removeWithCommit(transaction: Transaction<unknown>, view: CallView, rowNames: readonly string[]): void;
 }
 
 /** What the Postgres store's transactions have beyond the public interface. */
@@ -36,9 +53,9 @@ export function recordsCalls(transaction: DedupTransaction<unknown>): transactio
   return 'allowCalls' in transaction;
 }
 
-/** Another consumer committed the key while the handler made its calls. A new transaction finds the duplicate. */
-export class KeyTaken extends Error {
+/** The event's key or call records are no longer as the handler's run found them. A new transaction reads them again. */
+export class StaleRun extends Error {
   constructor() {
-    super('another consumer has processed the key meanwhile');
+    super('another run has processed the event, or recorded a call of it, meanwhile');
   }
 }

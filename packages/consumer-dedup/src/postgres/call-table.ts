@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import {
   ArrayParameter,
   columnsOf,
@@ -11,10 +12,11 @@ import {
   type Value,
 } from '@sendonce/postgres';
 import type { CallRow } from '../model/call-rows.ts';
-import type { CallStore, EventId, LookedUp } from '../model/calls.ts';
+import { type CallStore, type CallView, type EventId, type LookedUp, StaleRun } from '../model/calls.ts';
 import { StoreSetupError } from '../model/errors.ts';
+import { checkExpectedOffset } from '../model/expected-offset.ts';
 import { Batcher } from './batcher.ts';
-import { type CallStatements, callStatementsFor, useIndexes } from './call-statements.ts';
+import { type CallStatements, callStatementsFor, staleView, useIndexes } from './call-statements.ts';
 import { explain, rethrowExplained } from './errors.ts';
 import { type TableNames, useSafeSearchPath } from './names.ts';
 import { commitDurably } from './offsets.ts';
@@ -35,8 +37,18 @@ interface Dependencies {
   inspectVersion(): Promise<number>;
 }
 
+interface HashedRow extends CallRow {
+  readonly hash: string;
+}
+
+interface Found extends LookedUp {
+  readonly rows: readonly HashedRow[];
+  /** The expected offset, unless the predecessor is missing: then the stored one. */
+  readonly reachedOffset: bigint;
+}
+
 interface Write {
-  readonly event: EventId;
+  readonly view: CallView;
   readonly rows: readonly CallRow[];
   readonly keepMs: number;
 }
@@ -48,7 +60,7 @@ export class CallTable implements CallStore {
   readonly #deps: Dependencies;
   readonly #sql: CallStatements;
   readonly #checks = new Batcher<string, boolean>((all) => this.#checkAll(all), isSqlError);
-  readonly #lookUps = new Batcher<EventId, LookedUp>((all) => this.#lookUpAll(all), isSqlError);
+  readonly #lookUps = new Batcher<CallView, Found>((all) => this.#lookUpAll(all), isSqlError);
   readonly #writes = new Batcher<Write, readonly CallRow[] | null>((all) => this.#writeAll(all), isSqlError);
 
   constructor(deps: Dependencies) {
@@ -60,18 +72,23 @@ export class CallTable implements CallStore {
     return this.#deps.knownVersion() >= callsVersion && this.#checks.add(namespace).catch(rethrowExplained);
   }
 
-  lookUp(event: EventId): Promise<LookedUp> {
-    return this.#lookUps.add(event).catch(rethrowExplained);
+  async lookUp(view: CallView): Promise<LookedUp> {
+    const found = await this.#lookUps.add(view).catch(rethrowExplained);
+    if (!found.isProcessed && view.predecessor !== null) checkExpectedOffset(view.predecessor, found.reachedOffset);
+    view.seen.clear();
+    noteSeen(view, found.rows);
+    return found;
   }
 
-  write(event: EventId, rows: readonly CallRow[], keepMs: number): Promise<readonly CallRow[] | null> {
-    return this.#writes.add({ event, rows, keepMs }).catch(rethrowExplained);
+  write(view: CallView, rows: readonly CallRow[], keepMs: number): Promise<readonly CallRow[] | null> {
+    return this.#writes.add({ view, rows, keepMs }).catch(rethrowExplained);
   }
 
-  removeWithCommit(transaction: Transaction<unknown>, { namespace, key }: EventId, rowNames: readonly string[]): void {
-    const values = [namespace, key.toString('hex'), new ArrayParameter('text', rowNames)];
-    for (const statement of [avoidScans, { sql: this.#sql.remove, values, isFrequent: true }, allowScans])
-      transaction.withCommit(statement, explain);
+  removeWithCommit(transaction: Transaction<unknown>, view: CallView, rowNames: readonly string[]): void {
+    const values = [view.namespace, view.key.toString('hex'), new ArrayParameter('text', rowNames), sumOf(view)];
+    const lock = { sql: this.#sql.lockOne, values: [String(lockIdOf(view))], isFrequent: true };
+    for (const statement of [lock, avoidScans, { sql: this.#sql.remove, values, isFrequent: true }, allowScans])
+      transaction.withCommit(statement, explainRemoval);
   }
 
   /** Called once in each retention period, so that an event's records are kept for one to two after the last, as a key is. */
@@ -90,7 +107,7 @@ export class CallTable implements CallStore {
     return namespaces.map((each) => rows.some(({ namespace }) => namespace === each));
   }
 
-  async #lookUpAll(events: readonly EventId[]): Promise<LookedUp[]> {
+  async #lookUpAll(views: readonly CallView[]): Promise<Found[]> {
     const { names, knownVersion, inspectVersion } = this.#deps;
     // The migration may have run since the store was opened.
     if (knownVersion() < callsVersion && (await inspectVersion()) < callsVersion) {
@@ -98,41 +115,103 @@ export class CallTable implements CallStore {
         `the table for the results of calls, ${names.calls}, does not exist yet; run "sendonce migrate" as the owner of the tables`,
       );
     }
-    const column = columnsOf(events);
-    const found = await this.#send(this.#sql.lookUp, [
+    const column = columnsOf(views);
+    const predecessors = predecessorColumns(views);
+    const found = await this.#send(this.#sql.lookUp[predecessors.length > 0 ? 'inOrder' : 'alone'], [
       column('text', ({ namespace }) => namespace),
       column('bytea', ({ key }) => key),
+      ...predecessors,
     ]);
     if (found[0]!.may_write !== true) {
       throw new StoreSetupError(
         `this role lacks INSERT, UPDATE or DELETE on ${names.calls}; have its owner run "sendonce migrate --grant ROLE"`,
       );
     }
-    return found.map(({ is_processed, rows }) => ({
+    return found.map(({ is_processed, reached_offset, rows }) => ({
       isProcessed: is_processed === true,
-      rows: (rows ?? []) as CallRow[],
+      reachedOffset: BigInt(reached_offset as string),
+      rows: (rows ?? []) as HashedRow[],
     }));
   }
 
+  /** One statement does not see its own writes, so a second view of an event waits for the next. */
   async #writeAll(writes: readonly Write[]): Promise<(CallRow[] | null)[]> {
-    const column = columnsOf(writes.flatMap(({ event, rows, keepMs }) => rows.map((row) => ({ event, row, keepMs }))));
+    const results = new Map<Write, CallRow[] | null>();
+    for (let left = writes; left.length > 0; left = left.filter((write) => !results.has(write))) {
+      const byEvent = Map.groupBy(left, ({ view }) => idOf(view));
+      const due = [...byEvent.values()].flatMap((own) => own.filter(({ view }) => view === own[0]!.view));
+      const written = Map.groupBy(await this.#sendWrites(due), ({ event }) => event);
+      for (const write of due) {
+        const ofEvent = (written.get(idOf(write.view)) ?? []) as unknown as HashedRow[];
+        const own = ofEvent.filter(({ name }) => write.rows.some((row) => row.name === name));
+        // Before the next batch is built, which may have further writes of this view.
+        noteSeen(write.view, own);
+        results.set(write, own.length === write.rows.length ? own : null);
+      }
+    }
+    return writes.map((write) => results.get(write)!);
+  }
+
+  #sendWrites(writes: readonly Write[]): Promise<readonly Row[]> {
+    const given = writes.flatMap(({ view, rows, keepMs }) => {
+      const seen = sumOf(view);
+      return rows.map((row) => ({ view, row, keepMs, seen }));
+    });
+    const column = columnsOf(given);
+    const predecessors = predecessorColumns(given.map(({ view }) => view));
     const values = [
-      column('text', ({ event }) => event.namespace),
-      column('bytea', ({ event }) => event.key),
+      column('text', ({ view }) => view.namespace),
+      column('bytea', ({ view }) => view.key),
       column('text', ({ row }) => row.name),
       column('text', ({ row }) => row.result),
       column('int8', ({ keepMs }) => BigInt(Math.ceil(keepMs))),
+      column('text', ({ seen }) => seen),
       ownClockSeconds(),
+      ...predecessors,
     ];
-    const written = Map.groupBy(await this.#send(this.#sql.write, values, durably), ({ event }) => event);
-    return writes.map(({ event: { key, namespace }, rows }) => {
-      const ofEvent = written.get(`${key.toString('hex')} ${namespace}`) as CallRow[] | undefined;
-      const own = ofEvent?.filter(({ name }) => rows.some((row) => row.name === name));
-      return own?.length === rows.length ? own : null;
-    });
+    // A fixed order keeps two batches from deadlocking.
+    const lockIds = writes.map(({ view }) => lockIdOf(view)).sort((a, b) => Number(a - b));
+    const lock = { sql: this.#sql.lock, values: [new ArrayParameter('int8', lockIds)], isFrequent: true };
+    return this.#send(this.#sql.write[predecessors.length > 0 ? 'inOrder' : 'alone'], values, durably, lock);
   }
 
   #send(sql: string, values: readonly Value[], ...before: Statement[]): Promise<readonly Row[]> {
     return ownRequest(this.#deps.database, [useIndexes, ...before, { sql, values, isFrequent: true }]);
   }
+}
+
+function idOf({ key, namespace }: EventId): string {
+  return `${key.toString('hex')} ${namespace}`;
+}
+
+/** Releases that run side by side must derive the same. */
+function lockIdOf(event: EventId): bigint {
+  return hash('sha256', `sendonce calls ${idOf(event)}`, 'buffer').readBigInt64BE();
+}
+
+function noteSeen({ seen }: CallView, rows: readonly HashedRow[]): void {
+  for (const row of rows) seen.set(row.name, BigInt(row.hash));
+}
+
+function sumOf({ seen }: CallView): string {
+  let sum = 0n;
+  for (const each of seen.values()) sum += each;
+  return String(sum);
+}
+
+/** Empty if no view has a predecessor. */
+function predecessorColumns(views: readonly CallView[]): ArrayParameter[] {
+  if (views.every(({ predecessor }) => predecessor === null)) return [];
+  const column = columnsOf(views.map(({ predecessor }) => predecessor));
+  return [
+    column('bytea', (each) => each?.key?.key ?? null),
+    column('text', (each) => each?.key?.processedAtMs ?? null),
+    column('text', (each) => each?.topic ?? null),
+    column('int4', (each) => each?.partition ?? null),
+    column('int8', (each) => each?.expectedOffset ?? 0n),
+  ];
+}
+
+function explainRemoval(error: unknown): unknown {
+  return sqlState(error) === staleView ? new StaleRun() : explain(error);
 }

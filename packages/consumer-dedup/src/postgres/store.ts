@@ -11,7 +11,7 @@ import {
 } from '@sendonce/postgres';
 import { checkOptions } from '../call-checks.ts';
 import { findLegacyKeys } from '../legacy/postgres-search.ts';
-import { KeyTaken } from '../model/calls.ts';
+import { StaleRun } from '../model/calls.ts';
 import { StoreSetupError, StoreUnavailableError } from '../model/errors.ts';
 import { reasonOf, warn } from '../model/logger.ts';
 import { choice, given, wholeNumber } from '../model/option-values.ts';
@@ -110,8 +110,8 @@ const upgradeLockTimeoutMs = 500;
 const repairLockTimeoutMs = 20_000;
 /** For another instance's migration. */
 const schemaLockTimeoutMs = 5_000;
-/** A transaction that finds a newer epoch begins again; epochs change far too rarely for this many in a row. */
-const maxStaleEpochs = 20;
+/** A transaction that finds a newer epoch or newer call records begins again at once. After this many, its message waits with backoff. */
+const maxRestarts = 20;
 const announcementsVersion = 4;
 /** Serializes concurrent `ensureSchema`: CREATE TABLE IF NOT EXISTS fails when two run at the same moment. */
 const schemaLock = 7_310_582_441;
@@ -283,7 +283,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
     work: (transaction: DedupTransaction<Client>) => Promise<T>,
   ): Promise<T> {
     const { storeTimeoutMs: timeoutMs, waitMs, leaseMs, onRetry, onLateLock } = settings;
-    for (let staleEpochs = 0; staleEpochs < maxStaleEpochs; staleEpochs++) {
+    for (let restarts = 0; restarts < maxRestarts; restarts++) {
       try {
         return await this.transactions.run(
           { timeoutMs, waitMs, leaseMs, onRetry, onLateLock, takesPoolSlot: true },
@@ -302,13 +302,13 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
       } catch (error) {
         // Perhaps an older backup was restored. Until the next inspection, only the required version is relied on.
         if (error instanceof StoreSetupError) this.#found = null;
-        if (error instanceof KeyTaken) continue;
+        if (error instanceof StaleRun) continue;
         if (!(error instanceof StaleEpoch)) throw error;
         this.#moveTo(error.epoch);
       }
     }
     throw new StoreUnavailableError(
-      "the key tables were rotated repeatedly during the transaction's attempts; nothing was committed",
+      "the key tables were rotated, or another consumer recorded calls of the event, repeatedly during the transaction's attempts; nothing was committed",
     );
   }
 

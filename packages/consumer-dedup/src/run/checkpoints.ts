@@ -108,6 +108,7 @@ export class Checkpoint implements OffsetCheckpoint {
     if (chain !== null) transaction.expectKey?.(chain.key);
     let onCommit = (): void => {};
     return {
+      previousKey: chain?.key ?? null,
       defer: (offset, key) => {
         const held = transaction.hasExpectedKey === true ? chain : null;
         const isLinkable = key !== null && offset.processedFrom !== null && transaction.findsKeys === true;
@@ -150,6 +151,8 @@ export class Checkpoint implements OffsetCheckpoint {
 
 /** One transaction's part in a chain. */
 export interface Link {
+  /** Of the transaction before it; `null` at the start of a chain. */
+  readonly previousKey: CommittedKey | null;
   /** Returns what the transaction must store itself, if anything. `key` is one that it has processed. */
   defer(offset: NextOffset, key: CommittedKey | null): NextOffset | null;
   committed(): void;

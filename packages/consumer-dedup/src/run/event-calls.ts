@@ -2,7 +2,8 @@ import type { CallRecord, CallRecords, CallState, FoundCalls, Transaction } from
 import { isSamePayload } from '../key/fingerprint.ts';
 import { derivationKeyOf } from '../legacy/alias-reader.ts';
 import { type CallRow, callsIn, type StoredCallState, statePrefix } from '../model/call-rows.ts';
-import { type CallingTransaction, type CallStore, type EventId, KeyTaken } from '../model/calls.ts';
+import { type CallingTransaction, type CallStore, type CallView, type Predecessor, StaleRun } from '../model/calls.ts';
+import { StoreBehindError } from '../model/errors.ts';
 import type { Entry } from './batch-plan.ts';
 import { type CallForecast, unlessNotSetUp } from './call-forecast.ts';
 
@@ -14,7 +15,7 @@ export class EventCalls implements CallRecords {
   readonly #store: CallStore;
   readonly #transaction: Transaction<unknown>;
   readonly #entry: Entry<unknown>;
-  readonly #id: EventId;
+  readonly #view: CallView;
   readonly #forecast: CallForecast;
   #finding: Promise<FoundCalls> | undefined;
 
@@ -23,20 +24,21 @@ export class EventCalls implements CallRecords {
     transaction: CallingTransaction,
     entry: Entry<unknown>,
     forecast: CallForecast,
+    predecessor: Predecessor | null,
     claim: () => Promise<boolean>,
   ) {
     this.#store = transaction.calls;
     this.#entry = entry;
-    this.#id = { namespace: forecast.namespace, key: derivationKeyOf(entry) };
+    this.#view = { namespace: forecast.namespace, key: derivationKeyOf(entry), predecessor, seen: new Map() };
     this.#forecast = forecast;
     this.#transaction = transaction.allowCalls(async () => {
-      if (!(await claim())) throw new KeyTaken();
+      if (!(await claim())) throw new StaleRun();
     });
   }
 
   /** Before the handler. Resolves to whether the key is known to be new, so that its claim can wait for the handler's first statement. */
   async lookAhead(): Promise<boolean> {
-    const found = await this.#store.lookUp(this.#id).catch(unlessNotSetUp);
+    const found = await this.#store.lookUp(this.#view).catch(unlessNotSetUp);
     if (found === null || found.isProcessed) return false;
     this.found = this.#decode(found.rows);
     return true;
@@ -54,9 +56,10 @@ export class EventCalls implements CallRecords {
   during<T>(name: string, work: (found: FoundCalls) => Promise<T>): Promise<T> {
     return this.#transaction.suspension.during(name, () => {
       if (this.found !== null) return work(this.found);
-      this.#finding ??= this.#store
-        .lookUp(this.#id)
-        .then(({ isProcessed, rows }) => (isProcessed ? Promise.reject(this.#taken()) : this.#decode(rows)));
+      this.#finding ??= this.#store.lookUp(this.#view).then(
+        ({ isProcessed, rows }) => (isProcessed ? this.#fail(new StaleRun()) : this.#decode(rows)),
+        (error: unknown) => (error instanceof StoreBehindError ? this.#fail(error) : Promise.reject(error)),
+      );
       return this.#finding.then(work);
     });
   }
@@ -67,11 +70,12 @@ export class EventCalls implements CallRecords {
       const stored: StoredCallState = { ...state, fingerprint: fingerprint?.toString('base64') ?? null, note };
       return { name: statePrefix + name, result: JSON.stringify(stored) };
     });
-    if ((await this.#store.write(this.#id, rows, keepMs)) === null) throw this.#taken();
+    if ((await this.#store.write(this.#view, rows, keepMs)) === null) this.#fail(new StaleRun());
   }
 
-  async record(name: string, result: string | null): Promise<string | null> {
-    const rows = await this.#store.write(this.#id, [{ name, result }], 0);
+  async record(name: string, result: string | null, isLate = false): Promise<string | null> {
+    const view = isLate ? { ...this.#view, seen: new Map() } : this.#view;
+    const rows = await this.#store.write(view, [{ name, result }], 0);
     // The handler's next statement or call finds the duplicate.
     return rows === null ? result : rows[0]!.result;
   }
@@ -79,7 +83,7 @@ export class EventCalls implements CallRecords {
   removeWithCommit(names: readonly string[]): void {
     this.#store.removeWithCommit(
       this.#transaction,
-      this.#id,
+      this.#view,
       names.flatMap((name) => [name, statePrefix + name]),
     );
   }
@@ -88,10 +92,10 @@ export class EventCalls implements CallRecords {
     this.#transaction.onEnd(listener);
   }
 
-  #taken(): KeyTaken {
-    const error = new KeyTaken();
+  /** The transaction rejects with `error`, whatever the handler makes of it. */
+  #fail(error: Error): never {
     this.#transaction.suspension.fail(error);
-    return error;
+    throw error;
   }
 
   #decode(rows: readonly CallRow[]): FoundCalls {

@@ -1,3 +1,4 @@
+import type { Predecessor } from '../model/calls.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { TopicPartition } from '../model/message.ts';
 import type { CommittedKey, DedupTransaction, StoredRecord } from '../model/store.ts';
@@ -11,6 +12,7 @@ const recordKeysMax = 256;
  *
  * Each claim looks for the key of that predecessor. Old predecessors are forgotten in favour of a witness: a transaction that saw a stored
  * offset above them, so that a database with the witness has them too. Only a transaction that finds no key reads the offset.
+ * Calls cannot be rolled back, so the statements on their records make the same check, also where a claim cannot.
  */
 export class KeyOrder {
   readonly #latest = new Map<string, CommittedKey & { readonly offset: bigint }>();
@@ -24,42 +26,41 @@ export class KeyOrder {
   /** Remembered, since a retried transaction does not offer it. */
   #findsKeys = false;
 
-  /** Surrounds a claim and its handler, which resolve to whether the message was new. @throws {StoreBehindError} */
-  async guard(
-    transaction: DedupTransaction<unknown>,
-    group: KeyGroup<unknown>,
-    at: TopicPartition,
-    process: () => Promise<boolean>,
-  ): Promise<void> {
+  /** Called before the transaction's claim. Returns what the database must have before the message's handler may run. */
+  expect(transaction: DedupTransaction<unknown>, group: KeyGroup<unknown>, at: TopicPartition): Predecessor {
     this.#findsKeys ||= transaction.findsKeys === true && transaction.readOffset !== undefined;
-    if (!this.#findsKeys) return void (await process());
     const offset = group.source.offset!;
     const recordKey = recordKeyOf(group);
     const latest = recordKey === null ? undefined : this.#latest.get(recordKey);
     const predecessor = latest !== undefined && latest.offset < offset ? latest : null;
-    const expected = predecessor ?? (this.#wantsWitness ? null : this.#witness);
-    if (expected === null) this.#wantsWitness = false;
-    else transaction.expectKey?.(expected);
+    const key = predecessor ?? (this.#wantsWitness ? null : this.#witness);
+    if (key === null) this.#wantsWitness = false;
+    else if (this.#findsKeys) transaction.expectKey?.(key);
     const afterPredecessor = Number(predecessor?.offset ?? -1) + 1;
     const storedTo = Math.min(Number(this.#storedTo), Number(offset));
-    this.#verified.delete(group);
-    if (!(await process()) || transaction.hasExpectedKey) return;
-    // A missing key may only have expired.
     const expectedOffset = BigInt(Math.max(Number(at.expectedOffset ?? 0), storedTo, afterPredecessor));
-    if (expectedOffset > 0n)
-      checkExpectedOffset({ ...at, expectedOffset }, await transaction.readOffset!(at.topic, at.partition));
+    return { key, topic: at.topic, partition: at.partition, expectedOffset };
+  }
+
+  /** Called after each claim of a new message, before its handler's statements. @throws {StoreBehindError} */
+  async verify(transaction: DedupTransaction<unknown>, group: KeyGroup<unknown>, expected: Predecessor): Promise<void> {
+    this.#verified.delete(group);
+    if (!this.#findsKeys || transaction.hasExpectedKey) return;
+    // A missing key may only have expired.
+    const { topic, partition, expectedOffset } = expected;
+    if (expectedOffset > 0n) checkExpectedOffset(expected, await transaction.readOffset!(topic, partition));
     this.#verified.set(group, expectedOffset);
   }
 
   committed(group: KeyGroup<unknown>, { processedAtMs, source }: StoredRecord, isDuplicate: boolean): void {
     const { key, source: own } = group;
     // An event that was sent twice had its turn as another record.
-    if (!this.#findsKeys || source.offset !== own.offset) return;
+    if (source.offset !== own.offset) return;
     const recordKey = recordKeyOf(group);
     if (recordKey !== null) this.#latest.set(recordKey, { key, processedAtMs, offset: own.offset! });
     // A duplicate cannot become the witness, so a long run of them would never be forgotten.
     if (isDuplicate && this.#latest.size > recordKeysMax) this.#witness = null;
-    const storedTo = this.#verified.get(group);
+    const storedTo = isDuplicate ? undefined : this.#verified.get(group);
     if (storedTo === undefined || storedTo < this.#forgottenTo) return;
     this.#witness = { key, processedAtMs };
     this.#forgetBelow(storedTo);

@@ -1,6 +1,6 @@
 import type { AliasesOf } from '../legacy/alias.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
-import { recordsCalls } from '../model/calls.ts';
+import { type Predecessor, recordsCalls } from '../model/calls.ts';
 import { DedupError, InProgressError, LeaseLostError } from '../model/errors.ts';
 import type { TransactionContext } from '../model/handler.ts';
 import { callHook, observed } from '../model/hooks.ts';
@@ -8,9 +8,9 @@ import type { TopicPartition } from '../model/message.ts';
 import { type FailureReason, inProgress } from '../model/outcome.ts';
 import type { DedupTransaction, TransactionStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { type Found, failed, inMessageOrder } from './batch-plan.ts';
+import { type Found, failed, inMessageOrder, type KeyGroup } from './batch-plan.ts';
 import { CallForecast } from './call-forecast.ts';
-import { Checkpoints } from './checkpoints.ts';
+import { Checkpoints, type Link } from './checkpoints.ts';
 import { ClaimedKeys } from './claimed-keys.ts';
 import { ConcurrentCheckpoints } from './concurrent-checkpoints.ts';
 import { EventCalls } from './event-calls.ts';
@@ -52,7 +52,7 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
 
   async run<M, R>(job: Job<M, R, TransactionContext<Client>>): Promise<Found<M, R>> {
     const { groups, at } = job;
-    const run = () => this.transaction<M, R>(groups.length, at, (keys) => this.#inKeyOrder(job, keys));
+    const run = () => this.transaction<M, R>(groups.length, at, (keys) => this.#process(job, keys));
     try {
       return await (at?.assignment ? this.#running.run(groups[0]!.key, this.#settings.waitMs, run) : run());
     } catch (error) {
@@ -105,15 +105,22 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
   async #process<M, R>(job: Job<M, R, TransactionContext<Client>>, keys: ClaimedKeys<M, R, Client>): Promise<void> {
     const { groups, at } = job;
     const { transaction } = keys;
+    const order = this.concurrent?.of(at)?.order;
+    const predecessor = order?.expect(transaction, groups[0]!, at!) ?? predecessorInPartition(at, keys.link);
+    const claim = async (): Promise<KeyGroup<M>[]> => {
+      const fresh = await keys.claim(groups);
+      if (order !== undefined && fresh.length > 0) await order.verify(transaction, groups[0]!, predecessor!);
+      return fresh;
+    };
     const calls =
       at?.assignment && recordsCalls(transaction)
-        ? new EventCalls(transaction, groups[0]!, this.#forecast, async () => (await keys.claim(groups)).length > 0)
+        ? new EventCalls(transaction, groups[0]!, this.#forecast, predecessor, async () => (await claim()).length > 0)
         : null;
     const expectsCalls = this.expectsCalls(transaction, at);
     // Only a claim finds a key of an earlier format.
     const claimsLater =
       expectsCalls && (await expectsCalls) && (await calls!.lookAhead()) && this.#aliasesOf(groups[0]!).length === 0;
-    const fresh = claimsLater ? groups : inMessageOrder(await keys.claim(groups));
+    const fresh = claimsLater ? groups : inMessageOrder(await claim());
     const handling =
       fresh.length === 0 ? null : keys.invoke(job, fresh, job.isolate === 'message' ? 'savepoint' : 'alone', calls);
     // While the handler waits for its first statement.
@@ -135,16 +142,6 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
       keys.found.set(group, failed(group, 'handler', again.cause));
     }
     await keys.storeOffsets(job.offsetsAfter(keys.found));
-  }
-
-  #inKeyOrder<M, R>(job: Job<M, R, TransactionContext<Client>>, keys: ClaimedKeys<M, R, Client>): Promise<void> {
-    const order = this.concurrent?.of(job.at)?.order;
-    if (order === undefined) return this.#process(job, keys);
-    const group = job.groups[0]!;
-    return order.guard(keys.transaction, group, job.at!, async () => {
-      await this.#process(job, keys);
-      return keys.found.get(group)?.outcome.status === 'processed';
-    });
   }
 
   /** No group's effect was committed, or it is not known whether all were. */
@@ -172,6 +169,17 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
     }
     return found;
   }
+}
+
+/** Without `concurrency`, only the commit checks the partition's order, which is too late for a call. */
+function predecessorInPartition(at: TopicPartition | undefined, link: Link | null): Predecessor | null {
+  if (at?.expectedOffset === undefined) return null;
+  return {
+    key: link?.previousKey ?? null,
+    topic: at.topic,
+    partition: at.partition,
+    expectedOffset: at.expectedOffset,
+  };
 }
 
 const handlerFaults = new Set(['TRANSACTION_ENDED', 'TRANSACTION_MISUSED', 'TRANSACTION_TIMEOUT']);

@@ -81,7 +81,7 @@ function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, calls
 
 /** Adds the claim to the handler's context. The signal aborts when the partition is revoked or the claim is lost. */
 async function runClaimed(next: Step, given: Delivery, messages: Delivery['messages'], claim: object): Promise<void> {
-  const delivery = { ...given, messages };
+  const delivery = { ...given, messages, fetched: given.messages[0] };
   const { partition, context } = delivery;
   const { signal: claimSignal } = claim as { readonly signal?: AbortSignal };
   // The partition may have been revoked while the call waited for a connection, a lease or earlier messages. Under leases, refusing several

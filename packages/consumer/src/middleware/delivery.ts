@@ -9,6 +9,8 @@ export interface Delivery {
   readonly partition: Partition;
   /** In log order, and never empty. For `handle`, a batch of one. */
   readonly messages: readonly ConsumerMessage[];
+  /** The first message itself, where `messages` are a deduplicator's copies. */
+  readonly fetched?: ConsumerMessage | undefined;
   readonly context: MessageContext;
   /** The offsets of the current batch whose effects are complete even if this attempt fails. Later attempts leave them out. */
   readonly done: Set<bigint>;

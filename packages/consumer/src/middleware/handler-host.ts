@@ -25,6 +25,14 @@ export class DeliveryHost implements HandlerHost {
     return this.#delivery.messages;
   }
 
+  get fetched(): object {
+    return this.#delivery.fetched ?? this.#delivery.messages[0]!;
+  }
+
+  get attempt(): number {
+    return this.#delivery.context.attempt;
+  }
+
   get position(): ReadPosition {
     const { topic, partition, topicId } = this.#delivery.partition;
     return withOrigin(

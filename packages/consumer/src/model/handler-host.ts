@@ -6,6 +6,10 @@ import type { ConsumerMessage } from './message.ts';
 export interface HandlerHost {
   /** As they were fetched, whatever the handler does to its copies. */
   readonly messages: readonly ConsumerMessage[];
+  /** Identifies the first message: the same object in all runs of its handler, until a seek or revocation. */
+  readonly fetched: object;
+  /** As the failure policy counts. Conflicts and waits run a handler again within one attempt. */
+  readonly attempt: number;
   readonly position: ReadPosition;
   /** Aborted when the consumer has stopped waiting for the partition's handlers. */
   readonly abandoned: AbortSignal;

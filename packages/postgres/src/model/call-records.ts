@@ -5,8 +5,12 @@ export interface CallState {
   readonly startStep: number;
   /** When the handler got the result, if it has made another call since. */
   readonly endStep?: number | undefined;
-  /** Whether a request may have had an effect that no result shows: it is running, or its response was lost. */
+  /** Whether a request may have had an effect that no result shows: it is running, or its error shows no refusal. */
   readonly isInDoubt: boolean;
+  /** Set if the doubt comes only from errors that were not understood, and not from a crash, a timeout or a broken connection. */
+  readonly isOnlyUnclear?: true | undefined;
+  /** Set if a request for another payload may have had an effect, which no result for this payload settles. */
+  readonly hadOtherPayload?: true | undefined;
   /** Those that the handler caught before it made another call. */
   readonly failures: readonly { readonly step: number; readonly error: unknown }[];
 }
@@ -33,10 +37,17 @@ export interface CallRecords {
   admit(name: string): void;
   /** Runs `work` once no connection is held. The handler's statements wait for it. */
   during<T>(name: string, work: (found: FoundCalls) => Promise<T>): Promise<T>;
-  /** Commits states. The retention of the event's records begins after `keepMs`. */
+  /**
+   * Commits states. The retention of the event's records begins after `keepMs`. If the records have changed since this run read them, nothing
+   * is written, the transaction fails, and the handler runs again.
+   */
   write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void>;
-  /** Commits a result. Resolves to the first that was recorded, which may be another consumer's. */
-  record(name: string, result: string | null): Promise<string | null>;
+  /**
+   * Commits a result. Resolves to the first that was recorded, which may be another consumer's. One that `isLate` does not reach the handler,
+   * so it counts as a change that this run has not seen.
+   */
+  record(name: string, result: string | null, isLate?: boolean): Promise<string | null>;
+  /** The commit fails like a `write` if the records have changed. */
   removeWithCommit(names: readonly string[]): void;
   /** `listener` is awaited when the transaction is over and its connection is free. */
   onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
