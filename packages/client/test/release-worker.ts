@@ -14,7 +14,7 @@ export interface WorkerSettings {
 
 /**
  * `settle` stops ordering, and `replay` reads every event again. Both are confirmed when all is handled. `hold` is confirmed when a handler
- * hangs between its recorded call and its invoice.
+ * hangs between its recorded calls, a failure and a result, and its invoice.
  */
 export type WorkerCommand = 'hold' | 'settle' | 'replay' | 'close';
 
@@ -41,6 +41,10 @@ async function charge(id: string, idempotencyKey: string): Promise<{ receipt: st
   return { receipt };
 }
 
+function refuse(): never {
+  throw Object.assign(new Error(randomUUID()), { status: 402 });
+}
+
 let isHolding = false;
 const group = { groupProtocol: 'classic', sessionTimeoutMs: 6_000, heartbeatIntervalMs: 500 } as const;
 const billing = await sendonce.consume({
@@ -50,7 +54,11 @@ const billing = await sendonce.consume({
   concurrency,
   async handle({ key }, { call, client, publish }) {
     const id = String(key);
-    const { receipt } = await call('charge', ({ idempotencyKey }) => charge(id, idempotencyKey));
+    const refusal = await call('first provider', refuse).catch((error) =>
+      error.status === 402 ? error.message : Promise.reject(error),
+    );
+    const charged = await call('charge', ({ idempotencyKey }) => charge(id, idempotencyKey));
+    const receipt = `${refusal} ${charged.receipt}`;
     if (isHolding) await new Promise(() => process.send!({ done: 'hold', held: { id, receipt } }));
     await client.query('INSERT INTO invoices VALUES ($1, $2, $3)', [id, release, receipt]);
     await publish({ topic: invoices, key, value: 'invoiced' });

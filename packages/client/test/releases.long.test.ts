@@ -133,6 +133,52 @@ it(`runs beside release ${earlier} on the same tables, and a rollback loses and 
   expect([...warnings]).toEqual([]);
 }, 600_000);
 
+it.each([
+  [earlier, 'current'],
+  ['current', earlier],
+] as const)('a late failure on release %s does not hide the result that %s has recorded', async (...releases) => {
+  const old = await import(join(workerOf(earlier), '../packages/client/src/index.ts'));
+  const { pool, connect } = await newDatabase();
+  const kafka = newCluster();
+  const [slow, booking, mailed] = [0, 1, 2].map(() => Promise.withResolvers<void>());
+  const charge = vi.fn().mockReturnValueOnce(slow!.promise).mockReturnValue('paid');
+  const charged = vi.fn(() => booking!.promise);
+  const mail = async (state: string) => {
+    mailed!.resolve();
+    // The earlier release goes on from its failure. It must not be the one that commits.
+    if (state === 'unpaid') await vi.waitFor(async () => expect(await booked()).toHaveLength(1), 30_000);
+  };
+  const booked = async () => (await pool.query('TABLE invoices')).rows;
+  async function startMember(release: string, afterCharge: () => unknown) {
+    const create: typeof createClient = release === earlier ? old.createClient : createClient;
+    const sendonce = await create({ kafka, postgres: connect(), logger: () => {} });
+    onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
+    await sendonce.consume({
+      groupId: release,
+      topics: ['orders'],
+      dedup: { namespace: 'billing', allowSharedNamespace: true, commitOffsets: false },
+      async handle(_, { call, client }) {
+        const state = await call('charge', charge).catch(() => 'unpaid');
+        await afterCharge();
+        await call(`mail ${state}`, () => mail(state));
+        await client.query('INSERT INTO invoices VALUES ($1)', [state]);
+      },
+    });
+    return sendonce;
+  }
+
+  const late = await startMember(releases[0], () => {});
+  await late.publish({ topic: 'orders', value: 1 });
+  await vi.waitFor(() => expect(charge).toHaveBeenCalled(), 30_000);
+  const other = await startMember(releases[1], charged);
+  await vi.waitFor(() => expect(charged).toHaveBeenCalled(), 30_000);
+  slow!.reject(Object.assign(new Error('socket hang up'), { code: 'ECONNRESET' }));
+  await mailed!.promise;
+  booking!.resolve();
+  await Promise.all([late.idle(), other.idle()]);
+  expect([await booked(), charge.mock.calls.length]).toEqual([[{ id: 'paid' }], 2]);
+});
+
 it(`shares keys and fingerprints with release ${earlier}`, async () => {
   const old: typeof current = await import(join(workerOf(earlier), '../packages/consumer-dedup/src/index.ts'));
   const avro = (schema: number, decodedValue: object) => ({ value: Buffer.of(0, 0, 0, 0, schema, 1), decodedValue });
