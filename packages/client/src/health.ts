@@ -37,6 +37,16 @@ function reasonsOf({ reason, blocked, partitions }: ConsumerHealth): string[] {
   return [...new Set([stopped ? `partition ${stopped.topic}-${stopped.partition}: ${reason}` : reason, ...located])];
 }
 
+/** The keys themselves are left to `waitingKeys`, since reasons are logged and keys may be personal data. */
+function waitingKeysOf({ partitions }: ConsumerHealth): string[] {
+  return partitions.flatMap(({ topic, partition, waitingKeys = [] }) => {
+    const [oldest] = waitingKeys;
+    if (oldest === undefined) return [];
+    const count = waitingKeys.length === 1 ? '1 key waits' : `${waitingKeys.length} keys wait`;
+    return `${count} for a retry. The oldest message is ${topic}:${partition}:${oldest.offset}, of ${oldest.since}, and fails with ${oldest.code}.`;
+  });
+}
+
 interface HealthFacts extends Omit<ClientHealth, 'isLive' | 'isReady' | 'reasons'> {
   /** Why the outbox takes no events from this client. */
   readonly refusal: string | null;
@@ -54,7 +64,9 @@ export function healthOf({ refusal, idleTransactions, lockWait, ...parts }: Heal
     refusal ?? (ofKafka === null && postgres?.isAvailable && relay?.state !== 'starting' ? relay?.reason : null);
   const ofConsumers = consumers
     .filter((each) => each.state !== 'closed' || hasCrashed(each))
-    .flatMap((consumer) => reasonsOf(consumer).map((reason) => `Group ${consumer.groupId}: ${reason}`));
+    .flatMap((consumer) =>
+      [...reasonsOf(consumer), ...waitingKeysOf(consumer)].map((reason) => `Group ${consumer.groupId}: ${reason}`),
+    );
   const reasons = [
     postgres?.reason,
     idleTransactions,

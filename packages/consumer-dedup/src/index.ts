@@ -81,7 +81,7 @@ export {
   type OriginalTopic,
   type TopicPartition,
 } from './model/message.ts';
-export type { CheckpointResult, ConcurrentCheckpoint } from './model/offsets.ts';
+export type { CheckpointResult, CommitCount, ConcurrentCheckpoint } from './model/offsets.ts';
 export {
   type Committable,
   type Conflict,

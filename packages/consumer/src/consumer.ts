@@ -25,6 +25,7 @@ import type { Driver } from './partition/driver.ts';
 import type { Partition } from './partition/partition.ts';
 import { PartitionFeed } from './partition/partition-feed.ts';
 import { type CommittedOffset, committedOf, lagOf, type PartitionLag } from './partition/partition-lag.ts';
+import { Skips } from './partition/skips.ts';
 import { AssignmentWait } from './progress/assignment-wait.ts';
 import { EndOffsets } from './progress/end-offsets.ts';
 import { ProgressWatch } from './progress/progress-watch.ts';
@@ -34,7 +35,8 @@ import { StoreWatch } from './store/store-watch.ts';
 import { Subscription } from './subscription.ts';
 import { coalesced } from './time/coalesced.ts';
 import { Condition } from './time/condition.ts';
-import { createWork } from './work/create-work.ts';
+import { createWork, inFlightMaxOf } from './work/create-work.ts';
+import { withSuspectsAlone } from './work/suspects.ts';
 
 export interface CloseOptions {
   /**
@@ -115,8 +117,10 @@ export class Consumer implements AsyncDisposable {
     this.#membership = membership;
     this.#changes = new Condition(runtime);
     this.#fetcher = new Fetcher({ options, cluster, errors, observer, partitions, supervisor });
+    const hasOwnCommits = commits && options.transactions === undefined;
     this.#starts = new StartFinder({
       ...options,
+      inFlightMax: hasOwnCommits ? inFlightMaxOf(options) : null,
       cluster,
       coordinator,
       driver,
@@ -149,11 +153,20 @@ export class Consumer implements AsyncDisposable {
       transactions: pipeline.transactionQueue,
     });
     const onRoom = (): void => this.#fetcher.wake();
+    const skips = new Skips({ ...options, observer });
     const work = createWork({
       options,
       observer,
       errors,
-      pipeline,
+      keyErrors: new OngoingErrors({ runtime, observer, partitions }),
+      skips,
+      partitions,
+      pipeline: withSuspectsAlone(pipeline, {
+        committer: this.#committer,
+        skips,
+        runtime,
+        sharedRuntime: given.runtime,
+      }),
       unhandled: new UnhandledMessages(runtime, observer, supervisor),
       committer: this.#committer,
       onRoom,
@@ -198,7 +211,8 @@ export class Consumer implements AsyncDisposable {
       fetcher: this.#fetcher,
       endOffsets: new EndOffsets({ ...options, cluster, supervisor }),
       assignmentWait: new AssignmentWait({ membership, coordinator }),
-      committer: commits && options.transactions === undefined ? this.#committer : null,
+      committer: hasOwnCommits ? this.#committer : null,
+      skips,
     });
     options.hooks.started({ groupId, health: () => this.health() });
     // Progress within a driver's batch is not visible here.

@@ -1,5 +1,7 @@
+import { isUtf8 } from 'node:buffer';
 import { consumerSource, fetchSourceOf, groupSource, sourceOf, topicSourceOf } from './observe/error-sources.ts';
 import type { OngoingError, Incident as PastIncident } from './observe/ongoing-errors.ts';
+import type { Lane } from './partition/key-lanes.ts';
 import type { PartitionState } from './partition/partition.ts';
 import { type StandstillSample, standstillAfterMs } from './progress/partition-progress.ts';
 import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from './progress/stalls.ts';
@@ -26,7 +28,7 @@ export interface ConsumerHealth {
   /** Why `canHandle` is false; otherwise `null`. */
   readonly reason: string | null;
   /**
-   * Readable messages in the assigned partitions that are not handled yet; `null` while unknown,
+   * Readable messages in the assigned partitions that are not handled yet, apart from those of waiting keys; `null` while unknown,
    * as before the first assignment.
    */
   readonly lag: number | null;
@@ -86,6 +88,21 @@ export interface PartitionHealth {
   /** Further offsets that are not readable until an open transaction ends; `null` while unknown. */
   readonly behindTransaction: number | null;
   readonly standstill: Standstill | null;
+  /** Only with `holdKeys`: the keys whose first message has failed and waits for a retry, oldest first. `lag` leaves out their messages. */
+  readonly waitingKeys?: readonly WaitingKey[];
+}
+
+export interface WaitingKey {
+  /** As text, or as `0x…` if it is not printable UTF-8; `null` for a message without a key. */
+  readonly key: string | null;
+  /** The offset of the failed message. */
+  readonly offset: string;
+  /** That message's timestamp, from which the topic's retention counts. */
+  readonly since: string;
+  /** The code or class of its error. */
+  readonly code: string;
+  /** How many messages of the key have been read and wait, including that one. */
+  readonly messages: number;
 }
 
 export interface HealthFacts extends ProgressSample {
@@ -156,6 +173,19 @@ function totalLag({ state, standstill, partitions }: HealthFacts): number | null
   return partitions.reduce<number | null>((sum, { lag }) => (sum === null || lag === null ? null : sum + lag), 0);
 }
 
+function waitingKeyOf({ messages, code }: Lane, nowMs: number): WaitingKey {
+  const { key, offset, timestamp } = messages[0]!;
+  const isText = key !== null && isUtf8(key) && !/\p{Cc}/u.test(String(key));
+  return {
+    key: key === null ? null : isText ? String(key) : `0x${key.toString('hex')}`,
+    offset: String(offset),
+    // A producer may set any timestamp.
+    since: new Date(timestamp >= 0 && timestamp < nowMs ? timestamp : nowMs).toISOString(),
+    code: code!,
+    messages: messages.length,
+  };
+}
+
 /** Decides on the consumer's health from its progress. Errors only explain a lack of it, or announce one. */
 export function healthOf(facts: HealthFacts): ConsumerHealth {
   const { state, partitions, errors, incidents, nowMs, wallClockMs } = facts;
@@ -178,10 +208,11 @@ export function healthOf(facts: HealthFacts): ConsumerHealth {
       topic: each.topic,
       partition: each.partition,
       state: stateOf(each, nowMs),
-      offset: each.position < 0 ? null : String(each.position),
+      offset: each.position < 0 ? null : String(each.handledTo ?? each.position),
       lag: each.lag,
       behindTransaction: each.behindTransaction,
       standstill: shown(each.standstill),
+      ...(each.waitingLanes && { waitingKeys: each.waitingLanes.map((lane) => waitingKeyOf(lane, wallClockMs)) }),
     })),
   };
 }

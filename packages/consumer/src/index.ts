@@ -20,6 +20,7 @@ export type {
   Incident,
   PartitionHealth,
   Standstill,
+  WaitingKey,
 } from './health.ts';
 export { combineConsumerHooks } from './hooks/combine-hooks.ts';
 export type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks/hooks.ts';
@@ -32,6 +33,7 @@ export type {
   ValueSchema,
 } from './model/decoder.ts';
 export type {
+  CommitCount,
   ConcurrentDedupCheckpoint,
   DedupCheckpoint,
   DedupGroupWatch,

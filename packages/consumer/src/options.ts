@@ -9,6 +9,7 @@ import {
   type FieldReader,
   type FieldReaders,
   fail,
+  flag,
   limit,
   listOf,
   logger,
@@ -89,6 +90,13 @@ export interface ConsumerOptions<
    * @defaultValue `1`
    */
   readonly concurrency?: number | undefined;
+  /**
+   * With `handle`: a message that fails holds back only the later messages of its key, and the other keys go on, at any `concurrency`. It is
+   * retried as `onFailure` says, and its key then continues in order. Messages without a key hold back nothing. A partition blocks once 200
+   * of its keys wait, or once waiting messages take `fetchAheadBytes`.
+   * @defaultValue `false`
+   */
+  readonly holdKeys?: boolean | undefined;
   /**
    * The most handler calls that run at once, across all partitions. Set it below the size of a connection pool that the handler uses.
    * @defaultValue `Infinity`
@@ -348,6 +356,7 @@ const readers: FieldReaders<GivenOptions> = {
   handleBatch: optional(handler('(messages, context) => …')),
   maxBatchMessages: wholeNumber(500, { min: 1 }),
   concurrency: wholeNumber(1, { min: 1 }),
+  holdKeys: withDefault(false, flag),
   maxConcurrentHandlers: limit(Number.POSITIVE_INFINITY, { min: 1 }),
   dedup: optional(withMethods('process', 'processBatch')),
   messagesPerTransaction: wholeNumber(1, { min: 1, max: 10_000 }),
@@ -480,6 +489,9 @@ function checkConflicts(options: GivenOptions): void {
       'dedup',
       'there is no database transaction to share. Pass a deduplicator from createDeduplicator with a Postgres store, or remove messagesPerTransaction.',
     ],
+    ...holdKeysConflicts(options).map(
+      ([applies, other, why]) => [options.holdKeys && applies, 'holdKeys', other, why] as const,
+    ),
     [
       heartbeatIntervalMs * 2 > sessionTimeoutMs,
       `heartbeatIntervalMs: ${heartbeatIntervalMs}`,
@@ -500,6 +512,33 @@ function checkConflicts(options: GivenOptions): void {
         [one, other].map((option) => option.split(':')[0]!),
       );
   }
+}
+
+function holdKeysConflicts(options: GivenOptions): (readonly [applies: boolean, other: string, why: string])[] {
+  const { handleBatch, transactions, messagesPerTransaction, onFailure, dedup } = options;
+  return [
+    [handleBatch !== undefined, 'handleBatch', 'a batch has messages of several keys. Use handle, with concurrency.'],
+    [
+      messagesPerTransaction > 1,
+      'messagesPerTransaction',
+      'a shared transaction has messages of several keys. Use concurrency.',
+    ],
+    [
+      transactions !== undefined,
+      'transactions',
+      'a transaction would commit its offset past a waiting message. Remove one of the two.',
+    ],
+    [
+      Boolean(onFailure.delays?.length),
+      'onFailure',
+      'retry topics let later messages of a key overtake a failed one. Remove one of the two.',
+    ],
+    [
+      Boolean(dedup?.commitsOffsets) && dedup?.createConcurrentCheckpoint === undefined,
+      'dedup',
+      'with commitOffsets, this deduplicator would store an offset past a waiting message. Remove commitOffsets.',
+    ],
+  ];
 }
 
 /** An id is never trimmed, since offsets may already be committed under it. */

@@ -67,7 +67,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
   const policyFor = (topic: string): FailurePolicy =>
     retryTopics.length > 0
       ? retryTopicsThenDeadLetter({ producer, topic, delays: retryTopics })
-      : retryThenDeadLetter({ producer, topic, attempts });
+      : retryThenDeadLetter({ producer, topic, attempts: options.holdKeys ? Number.MAX_SAFE_INTEGER : attempts });
   const onFailure = deadLetterTopic === undefined ? options.onFailure : policyFor(deadLetterTopic);
   const calls = new GroupCalls({
     isBatch: options.handle === undefined,
@@ -111,7 +111,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
 }
 
 function deduplicatorFor(
-  { groupId, concurrency = 1, dedup = {}, deadLetterTopic, decode }: ConsumeOptions,
+  { groupId, concurrency = 1, holdKeys, dedup = {}, deadLetterTopic, decode }: ConsumeOptions,
   store: DedupStore,
   { settings, log }: ConsumeParts,
 ): Deduplicator<DedupStore, ConsumerMessage> {
@@ -131,7 +131,8 @@ function deduplicatorFor(
     onMissingKey: dedup.onMissingKey ?? 'use-position',
     // Stored offsets reveal effects that a database failover has lost, so that their messages are read again.
     commitOffsets:
-      dedup.commitOffsets ?? (store.kind === 'transaction' && (Number(concurrency) === 1 || 'checkpointKeys' in store)),
+      dedup.commitOffsets ??
+      (store.kind === 'transaction' && ((Number(concurrency) === 1 && !holdKeys) || 'checkpointKeys' in store)),
     logger: dedup.logger ?? settings.logger,
     hooks: mergedHooks(settings.telemetry?.dedupHooks, ownHooks, dedup.hooks),
   });

@@ -1,7 +1,15 @@
 import type { BatchMarks, ConsumerMessage, ConsumerOptions, FailureAction } from '@sendonce/consumer';
 import type { DeduplicatorOptions, LeaseStore } from '@sendonce/consumer-dedup';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { arrayOf, duration, isPlainObject, optional, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import {
+  arrayOf,
+  duration,
+  flag,
+  isPlainObject,
+  optional,
+  text,
+  wholeNumber,
+} from '@sendonce/kafka-protocol/option-reader';
 import type { BatchContext, HandlerContext, KeyStore, SqlClient } from '../model/context.ts';
 import { partOptions } from '../settings/options.ts';
 import type { MessageOf, Subscription, TopicNames } from '../typed-topics/types.ts';
@@ -31,7 +39,7 @@ export interface ConsumeOptions<
       ) => unknown)
     | undefined;
   /**
-   * Where a message goes after its last attempt, or at once if it is invalid. The topic must exist.
+   * Where a message goes after its last attempt, or at once if it is invalid. With `holdKeys` there is no last attempt. The topic must exist.
    * @defaultValue none: a failing message is retried for ever, and blocks its partition
    */
   readonly deadLetterTopic?: string | undefined;
@@ -70,6 +78,7 @@ export function readConsumeOptions(given: ConsumeOptions, store: KeyStore): Cons
     ...withDefinedTopics(given),
     groupId: text(given.groupId, 'groupId'),
     deadLetterTopic: optional(text)(given.deadLetterTopic, 'deadLetterTopic'),
+    holdKeys: optional(flag)(given.holdKeys, 'holdKeys'),
     attempts: optional(wholeNumber(undefined, { min: 1 }))(given.attempts, 'attempts'),
     retryDelaysMs: optional(arrayOf('delays', duration(undefined, { minMs: 1 }), { min: 1 }))(
       given.retryDelaysMs,
@@ -85,6 +94,13 @@ export function readConsumeOptions(given: ConsumeOptions, store: KeyStore): Cons
     if (has(one) && has(other)) throw new ConfigError(`Options ${one} and ${other} conflict: set one.`, [one, other]);
   }
   for (const name of ['attempts', 'retryDelaysMs'] as const) {
+    if (has(name) && options.holdKeys) {
+      const why = 'a held message is retried in place without a limit, so that its key stays in order';
+      throw new ConfigError(`Options holdKeys and ${name} conflict: ${why}. Remove one of the two.`, [
+        'holdKeys',
+        name,
+      ]);
+    }
     if (has(name) && !has('deadLetterTopic'))
       throw new ConfigError(`Option ${name} needs a deadLetterTopic, for after the last attempt.`, [name]);
   }

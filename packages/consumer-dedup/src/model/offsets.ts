@@ -29,6 +29,23 @@ export interface ConcurrentCheckpoint {
   store(offset: NextOffset | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<CheckpointResult>;
   /** The partition is read again from `offset`. */
   restart(offset: bigint): void;
+  /**
+   * For a consumer that holds keys: from now on, checkpoints count the partition's transactions in the database, and forget their keys. Resolves
+   * to whether the database has the count `previous`. Rejects unless `mayReplace` accepts the stored offset.
+   */
+  startCounting?(
+    partition: Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>,
+    previous: CommitCount | null,
+    mayReplace: (stored: StoredOffset | null) => boolean,
+  ): Promise<boolean>;
+  /** After `startCounting`: the count of all transactions so far, which the next `store` writes. */
+  readonly commitCount?: CommitCount | null;
+}
+
+/** How many of a partition's transactions a database has. Counts of different series cannot be compared. */
+export interface CommitCount {
+  readonly series: number;
+  readonly count: number;
 }
 
 /** What a {@link ConcurrentCheckpoint} has done and found. */

@@ -15,7 +15,10 @@ const recordKeysMax = 256;
  * Calls cannot be rolled back, so the statements on their records make the same check, also where a claim cannot.
  */
 export class KeyOrder {
-  readonly #latest = new Map<string, CommittedKey & { readonly offset: bigint }>();
+  /** By record key. A stored offset of at least `provenBy` shows that the database has the message. */
+  readonly #latest = new Map<string, CommittedKey & { readonly offset: bigint; readonly provenBy: bigint }>();
+  /** The row of a `CommitCounter`, whose count then takes the place of the partition's stored offset. */
+  #row: Pick<Predecessor, 'topic' | 'partition'> | null = null;
   /** The stored offsets that running transactions have verified. */
   readonly #verified = new WeakMap<object, bigint>();
   #witness: CommittedKey | null = null;
@@ -36,10 +39,17 @@ export class KeyOrder {
     const key = predecessor ?? (this.#wantsWitness ? null : this.#witness);
     if (key === null) this.#wantsWitness = false;
     else if (this.#findsKeys) transaction.expectKey?.(key);
-    const afterPredecessor = Number(predecessor?.offset ?? -1) + 1;
-    const storedTo = Math.min(Number(this.#storedTo), Number(offset));
-    const expectedOffset = BigInt(Math.max(Number(at.expectedOffset ?? 0), storedTo, afterPredecessor));
-    return { key, topic: at.topic, partition: at.partition, expectedOffset };
+    const storedTo =
+      this.#row === null
+        ? Math.max(Number(at.expectedOffset ?? 0), Math.min(Number(this.#storedTo), Number(offset)))
+        : Number(this.#storedTo);
+    const expectedOffset = BigInt(Math.max(storedTo, Number(predecessor?.provenBy ?? 0)));
+    const { topic, partition } = this.#row ?? at;
+    return { key, topic, partition, expectedOffset };
+  }
+
+  useRow(row: Pick<Predecessor, 'topic' | 'partition'>): void {
+    this.#row = row;
   }
 
   /** Called after each claim of a new message, before its handler's statements. @throws {StoreBehindError} */
@@ -52,12 +62,17 @@ export class KeyOrder {
     this.#verified.set(group, expectedOffset);
   }
 
-  committed(group: KeyGroup<unknown>, { processedAtMs, source }: StoredRecord, isDuplicate: boolean): void {
+  committed(
+    group: KeyGroup<unknown>,
+    { processedAtMs, source }: StoredRecord,
+    isDuplicate: boolean,
+    provenBy: bigint,
+  ): void {
     const { key, source: own } = group;
     // An event that was sent twice had its turn as another record.
     if (source.offset !== own.offset) return;
     const recordKey = recordKeyOf(group);
-    if (recordKey !== null) this.#latest.set(recordKey, { key, processedAtMs, offset: own.offset! });
+    if (recordKey !== null) this.#latest.set(recordKey, { key, processedAtMs, offset: own.offset!, provenBy });
     // A duplicate cannot become the witness, so a long run of them would never be forgotten.
     if (isDuplicate && this.#latest.size > recordKeysMax) this.#witness = null;
     const storedTo = isDuplicate ? undefined : this.#verified.get(group);
@@ -82,7 +97,7 @@ export class KeyOrder {
 
   #forgetBelow(nextOffset: bigint): void {
     this.#forgottenTo = nextOffset;
-    for (const [recordKey, { offset }] of this.#latest) if (offset < nextOffset) this.#latest.delete(recordKey);
+    for (const [recordKey, { provenBy }] of this.#latest) if (provenBy <= nextOffset) this.#latest.delete(recordKey);
   }
 }
 

@@ -98,7 +98,7 @@ export class Recovery {
 
   /** The fetch position is not in the leader's log. What was fetched is handled first: it may be gone from there. */
   leavePosition(partition: Partition, truncatedAt: Position | null): void {
-    if (partition.handling.handledTo < partition.fetching.offset) {
+    if (partition.handling.passedTo < partition.fetching.offset) {
       this.#postpone(partition);
       return;
     }

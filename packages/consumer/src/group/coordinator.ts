@@ -28,9 +28,17 @@ export class Coordinator {
   readonly #groupId: string;
   readonly #runtime: Runtime;
   readonly #timeoutMs: number;
+  readonly #connection: string;
   #finding: Promise<number> | null = null;
 
-  constructor(transport: ProtocolTransport, groupId: string, runtime: Runtime, timeoutMs = requestTimeoutMs) {
+  constructor(
+    transport: ProtocolTransport,
+    groupId: string,
+    runtime: Runtime,
+    timeoutMs = requestTimeoutMs,
+    connection = 'group',
+  ) {
+    this.#connection = connection;
     this.#transport = transport;
     this.#groupId = groupId;
     this.#runtime = runtime;
@@ -49,7 +57,7 @@ export class Coordinator {
     const finding = this.#find();
     try {
       const brokerId = await finding;
-      const given = { timeoutMs: this.#timeoutMs, connection: 'group', ...options };
+      const given = { timeoutMs: this.#timeoutMs, connection: this.#connection, ...options };
       return await this.#unlessMoved(brokerId, this.#transport.request(brokerId, api, body, given));
     } catch (error) {
       if (error instanceof TransportError && this.#finding === finding) this.forget();

@@ -118,7 +118,9 @@ function mustWait(outcome: DedupOutcome): boolean {
 }
 
 function failureOf(outcome: Refused, message: ConsumerMessage): AttemptFailure {
-  return new AttemptFailure(errorOf(outcome), message, mustWait(outcome));
+  const failure = new AttemptFailure(errorOf(outcome), message, mustWait(outcome));
+  failure.isOfStore = outcome.status === 'failed' && mustWait(outcome);
+  return failure;
 }
 
 /** What the failure policy gets: the handler's own error, unchanged, where the handler failed (rule D7). */

@@ -39,6 +39,10 @@ export class AttemptFailure {
   readonly message: ConsumerMessage | null;
   /** A service is unavailable. The message waits, which is not an attempt and does not reach the failure policy. */
   readonly isOutage: boolean;
+  /** The outage is the deduplicator's, so that other keys would fail too. */
+  isOfStore = false;
+  /** How many earlier attempts of the message have ended in a crash. */
+  crashes = 0;
   /** The watch of the attempt, inside which the failure policy runs. */
   watch: AttemptWatch | undefined;
 

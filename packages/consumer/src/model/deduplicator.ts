@@ -74,6 +74,23 @@ export interface ConcurrentDedupCheckpoint {
   ): Promise<{ readonly isStored: boolean; readonly lostFrom: bigint | null }>;
   /** The partition is read again from `offset`. */
   restart(offset: bigint): void;
+  /**
+   * With `holdKeys`: from now on, checkpoints count the partition's transactions in the database, and forget their keys. Resolves to whether the
+   * database has the count `previous`. Rejects unless `mayReplace` accepts the stored offset.
+   */
+  startCounting?(
+    partition: Pick<EffectOffset, 'topic' | 'partition' | 'topicId'>,
+    previous: CommitCount | null,
+    mayReplace: (stored: EffectOffset | null) => boolean,
+  ): Promise<boolean>;
+  /** After `startCounting`: the count of all transactions so far, which the next `store` writes. */
+  readonly commitCount?: CommitCount | null;
+}
+
+/** How many of a partition's transactions a deduplicator's database has. Counts of different series cannot be compared. */
+export interface CommitCount {
+  readonly series: number;
+  readonly count: number;
 }
 
 /** Holds the offset that a partition's transactions have reached and not stored. */

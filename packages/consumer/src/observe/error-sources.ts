@@ -21,6 +21,11 @@ export function sourceOf(partition: TopicPartition): string {
   return `partition ${nameOf(partition)}`;
 }
 
+/** Failed messages that hold only their keys. */
+export function keysSourceOf(partition: TopicPartition): string {
+  return `waiting keys of ${nameOf(partition)}`;
+}
+
 /** Errors of a partition's fetches. */
 export function fetchSourceOf(partition: TopicPartition): string {
   return `fetching from ${nameOf(partition)}`;
@@ -33,7 +38,7 @@ export function topicSourceOf(topic: string): string {
 /** The topic and partition that a source's name was made from, for log fields. */
 export function locationOf(source: string): Partial<TopicPartition> {
   const [, topic, partition] =
-    /^(?:partition|fetching from) (.+)-(\d+)$/.exec(source) ?? /^topic (.+)$/.exec(source) ?? [];
+    /^(?:partition|fetching from|waiting keys of) (.+)-(\d+)$/.exec(source) ?? /^topic (.+)$/.exec(source) ?? [];
   if (topic === undefined) return {};
   return partition === undefined ? { topic } : { topic, partition: Number(partition) };
 }

@@ -1,3 +1,5 @@
+import { causesOf, fieldOf } from '../model/thrown.ts';
+
 /** Why a partition does not advance. It is committed with the offset, where `sendonce status` can read it. */
 export interface Blockage {
   /** A standstill's cause, as in `health()`. */
@@ -11,8 +13,7 @@ export interface Blockage {
 
 const pattern = /(?:^|; )sendonce blocked (\d{1,16}) (\d{1,15}) ([a-z-]{1,30})(?: ([\w.-]{1,60}))?$/;
 
-export const isBlockageCode = (code: unknown): code is string =>
-  typeof code === 'string' && /^[\w.-]{1,60}$/.test(code);
+const isBlockageCode = (code: unknown): code is string => typeof code === 'string' && /^[\w.-]{1,60}$/.test(code);
 
 export function withBlockage(metadata: string, blockage: Blockage | null): string {
   if (blockage === null) return metadata;
@@ -26,4 +27,10 @@ export const withoutBlockage = (metadata: string | null): string | null => metad
 export function blockageIn(metadata: string | null): Blockage | null {
   const [, offset, sinceMs, cause, code = null] = pattern.exec(metadata ?? '') ?? [];
   return cause === undefined ? null : { cause, code, offset: Number(offset), sinceMs: Number(sinceMs) };
+}
+
+/** The outermost code, or else class, of what the handler threw or the consumer ran into. */
+export function blockageCodeOf(error: unknown): string | null {
+  const chain = [error, ...causesOf(error)].filter((each) => fieldOf(each, 'code') !== 'MESSAGE_FAILED');
+  return ['code', 'name'].flatMap((field) => chain.map((each) => fieldOf(each, field))).find(isBlockageCode) ?? null;
 }

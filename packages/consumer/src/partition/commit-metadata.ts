@@ -1,11 +1,12 @@
 import { areIncarnationsOfOneTopic, topicTagOf, topicTagPattern } from '../cluster/topic-tag.ts';
 import { withoutBlockage } from './blockage.ts';
+import { withoutExtension } from './metadata-extension.ts';
 import { type CommittedReading, metadataOf, readingIn } from './reading.ts';
 
 /**
  * What the consumer keeps with a committed offset. Format 1 has the reading alone; format 2 may append `sendonce partitions N`, after `; `
  * where there is a reading. Format 3 adds the topic's tag where earlier releases still read the rest: at the start of the reading's id, or
- * as `sendonce topic TAG` in place of a reading. Format 4 appends a blockage while there is one.
+ * as `sendonce topic TAG` in place of a reading. Format 4 appends a blockage while there is one, and `metadata-extension.ts` describes format 5.
  */
 export interface CommitMetadata {
   readonly reading: CommittedReading | null;
@@ -25,7 +26,7 @@ export function encodeMetadata({ reading, initialCount, topicTag }: CommitMetada
 
 /** Ignores the metadata of other clients and tools. */
 export function decodeMetadata(given: string | null): CommitMetadata {
-  const metadata = withoutBlockage(given);
+  const metadata = withoutExtension(withoutBlockage(given));
   const found = /(?:^|; )sendonce partitions (\d{1,9})$/.exec(metadata ?? '');
   return {
     reading: readingIn(found === null ? metadata : found.input.slice(0, found.index)),

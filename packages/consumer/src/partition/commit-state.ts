@@ -1,5 +1,6 @@
-import type { ConcurrentDedupCheckpoint, DedupCheckpoint } from '../model/deduplicator.ts';
+import type { CommitCount, ConcurrentDedupCheckpoint, DedupCheckpoint } from '../model/deduplicator.ts';
 import type { Blockage } from './blockage.ts';
+import type { CrashCount } from './crashes.ts';
 import type { HandlingState } from './handling-state.ts';
 import type { Reading } from './reading.ts';
 
@@ -21,10 +22,16 @@ export interface ConcurrentProgress extends DedupCheckpoint {
   noteProcessed(offset: number): void;
   /** Adds the messages that have been handled to the reading, and to the next `store`. */
   count(): void;
+  /** With `holdKeys`, before the first message. Resolves to whether the database has the previous owner's count. */
+  startCounting(previous: CommitCount | null): Promise<boolean>;
 }
 
 /** What has been committed for a partition, whether another commit is due, and what that passes on to the next owner. */
 export class CommitState {
+  /** Set at the first start, unless offsets are committed in transactions. */
+  crashes: CrashCount | null = null;
+  /** The `revision` of the lanes as they were last committed. */
+  committedLanes: number | undefined;
   readonly #partition: Owner;
   #committedTo = -1;
   /** `committedTo` when {@link renewIfUnchanged} last looked. */
@@ -90,6 +97,7 @@ export class CommitState {
     const { handling, isActive } = this.#partition;
     if (handling.handledTo !== this.#committedTo) return true;
     if (this.blockage !== this.#committedBlockage) return true;
+    if (handling.lanes?.revision !== this.committedLanes || this.crashes?.isDirty) return true;
     return this.#renewal === 'evenIfRevoked' || (this.#renewal !== null && isActive);
   }
 

@@ -1,6 +1,6 @@
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError, within } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupErrorText } from '../group/group-errors.ts';
@@ -14,6 +14,8 @@ import type { Supervisor } from '../observe/supervisor.ts';
 import { withBlockage } from './blockage.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import { confirmTopics } from './confirm-topics.ts';
+import { encodeHeldKeys } from './held-keys.ts';
+import { withExtension } from './metadata-extension.ts';
 import type { Partition } from './partition.ts';
 import { storeCheckpoints } from './store-checkpoints.ts';
 import { commitInTransaction } from './transactional-commit.ts';
@@ -102,6 +104,11 @@ export class Committer {
       for (const partition of dirty) partition.commits.end();
       this.#lastMs = runtime.monotonicMs();
     }
+  }
+
+  /** Commits the start of all partitions that have one, and waits at most `maxMs` for that. */
+  async commitStarts(maxMs: number): Promise<void> {
+    await within(maxMs, this.commit(this.#assigned), this.#deps.runtime);
   }
 
   get #assigned(): Partition[] {
@@ -237,14 +244,23 @@ export class Committer {
 function commitOf({ partition, handling, fetching, commits, topicTag }: Partition) {
   const { handledTo } = handling;
   const { reading, initialCount, blockage } = commits;
+  const revision = handling.lanes?.revision;
+  const held = handling.lanes?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
+  const sections = {
+    heldKeys: held === null ? undefined : encodeHeldKeys(held, handledTo),
+    crashes: commits.crashes?.encode(),
+  };
+  const metadata = withExtension(encodeMetadata({ reading, initialCount, topicTag }), handledTo, sections);
   const entry = {
     partitionIndex: partition,
     committedOffset: BigInt(handledTo),
     committedLeaderEpoch: fetching.epochs.before(handledTo),
-    committedMetadata: withBlockage(encodeMetadata({ reading, initialCount, topicTag }), blockage),
+    committedMetadata: withBlockage(metadata, blockage),
   };
   const acknowledge = (): void => {
     commits.noteCommittedBlockage(blockage);
+    commits.committedLanes = revision;
+    commits.crashes?.noteCommitted(sections.crashes);
     // After a concurrent seek the new reading still has to be committed, even at the same offset.
     if (commits.reading === reading) commits.committed(handledTo);
   };

@@ -22,6 +22,7 @@ export class FetchingState {
   #validatedBy: Leader | null = null;
   #truncatedAt: Position | null = null;
   #ends = noEnds;
+  #firstReadableTo = -1;
   #endsAtMs = Number.NEGATIVE_INFINITY;
   #isSuspended = true;
   #bufferedFrom = -1;
@@ -55,6 +56,11 @@ export class FetchingState {
   /** As of the last fetch. */
   get ends(): Ends {
     return this.#ends;
+  }
+
+  /** The readable end as of this owner's first fetch; -1 before that. */
+  get firstReadableTo(): number {
+    return this.#firstReadableTo;
   }
 
   /** When a fetch response reported them. */
@@ -101,6 +107,7 @@ export class FetchingState {
   noteEnds(ends: Ends, nowMs: number): void {
     this.#endsAtMs = nowMs;
     this.#ends = ends;
+    if (this.#firstReadableTo < 0) this.#firstReadableTo = ends.readableTo;
   }
 
   suspend(): void {

@@ -1,6 +1,7 @@
 import { RunningItems } from '@sendonce/kafka-protocol/common';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { BatchBuffer } from './batch-buffer.ts';
+import type { KeyLanes } from './key-lanes.ts';
 
 /** What the rest of the consumer needs of the way in which a partition's messages are delivered. */
 export interface Strategy {
@@ -10,6 +11,8 @@ export interface Strategy {
   readonly hasStartedMessages: boolean;
   /** Advances past the messages that a running `handleBatch` has marked as done. */
   countMarked?(): void;
+  /** Ends the backoff of skipped messages that wait on timers of their own. */
+  wakeSkipped?(): void;
 }
 
 export interface PartitionWorker {
@@ -40,6 +43,8 @@ export class HandlingState {
   #isBusy = false;
   #readTo = -1;
   #handledTo = -1;
+  #passedTo = -1;
+  #lanes: KeyLanes | null = null;
   #lastHandled: ConsumerMessage | null = null;
 
   constructor(buffer: BatchBuffer) {
@@ -83,6 +88,29 @@ export class HandlingState {
   get handledTo(): number {
     if (this.#lastHandled !== null) this.handled(Number(this.#lastHandled.offset) + 1);
     return this.#handledTo;
+  }
+
+  /** Each message before this offset has an outcome, or belongs to a held key. Without `holdKeys` it is {@link handledTo}. */
+  get passedTo(): number {
+    return Math.max(this.#passedTo, this.handledTo);
+  }
+
+  /** The unfinished messages, with `holdKeys`. */
+  get lanes(): KeyLanes | null {
+    return this.#lanes;
+  }
+
+  startAt(offset: number, lanes: KeyLanes | null): void {
+    this.#lanes = lanes;
+    this.#passedTo = -1;
+    this.read(offset);
+    this.handled(offset);
+  }
+
+  /** Records that no message before `offset` needs the fetch buffer any more. */
+  passed(offset: number): void {
+    this.#passedTo = offset;
+    this.#buffer.release(offset);
   }
 
   follow(predecessor: HandlingState): void {

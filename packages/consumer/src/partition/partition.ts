@@ -10,6 +10,7 @@ import { CommitState } from './commit-state.ts';
 import { type FetchedBatch, untilDueMs } from './fetched-batch.ts';
 import { FetchingState } from './fetching-state.ts';
 import { HandlingState } from './handling-state.ts';
+import type { KeyLanes } from './key-lanes.ts';
 import type { Position } from './leader-epochs.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { Pass } from './pass.ts';
@@ -200,11 +201,10 @@ export class Partition implements TopicPartition {
 
   // ---- Life cycle
 
-  startAt(position: Position): void {
+  startAt(position: Position, lanes: KeyLanes | null = null): void {
     this.#become('running');
     this.fetching.startAt(position);
-    this.handling.read(position.offset);
-    this.handling.handled(position.offset);
+    this.handling.startAt(position.offset, lanes);
     this.#interrupt();
   }
 
@@ -277,7 +277,7 @@ export class Partition implements TopicPartition {
   /** It has messages in progress, or ready to be handled. */
   get hasWork(): boolean {
     if (this.#state === 'starting') return false;
-    return this.handling.readTo > this.handling.handledTo || (this.buffer.unreadBytes > 0 && !this.isWaiting);
+    return this.handling.readTo > this.handling.passedTo || (this.buffer.unreadBytes > 0 && !this.isWaiting);
   }
 
   /** The time until its next batch is due; infinite if it is paused or has none. */
@@ -304,8 +304,8 @@ export class Partition implements TopicPartition {
     const { account, budget, next } = this.buffer;
     if (Math.max(account.fetchedBytes, account.decompressedBytes) <= budget.shareBytes) return;
     const { dueInMs, fetching, handling } = this;
-    const { handledTo, worker } = handling;
-    if (this.#state !== 'running' || handledTo >= fetching.offset) return;
+    const { handledTo, passedTo, worker } = handling;
+    if (this.#state !== 'running' || passedTo >= fetching.offset) return;
     if (this.isPaused && !worker?.strategy.hasStartedMessages) {
       fetching.refetch(handledTo);
       handling.read(handledTo);

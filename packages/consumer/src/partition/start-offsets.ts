@@ -8,6 +8,7 @@ import { groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
 import { type CommitMetadata, decodeMetadata } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
+import { withoutExtension } from './metadata-extension.ts';
 
 // The start offset is committed before the first message. Otherwise a restart with `from: 'latest'` would skip
 // messages. The commit metadata also records the partition count. Members of a new group commit one by one, so other
@@ -99,7 +100,7 @@ async function dropOfOtherTopics(offsets: Map<string, GroupOffset>, cluster: Clu
       cluster.noteRecreated(offset.topic);
     } else {
       // A mirror translates the offset, but not the offsets in its metadata.
-      offsets.set(nameOf(offset), { ...offset, reading: null });
+      offsets.set(nameOf(offset), { ...offset, reading: null, metadata: withoutExtension(offset.metadata ?? null) });
     }
   }
 }

@@ -3,6 +3,9 @@
 export { addresseeOf } from '../failure/addressee.ts';
 export { type Blockage, blockageIn } from '../partition/blockage.ts';
 export { isOfEarlierTopic } from '../partition/commit-metadata.ts';
+export { type Crashes, crashesBeforeFailure, crashesIn } from '../partition/crashes.ts';
+export { type HeldKey, type HeldKeys, heldKeyFinder, heldKeysIn } from '../partition/held-keys.ts';
+export { encodeSkips, type Skip, skipGroupOf, skipsIn } from '../partition/skips.ts';
 export { DeadLetterTopic } from '../tools/dead-letters/dead-letter-topic.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from '../tools/dead-letters/resolutions.ts';
 export { fetchPage, type OffsetRange, type Page, type PageRequest } from '../tools/fetch-page.ts';

@@ -1,6 +1,5 @@
-import { causesOf, fieldOf } from '../model/thrown.ts';
 import type { OngoingError } from '../observe/ongoing-errors.ts';
-import { type Blockage, isBlockageCode } from '../partition/blockage.ts';
+import { type Blockage, blockageCodeOf } from '../partition/blockage.ts';
 import { isBlocked, type PartitionSample } from './stalls.ts';
 import type { StandstillCause } from './standstill.ts';
 
@@ -21,14 +20,8 @@ export function blockageOf(
   const failure = cause === 'error' ? ongoing : undefined;
   return {
     cause,
-    code: failure === undefined ? null : codeOf(failure.error),
+    code: failure === undefined ? null : blockageCodeOf(failure.error),
     offset: Math.max(position, Number(failure?.offset ?? 0)),
     sinceMs: Math.max(0, Math.round(wallClockMs - (nowMs - standstill.sinceMs))),
   };
-}
-
-/** The outermost code, or else class, of what the handler threw or the consumer ran into. */
-function codeOf(error: unknown): string | null {
-  const chain = [error, ...causesOf(error)].filter((each) => fieldOf(each, 'code') !== 'MESSAGE_FAILED');
-  return ['code', 'name'].flatMap((field) => chain.map((each) => fieldOf(each, field))).find(isBlockageCode) ?? null;
 }

@@ -13,6 +13,7 @@ import {
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Skips } from '../partition/skips.ts';
 import type { AssignmentWait } from './assignment-wait.ts';
 import { blockageOf } from './blockages.ts';
 import type { EndOffsets } from './end-offsets.ts';
@@ -32,6 +33,7 @@ interface Dependencies {
   readonly fetcher: Fetcher;
   readonly endOffsets: EndOffsets;
   readonly assignmentWait: AssignmentWait;
+  readonly skips: Skips;
   /** Commits the blockages; `null` where offsets are committed in transactions. */
   readonly committer: { schedule(): void } | null;
 }
@@ -107,6 +109,7 @@ export class ProgressWatch {
     });
     supervisor.watch(assignmentWait.describe());
     this.#noteBlockages(sample);
+    supervisor.watch(this.#deps.skips.refresh([...partitions.values()].filter(hasFailingMessage)));
     this.#report(sample);
     errors.remind();
   }
@@ -145,7 +148,7 @@ export class ProgressWatch {
     this.#progress.set(partition.name, progress);
     progress.noteFetched(partition.fetching.ends, partition.fetching.endsAtMs);
     const { state, buffer, commits, handling } = partition;
-    const { handledTo: position } = handling;
+    const { passedTo: position } = handling;
     const { transaction, isWaitingForSlot, isWaitingForStore, externalCalls } = handling.current;
     const [externalCall] = externalCalls;
     const [source, fetchSource] = [sourceOf(partition), fetchSourceOf(partition)];
@@ -176,10 +179,17 @@ export class ProgressWatch {
       ...facts,
       topic: partition.topic,
       partition: partition.partition,
+      handledTo: handling.handledTo,
+      waitingLanes: handling.lanes?.waiting ?? null,
       isOfRetryTopic: partition.triesBefore > 0,
       hasLastingError: errors.isLasting(source) || errors.isLasting(fetchSource),
       movedAtMs: progress.movedAtMs,
       standstill,
     };
   }
+}
+
+/** Whether its commit shows an operator a message to skip. */
+function hasFailingMessage({ commits, handling }: Partition): boolean {
+  return commits.blockage?.cause === 'error' || (handling.lanes?.waitingCount ?? 0) > 0;
 }

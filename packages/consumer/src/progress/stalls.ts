@@ -1,9 +1,14 @@
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { assignmentSource, sourceOf } from '../observe/error-sources.ts';
+import type { Lane } from '../partition/key-lanes.ts';
 import type { StandstillSample } from './partition-progress.ts';
 import type { PartitionFacts, StandstillCause } from './standstill.ts';
 
 export interface PartitionSample extends TopicPartition, PartitionFacts {
+  /** The offset to commit, which is below `position` while keys are held. */
+  readonly handledTo?: number;
+  /** `null` without `holdKeys`. */
+  readonly waitingLanes?: readonly Lane[] | null;
   readonly isOfRetryTopic: boolean;
   /** One of its errors has outlasted its grace period. */
   readonly hasLastingError: boolean;

@@ -1,5 +1,10 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
-import type { ConcurrentDedupCheckpoint, EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
+import type {
+  CommitCount,
+  ConcurrentDedupCheckpoint,
+  EffectOffset,
+  MessageDeduplicator,
+} from '../model/deduplicator.ts';
 import type { ConcurrentProgress } from '../partition/commit-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import { namespaceTag, type Reading, readerOf, recordStored } from '../partition/reading.ts';
@@ -86,6 +91,27 @@ export class ConcurrentOffsets implements ConcurrentProgress {
     return this.#next;
   }
 
+  startCounting(previous: CommitCount | null): Promise<boolean> {
+    const { topic, partition, topicId = null } = this.#partition;
+    const mayReplace = (row: EffectOffset | null): boolean => this.#mayReplace(row, this.expectedOffset);
+    const starting = this.#lastEnded.then(
+      () => this.keys.startCounting?.({ topic, partition, topicId }, previous, mayReplace) ?? false,
+    );
+    this.#lastEnded = starting.catch(() => {});
+    return starting;
+  }
+
+  /** Whether the row is neither a later owner's, nor behind what it is known to have reached. */
+  #mayReplace(row: EffectOffset | null, expected: number): boolean {
+    const { commits } = this.#partition;
+    const { groupId } = this.#deps;
+    if (commits.concurrent !== this) return false;
+    if (row === null) return expected === 0;
+    return (
+      !isOfLaterOwner(row, commits.reading!, groupId) && lostFrom(row, this.#confirmed, expected, groupId) === null
+    );
+  }
+
   /** Skipped messages count like any others. */
   interrupt(): void {}
 
@@ -98,7 +124,6 @@ export class ConcurrentOffsets implements ConcurrentProgress {
   async #storeCounted(): Promise<void> {
     const { topic, partition, topicId = null, commits } = this.#partition;
     if (this.lostFrom !== null || commits.concurrent !== this) return;
-    const { groupId } = this.#deps;
     const ranges = [...this.#unstored];
     const last = ranges.at(-1);
     const expected = this.expectedOffset;
@@ -114,14 +139,7 @@ export class ConcurrentOffsets implements ConcurrentProgress {
       processedFrom: processed.length === 0 ? null : BigInt(Math.min(...processed)),
       expectedOffset: expected > 0 ? BigInt(expected) : undefined,
     };
-    const mayReplace = (row: EffectOffset | null): boolean => {
-      if (commits.concurrent !== this) return false;
-      if (row === null) return expected === 0;
-      return (
-        !isOfLaterOwner(row, commits.reading!, groupId) && lostFrom(row, this.#confirmed, expected, groupId) === null
-      );
-    };
-    const result = await this.keys.store(offset ?? null, mayReplace);
+    const result = await this.keys.store(offset ?? null, (row) => this.#mayReplace(row, expected));
     if (result.lostFrom !== null) this.lostFrom = Number(result.lostFrom);
     if (!result.isStored) return;
     this.#confirmed = last!.reading;

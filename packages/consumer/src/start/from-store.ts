@@ -5,9 +5,9 @@ import { sourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
-import { type Creation, inheritFrom, isOfGroup, namespaceTag } from '../partition/reading.ts';
+import { type Creation, type InheritedState, inheritFrom, isOfGroup, namespaceTag } from '../partition/reading.ts';
 import { type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
-import { byLeader, type Lookup, maySkip, startAt } from './start-at.ts';
+import { byLeader, heldKeysAt, type Lookup, maySkip, startAt } from './start-at.ts';
 import { hasLost, isOfLaterOwner, storedStart, verifiable } from './stored-start.ts';
 import { startUncommitted } from './uncommitted.ts';
 
@@ -46,7 +46,7 @@ export async function startFromStore(
 
 /** Reads a running partition again from `offset`, because the database now has only `stored`. */
 export function rewind(
-  lookup: Pick<Lookup, 'concurrency' | 'dedup' | 'errors' | 'groupId' | 'observer' | 'runtime'>,
+  lookup: Pick<Lookup, 'concurrency' | 'holdKeys' | 'dedup' | 'errors' | 'groupId' | 'observer' | 'runtime'>,
   partition: Partition,
   offset: number,
   stored: EffectOffset | undefined,
@@ -87,10 +87,14 @@ function resume(
   const reading = ofGroup?.reading ?? null;
   const inherited = inheritFrom(reading, stored);
   const created = reading?.created?.namespace === namespaceTag(dedup!.namespace) ? reading.created : null;
+  const start = (offset: number, state: InheritedState): void => {
+    const position = verifiable(offset, ofGroup, stored, end);
+    startAt(lookup, partition, position, state, heldKeysAt(position, ofGroup));
+  };
   if (stored === undefined) {
     if (ofGroup === undefined) return false;
     const offset = Math.min(created?.offset ?? ofGroup.offset, ofGroup.offset);
-    startAt(lookup, partition, verifiable(offset, ofGroup, stored, end), inherited);
+    start(offset, inherited);
     if (reading !== null && reading.storedTo > 0)
       reportBehind(lookup, partition, reading.storedTo, stored, created === null ? null : offset);
     return true;
@@ -98,7 +102,7 @@ function resume(
   const offset = storedStart(stored, ofGroup, end, groupId);
   if (offset === null) return false;
   const state = { ...inherited, created: created ?? uncommittedCreation(lookup, partition, ofGroup) };
-  startAt(lookup, partition, verifiable(offset, ofGroup, stored, end), state);
+  start(offset, state);
   if (reading !== null && hasLost(stored, reading, ofGroup!.offset, groupId))
     reportBehind(lookup, partition, reading.storedTo, stored, offset);
   return true;

@@ -1,5 +1,6 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { sourceOf } from '../observe/error-sources.ts';
+import { limitedTo } from '../partition/held-keys.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { recordMoveBack } from '../partition/reading.ts';
@@ -17,7 +18,7 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
     const first = firsts.get(name);
     const end = ends.get(name);
     if (first === undefined || end === undefined || partition.state !== 'starting') continue;
-    const from = handling.handledTo;
+    const from = handling.passedTo;
     const isOutOfRange = from < first.offset || from > end.offset;
     const position =
       lookup.driver !== undefined && isOutOfRange && fetching.truncatedAt === null
@@ -27,7 +28,7 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
     const isTruncated = to < from || fetching.truncatedAt !== null;
     const what = isTruncated
       ? `The log of ${name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new.`
-      : `Messages of ${name} from offset ${from} were deleted before they were handled; the next available offset is ${to}.`;
+      : `Messages of ${name} from offset ${handling.handledTo} were deleted before they were handled; the next available offset is ${to}.`;
     if (to !== from && onRemovedMessages === 'block') {
       const advice = 'Call seek() to choose where to continue.';
       errors.failed(sourceOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
@@ -40,8 +41,22 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
       errors.happened(sourceOf(partition), what, isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED');
     }
     if (isTruncated && commits.reading !== null) recordMoveBack(commits.reading, to, from, runtime);
-    startAt(lookup, partition, position);
+    const held = handling.lanes?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
+    startAt(
+      lookup,
+      partition,
+      withHeldMessages(partition, position, first),
+      commits.reading,
+      held && isTruncated ? limitedTo(held, to) : held,
+    );
   }
+}
+
+/** Held messages that are still in the log are read again. */
+function withHeldMessages({ handling, fetching }: Partition, position: Position, earliest: Position): Position {
+  const offset = Math.max(handling.handledTo, earliest.offset);
+  const hasHeld = handling.handledTo < handling.passedTo && offset < position.offset;
+  return hasHeld ? { offset, leaderEpoch: fetching.epochs.before(offset) } : position;
 }
 
 /**
@@ -50,16 +65,16 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
  * started at, if that names no topic.
  */
 function positionInLog(
-  { handling: { handledTo }, fetching: { epochs, truncatedAt }, topicId }: Partition,
+  { handling: { passedTo }, fetching: { epochs, truncatedAt }, topicId }: Partition,
   earliest: Position,
   latest: Position,
   untagged: Position | undefined,
 ): Position {
-  const wanted = truncatedAt ?? { offset: handledTo, leaderEpoch: epochs.before(handledTo) };
+  const wanted = truncatedAt ?? { offset: passedTo, leaderEpoch: epochs.before(passedTo) };
   if (wanted.offset < earliest.offset) return earliest;
   if (truncatedAt !== null || wanted.offset <= latest.offset) return wanted;
   // A log is truncated only by a new leader. For a position without a topic ID, nothing else shows that a shorter log is a recreated topic's.
-  const withoutId = untagged?.offset === handledTo ? untagged : topicId === undefined ? wanted : null;
+  const withoutId = untagged?.offset === passedTo ? untagged : topicId === undefined ? wanted : null;
   return withoutId !== null && latest.leaderEpoch >= 0 && latest.leaderEpoch <= withoutId.leaderEpoch
     ? earliest
     : latest;

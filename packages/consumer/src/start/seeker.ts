@@ -12,7 +12,7 @@ import { maySkip, startAt } from './start-at.ts';
 interface Dependencies
   extends Pick<
     ResolvedOptions,
-    'groupId' | 'runtime' | 'transport' | 'isolation' | 'dedup' | 'delays' | 'from' | 'concurrency'
+    'groupId' | 'runtime' | 'transport' | 'isolation' | 'dedup' | 'delays' | 'from' | 'concurrency' | 'holdKeys'
   > {
   readonly assigned: AssignedPartitions;
   readonly cluster: ClusterView;

@@ -7,9 +7,12 @@ import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Driver } from '../partition/driver.ts';
+import { type HeldKeys, heldKeysIn } from '../partition/held-keys.ts';
+import { KeyLanes } from '../partition/key-lanes.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { type InheritedState, newReading } from '../partition/reading.ts';
+import type { GroupOffset } from '../partition/start-offsets.ts';
 import { ConcurrentOffsets } from './concurrent-offsets.ts';
 import { isOfLaterOwner } from './stored-start.ts';
 
@@ -24,6 +27,7 @@ export interface Lookup
     | 'dedup'
     | 'delays'
     | 'concurrency'
+    | 'holdKeys'
     | 'from'
     | 'onRemovedMessages'
   > {
@@ -33,24 +37,28 @@ export interface Lookup
   readonly errors: OngoingErrors;
   readonly observer: Observer;
   readonly timeoutMs: number;
+  /** How many messages a partition may have started beyond its position; `null` if crashes cannot be counted. */
+  readonly inFlightMax: number | null;
   /** The commits of earlier releases and other clients that partitions started at. */
   readonly untagged: WeakMap<Partition, Position>;
   /** The recreated topics that have been reported. */
   readonly reported: WeakSet<Incarnation>;
 }
 
-/** Also resolves the partition's ongoing error, which concerned the old position. */
+/** Also resolves the partition's ongoing error, which concerned the old position. `held` says which later messages have finished. */
 export function startAt(
   {
     concurrency,
+    holdKeys,
     dedup,
     groupId,
     runtime,
     errors,
-  }: Pick<Lookup, 'concurrency' | 'dedup' | 'groupId' | 'runtime' | 'errors'>,
+  }: Pick<Lookup, 'concurrency' | 'holdKeys' | 'dedup' | 'groupId' | 'runtime' | 'errors'>,
   partition: Partition,
   position: Position,
   stored: InheritedState | null = partition.commits.reading,
+  held: HeldKeys | null = null,
 ): void {
   const { commits } = partition;
   if (dedup?.commitsOffsets) {
@@ -58,11 +66,18 @@ export function startAt(
     if (isContinued) commits.concurrent?.count();
     commits.beginReading(newReading(position.offset, stored, runtime, partition.topicTag ?? ''));
     const isSuperseded = (row: EffectOffset): boolean => isOfLaterOwner(row, commits.reading!, groupId);
-    if (concurrency === 1) commits.useCheckpoint(commits.checkpoint ?? dedup.createCheckpoint?.(isSuperseded) ?? null);
+    if (concurrency === 1 && !holdKeys)
+      commits.useCheckpoint(commits.checkpoint ?? dedup.createCheckpoint?.(isSuperseded) ?? null);
     else if (!isContinued) commits.useConcurrent(new ConcurrentOffsets(partition, { dedup, groupId, runtime }));
   }
-  partition.startAt(position);
+  partition.startAt(position, holdKeys ? new KeyLanes(position.offset, held) : null);
+  commits.crashes?.noteStart(Math.max(position.offset, (holdKeys && held?.readTo) || 0));
   errors.ended(sourceOf(partition));
+}
+
+/** What the group's commit says about held keys. It is void for a position before that commit, as after a loss. */
+export function heldKeysAt({ offset }: Position, commit: GroupOffset | undefined): HeldKeys | null {
+  return commit === undefined || offset < commit.offset ? null : heldKeysIn(commit.metadata, commit.offset);
 }
 
 /** Whether the option `from` can skip records of the topic. A retry topic's are this group's own, whenever they were written. */

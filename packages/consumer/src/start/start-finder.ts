@@ -1,13 +1,14 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { sourceOf, startSource } from '../observe/error-sources.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
+import { CrashCount, crashesIn } from '../partition/crashes.ts';
 import type { Partition } from '../partition/partition.ts';
 import { committedOffsets } from '../partition/start-offsets.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
 import { startFromStore } from './from-store.ts';
 import { reposition } from './out-of-range.ts';
-import { byLeader, type Lookup, startAt } from './start-at.ts';
+import { byLeader, heldKeysAt, type Lookup, startAt } from './start-at.ts';
 import { startUncommitted } from './uncommitted.ts';
 
 const graceMs = 5_000;
@@ -97,6 +98,12 @@ async function startFresh(lookup: Lookup, fresh: readonly Partition[]): Promise<
   for (const partition of known) {
     const commit = committed.get(partition.name);
     if (partition.commits.initialCount === null) partition.commits.noteInitialCount(commit?.initialCount ?? null);
+    if (lookup.inFlightMax !== null)
+      partition.commits.crashes ??= new CrashCount(
+        partition,
+        crashesIn(commit?.metadata, commit?.offset ?? -1),
+        lookup.inFlightMax,
+      );
     if (commit?.topicTag === null) lookup.untagged.set(partition, commit);
   }
   if (lookup.dedup?.commitsOffsets) return startFromStore(lookup, known, committed);
@@ -106,7 +113,7 @@ async function startFresh(lookup: Lookup, fresh: readonly Partition[]): Promise<
     partition.commits.committed(position.offset);
     // It may be about to expire.
     partition.commits.renew();
-    startAt(lookup, partition, position);
+    startAt(lookup, partition, position, null, heldKeysAt(position, position));
   }
   const uncommitted = known.filter(({ name }) => !committed.has(name));
   await startUncommitted(lookup, uncommitted);

@@ -16,7 +16,7 @@ const timeoutMs = 30_000;
 const replicatedAfterMs = 3_600_000;
 
 interface Dependencies
-  extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'concurrency'> {
+  extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup' | 'concurrency' | 'holdKeys'> {
   readonly cluster: ClusterView;
   readonly errors: OngoingErrors;
   readonly observer: Observer;

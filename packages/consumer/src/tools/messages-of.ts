@@ -17,6 +17,7 @@ export interface MessagesOfOptions<Value = Buffer | null>
     | 'handleBatch'
     | 'maxBatchMessages'
     | 'concurrency'
+    | 'holdKeys'
     | 'dedup'
     | 'messagesPerTransaction'
     | 'transactions'

@@ -6,7 +6,7 @@ import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
 import type { FailureHandler } from './failure-handler.ts';
-import { type Handling, messagesPerPiece } from './handling.ts';
+import { type Handling, isAheadTooFar, messagesPerPiece } from './handling.ts';
 
 /** A message that has started, or is queued behind an earlier one with its key. */
 interface InFlightMessage {
@@ -21,14 +21,6 @@ interface InFlightMessage {
   memoryBytes: number;
   isDone: boolean;
 }
-
-/**
- * How far the newest message may be ahead of the oldest unfinished one, per concurrent handler. This bounds what is redelivered if that one
- * is still unfinished when the partition is revoked.
- */
-const aheadPerHandler = 32;
-/** The limit for unfinished messages while memory is tight, since they cannot be evicted. */
-const unfinishedPerHandler = 2;
 
 interface Dependencies {
   readonly options: ResolvedOptions;
@@ -120,9 +112,8 @@ export class ByKey implements Handling {
   }
 
   get #isFull(): boolean {
-    const { concurrency } = this.#deps.options;
-    if (this.#open.length >= concurrency * aheadPerHandler) return true;
-    return this.#unfinishedCount >= concurrency * unfinishedPerHandler && this.#deps.partition.buffer.budget.isTight;
+    const { options, partition } = this.#deps;
+    return isAheadTooFar(this.#open.length, this.#unfinishedCount, options.concurrency, partition);
   }
 
   #runReady(): void {

@@ -6,11 +6,13 @@ import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Skips } from '../partition/skips.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
 import { FailureHandler } from './failure-handler.ts';
-import type { Handling } from './handling.ts';
+import { aheadPerHandler, type Handling } from './handling.ts';
+import { HoldingKeys } from './holding-keys.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
 import { InSharedTransactions } from './in-shared-transactions.ts';
@@ -22,15 +24,28 @@ interface Dependencies {
   readonly observer: Observer;
   readonly errors: OngoingErrors;
   readonly unhandled: UnhandledMessages;
+  readonly keyErrors: OngoingErrors;
+  readonly skips: Skips;
+  readonly partitions: ReadonlyMap<string, Partition>;
   readonly committer: Committer;
   /** Called when buffer space is freed. */
   readonly onRoom: () => void;
   readonly onInternalError: (error: unknown) => void;
 }
 
+/** How many messages a partition may have started beyond its position. */
+export function inFlightMaxOf({
+  handle,
+  concurrency,
+  maxBatchMessages,
+  messagesPerTransaction,
+}: ResolvedOptions): number {
+  return Math.max(concurrency * aheadPerHandler, handle === undefined ? maxBatchMessages : messagesPerTransaction);
+}
+
 /** Builds the function that works on a partition until it is revoked and its handlers have finished. It never rejects. */
 export function createWork(deps: Dependencies): (partition: Partition) => Promise<void> {
-  const { options, pipeline, observer, errors, unhandled, committer, onRoom, onInternalError } = deps;
+  const { options, pipeline, observer, errors, unhandled, skips, committer, onRoom, onInternalError } = deps;
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(options.runtime);
   const work = async (partition: Partition): Promise<void> => {
@@ -45,7 +60,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       following: undefined,
       runShared: undefined,
     };
-    const failureHandler = new FailureHandler(firstAttempt, { options, pipeline, observer, errors, unhandled });
+    const failureHandler = new FailureHandler(firstAttempt, { options, pipeline, observer, errors, unhandled, skips });
     /** Records that every message before `offset` has an outcome, and has that committed. */
     const advanceTo = (offset: number): void => {
       partition.handling.handled(offset);
@@ -56,6 +71,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
     if (options.handle === undefined) strategy = new InBatches({ ...common, options });
     else if (pipeline.sharing !== undefined)
       strategy = new InSharedTransactions({ ...common, options, committer }, pipeline.sharing);
+    else if (options.holdKeys) strategy = new HoldingKeys({ ...deps, ...common });
     else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, onInternalError });
     else strategy = new InOrder({ ...common, committer });
     await new Worker({

@@ -7,6 +7,7 @@ import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { printed } from '../model/thrown.ts';
+import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { sourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -15,6 +16,7 @@ import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
+import type { Skips } from '../partition/skips.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
 
 interface Dependencies {
@@ -23,7 +25,11 @@ interface Dependencies {
   readonly observer: Observer;
   readonly errors: OngoingErrors;
   readonly unhandled: UnhandledMessages;
+  readonly skips: Skips;
 }
+
+/** Holds a failed message's key instead of its partition, until the retry may start. Resolves with false after a seek or revocation. */
+export type KeyWait = (waitMs: number, error: SendonceError) => Promise<boolean>;
 
 /** A failure policy that takes longer is reported. */
 const slowPolicyMs = 5_000;
@@ -38,8 +44,8 @@ export class FailureHandler {
   readonly #partition: Partition;
   readonly #firstAttempt: Delivery;
   readonly #deps: Dependencies;
-  /** The number of messages that are currently failing. */
-  #failingCount = 0;
+  /** The offsets of the failing messages that block the partition. */
+  readonly #blocking = new Set<bigint>();
 
   constructor(firstAttempt: Delivery, deps: Dependencies) {
     this.#partition = firstAttempt.partition;
@@ -51,16 +57,19 @@ export class FailureHandler {
    * Retries a message until it has an outcome. `thrown` is from its first attempt, and `pass` is the one in which it was read. Resolves with
    * false if a seek or revocation made the outcome irrelevant.
    */
-  async settle(message: ConsumerMessage, thrown: unknown, pass: Pass): Promise<boolean> {
+  async settle(message: ConsumerMessage, thrown: unknown, pass: Pass, keyWait?: KeyWait): Promise<boolean> {
     const failure = AttemptFailure.of(thrown);
     // An error after a revocation or seek is not a failure: the handler was signalled to stop.
     if (this.#isInterrupted(pass, failure.error)) return false;
-    this.#failingCount++;
-    const isSettled = await this.#settle(message, failure, pass);
+    if (keyWait === undefined) this.#blocking.add(message.offset);
+    const isSettled = await this.#settle(message, failure, pass, keyWait);
     // A seek resolves the error. A revocation does not: it passes to the next owner.
-    const isOver = isSettled || this.#partition.isActive;
-    if (--this.#failingCount === 0 && isOver) this.recovered();
+    this.#unblock(message, isSettled || this.#partition.isActive);
     return isSettled;
+  }
+
+  #unblock({ offset }: ConsumerMessage, isOver: boolean): void {
+    if (this.#blocking.delete(offset) && this.#blocking.size === 0 && isOver) this.recovered();
   }
 
   /** Reports that the partition is blocked, and backs off. False if `pass` is cancelled. */
@@ -87,8 +96,8 @@ export class FailureHandler {
     this.#deps.errors.ended(sourceOf(this.#partition));
   }
 
-  async #settle(message: ConsumerMessage, first: AttemptFailure, pass: Pass): Promise<boolean> {
-    const { options, pipeline, observer, unhandled } = this.#deps;
+  async #settle(message: ConsumerMessage, first: AttemptFailure, pass: Pass, keyWait?: KeyWait): Promise<boolean> {
+    const { options, pipeline, observer, unhandled, skips } = this.#deps;
     const { topic, partition, offset } = message;
     const deliveryAt = (attempt: number): Delivery => ({
       ...this.#firstAttempt,
@@ -96,7 +105,9 @@ export class FailureHandler {
       context: new DeliveryContext(this.#partition, attempt),
     });
     let failure = first;
-    for (let failures = 1, waits = 0; ; failures++) {
+    for (let failures = first.crashes + 1, waits = 0; ; failures++) {
+      const isSkipped = skips.has(this.#partition, message);
+      if (isSkipped) failure = new AttemptFailure(skippedError(failure.error));
       const { error, isOutage } = failure;
       // Events count waits too. The handler and the policy do not.
       const attempt = this.#partition.triesBefore + failures;
@@ -118,7 +129,9 @@ export class FailureHandler {
         : await this.#runPolicy(deliveryAt(attempt - waits), failure, reason, pass);
       if (result === null) return false;
       const valid = readAction(result.returned);
-      const action = valid ?? { outcome: 'retry' };
+      const decided = valid ?? { outcome: 'retry' };
+      // The policy dead-letters a skipped message if it can.
+      const action = isSkipped && decided.outcome === 'retry' ? ({ outcome: 'skipped' } as const) : decided;
       if (action.outcome !== 'retry') {
         // A message that was moved during a revocation still counts, and need not be moved again.
         if (!pass.isCounted) return false;
@@ -128,10 +141,10 @@ export class FailureHandler {
           observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
           return true;
         }
-        const isSkipped = action.outcome === 'skipped';
-        const type = isSkipped ? 'message-skipped' : 'message-parked';
+        const isDropped = action.outcome === 'skipped';
+        const type = isDropped ? 'message-skipped' : 'message-parked';
         observer.event({ type, topic, partition, offset, attempts: attempt, error });
-        unhandled.report(message, isSkipped ? 'skipped' : 'dead-lettered', error, reason);
+        unhandled.report(message, isDropped ? 'skipped' : 'dead-lettered', error, reason);
         return true;
       }
       if (pass.isCancelled) return false;
@@ -139,10 +152,24 @@ export class FailureHandler {
       const retryInMs = action.afterMs ?? backoffMs(failures, retryBackoffMaxMs, options.runtime, retryBackoffMs);
       observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
       const what = `The message at offset ${offset} failed: ${reason}`;
-      if (valid !== null) this.#failed(what, 'MESSAGE_FAILED', error, offset);
-      else this.#failed(`${what}. ${invalidActionText(result.returned)}`, 'INVALID_VERDICT', error, offset);
+      const [text, code] =
+        valid === null
+          ? [`${what}. ${invalidActionText(result.returned)}`, 'INVALID_VERDICT']
+          : [what, 'MESSAGE_FAILED'];
       // Without a timer, a handler that keeps failing would starve the event loop.
-      if (!(await this.#pause(retryInMs || 1, pass))) return false;
+      const waitMs = retryInMs || 1;
+      if (keyWait === undefined || failure.isOfStore) {
+        this.#failed(text, code, error, offset);
+        if (!(await this.#pause(waitMs, pass, message))) return false;
+      } else {
+        this.#unblock(message, true);
+        if (!(await keyWait(waitMs, new SendonceError(text, { code, cause: error })))) return false;
+      }
+      if (skips.has(this.#partition, message)) {
+        // No attempt has been made since the last failure.
+        failures--;
+        continue;
+      }
       try {
         await pipeline.run(deliveryAt(attempt - waits + 1));
         return true;
@@ -203,19 +230,29 @@ export class FailureHandler {
   }
 
   #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
+    if (offset !== undefined) this.#blocking.add(offset);
     this.#deps.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
   }
 
-  /** False if the partition was interrupted meanwhile. */
-  async #pause(ms: number, pass: Pass): Promise<boolean> {
+  /** False if the partition was interrupted meanwhile. It ends early once `message` is skipped. */
+  async #pause(ms: number, pass: Pass, message?: ConsumerMessage): Promise<boolean> {
     const { runtime } = this.#deps.options;
     const endMs = runtime.monotonicMs() + ms;
     for (let leftMs = ms; leftMs > 0 || this.#partition.isPaused; leftMs = endMs - runtime.monotonicMs()) {
       await this.#partition.wait(leftMs > 0 ? leftMs : undefined);
       if (pass.isCancelled) return false;
+      if (message !== undefined && this.#deps.skips.has(this.#partition, message)) return true;
     }
     return !pass.isCancelled;
   }
+}
+
+function skippedError(cause: unknown): UnprocessableError {
+  const options = cause === undefined ? {} : { cause };
+  return new UnprocessableError('An operator has given up this message with sendonce skip', {
+    code: 'SKIPPED',
+    ...options,
+  });
 }
 
 function invalidActionText(returned: unknown): string {

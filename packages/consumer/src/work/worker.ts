@@ -7,13 +7,15 @@ import type { FetchedBatch } from '../partition/fetched-batch.ts';
 import type { PartitionWorker } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
+import { detached, pinnedBytesOf, sizeOf } from '../partition/pinned-memory.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
-import { detached, pinnedBytesOf, sizeOf } from './pinned-memory.ts';
 
 /** The backoff after a failed commit that messages are waiting for. */
 const commitPauseMs = 1_000;
+
+const oneMessage = { wanted: 1, needed: 1 };
 
 interface Read {
   readonly messages: readonly ConsumerMessage[];
@@ -112,6 +114,8 @@ export class Worker implements PartitionWorker {
         if (!pass.isCancelled) await partition.wait(commitPauseMs);
         continue;
       }
+      // A crash is counted only if the start was committed before it.
+      if (commits.crashes?.noteDelivery()) await this.#deps.committer.commitStarts(commitPauseMs);
       while (commits.holdsMessages && !pass.isCancelled) await partition.wait();
       // It may have been paused meanwhile.
       if (pass.isCancelled || this.#next !== batch) continue;
@@ -161,8 +165,8 @@ export class Worker implements PartitionWorker {
   evictIfStalled(nowMs: number): void {
     const { partition } = this.#deps;
     const { buffer } = partition;
-    const { handledTo, readTo } = partition.handling;
-    if ((this.#delivering === null && readTo <= handledTo) || !this.#stall.expires(handledTo, nowMs)) return;
+    const { passedTo, readTo } = partition.handling;
+    if ((this.#delivering === null && readTo <= passedTo) || !this.#stall.expires(passedTo, nowMs)) return;
     const pinnedBytes = pinnedBytesOf([...(this.#delivering ?? []), ...(this.strategy.unfinished ?? [])]);
     const { fetchedBytes, decompressedBytes } = buffer.account;
     if (fetchedBytes + decompressedBytes - pinnedBytes <= buffer.budget.shareBytes) return;
@@ -170,7 +174,7 @@ export class Worker implements PartitionWorker {
     this.#unreadable = null;
     partition.fetching.refetch(readTo);
     // After a seek, nothing would release it.
-    if (readTo > handledTo) buffer.pin(readTo, pinnedBytes);
+    if (readTo > passedTo) buffer.pin(readTo, pinnedBytes);
     partition.fetching.suspend();
     partition.wake();
   }
@@ -200,7 +204,7 @@ export class Worker implements PartitionWorker {
    */
   #read(): Read | Unreadable | null {
     const { partition } = this.#deps;
-    const { wanted, needed } = this.#deps.strategy;
+    const { wanted, needed } = partition.commits.crashes?.isNextSuspect ? oneMessage : this.#deps.strategy;
     const { budget } = partition.buffer;
     if (this.#unreadable !== null) {
       const deferred = this.#unreadable;

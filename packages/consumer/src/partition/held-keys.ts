@@ -1,0 +1,108 @@
+/**
+ * With `holdKeys`, the committed offset stays at the oldest waiting message while later ones finish. The commit therefore also says how far the
+ * partition was read, and where the unfinished messages of each key begin. The next owner reads from the committed offset, and passes over
+ * everything else without decoding it or asking the deduplicator, whose keys may have expired.
+ */
+import { hash } from 'node:crypto';
+import type { CommitCount } from '../model/deduplicator.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { extensionIn, packNumbers } from './metadata-extension.ts';
+
+export interface HeldKey {
+  /** See {@link keyHashOf}. */
+  readonly hash: number;
+  /** The key's first unfinished message. */
+  readonly offset: number;
+  /** The code or class of that message's error, or `null` if it has not failed. */
+  readonly code: string | null;
+}
+
+export interface HeldKeys {
+  /** Each message before this offset has finished, unless one of `keys` covers it. */
+  readonly readTo: number;
+  /** The leader epoch of the record before `readTo`, or -1. A later epoch below `readTo` shows that the log was truncated. */
+  readonly leaderEpoch: number;
+  /** What the deduplicator's database must have, or a failover has lost some of the finished messages. */
+  readonly commitCount: CommitCount | null;
+  /** In the order of their offsets. */
+  readonly keys: readonly HeldKey[];
+}
+
+/** The code of an error that has none, or for which there is no room. */
+export const otherCode = 'Error';
+/** Brokers accept 4,096 characters of metadata by default, and its other parts need the rest. */
+const maxLength = 3_500;
+const maxCodes = 6;
+const codeSlots = 8;
+const charactersPerNumber = 6;
+
+/** 36 bits, and 0 for a message without a key. A collision only delivers a finished message again. */
+export function keyHashOf(key: Buffer | null): number {
+  return key === null ? 0 : Number.parseInt(hash('sha256', key, 'hex').slice(0, 9), 16) || 1;
+}
+
+/** Gives the key that a message before `readTo` belongs to, or `undefined` if that message has finished. */
+export function heldKeyFinder({
+  keys,
+}: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined {
+  const byHash = Map.groupBy(keys, (each) => each.hash);
+  return ({ key, offset }) =>
+    byHash
+      .get(keyHashOf(key))
+      ?.findLast((each) => (key === null ? each.offset === Number(offset) : each.offset <= offset));
+}
+
+/** What remains of them if nothing is known from `readTo` on. */
+export function limitedTo(held: HeldKeys, readTo: number): HeldKeys {
+  return readTo >= held.readTo ? held : { ...held, readTo, keys: held.keys.filter(({ offset }) => offset < readTo) };
+}
+
+/** `committed` is the offset that they are committed with. If they are too many, they cover fewer offsets. */
+export function encodeHeldKeys(held: HeldKeys, committed: number): number[] {
+  const { readTo, leaderEpoch, commitCount, keys } = held;
+  const codes = [...new Set(keys.flatMap(({ code }) => (code === null || code === otherCode ? [] : code)))].slice(
+    0,
+    maxCodes,
+  );
+  const numbers = [
+    readTo - committed,
+    leaderEpoch + 1,
+    commitCount?.series ?? 0,
+    commitCount?.count ?? 0,
+    codes.length,
+    ...codes.flatMap(encodeText),
+    ...keys.flatMap(({ hash: keyHash, offset, code }, index) => [
+      offset - (keys[index - 1]?.offset ?? committed),
+      keyHash * codeSlots + (code === null ? 0 : codes.indexOf(code) + 2),
+    ]),
+  ];
+  const { length } = packNumbers(numbers);
+  if (length <= maxLength) return numbers;
+  return encodeHeldKeys(limitedTo(held, keys[Math.floor((keys.length * maxLength) / length)]!.offset), committed);
+}
+
+/** `null` unless the commit of this offset has held keys. */
+export function heldKeysIn(metadata: string | null | undefined, committed: number): HeldKeys | null {
+  const [ahead, epoch, series, count, codeCount, ...rest] = extensionIn(metadata, committed).heldKeys ?? [];
+  if (codeCount === undefined || codeCount > maxCodes) return null;
+  const codes = [null, otherCode, ...Array.from({ length: codeCount }, () => decodeText(rest.splice(0, rest[0]! + 1)))];
+  if (rest.length % 2 !== 0) return null;
+  const keys: HeldKey[] = [];
+  for (let at = 0, offset = committed; at < rest.length; at += 2) {
+    offset += rest[at]!;
+    keys.push({ hash: Math.floor(rest[at + 1]! / codeSlots), offset, code: codes[rest[at + 1]! % codeSlots] ?? null });
+  }
+  const commitCount = series === 0 ? null : { series: series!, count: count! };
+  return { readTo: committed + ahead!, leaderEpoch: epoch! - 1, commitCount, keys };
+}
+
+function encodeText(text: string): number[] {
+  const chunks = text.match(new RegExp(`.{1,${charactersPerNumber}}`, 'g')) ?? [];
+  return [chunks.length, ...chunks.map((chunk) => Buffer.from(chunk, 'latin1').readUIntBE(0, chunk.length))];
+}
+
+/** Anybody may commit metadata, so only the characters of a code are kept. */
+function decodeText([, ...chunks]: readonly number[]): string {
+  const text = chunks.map((chunk) => Buffer.from(chunk.toString(16), 'hex').toString('latin1')).join('');
+  return text.replace(/[^\w.-]/g, '');
+}

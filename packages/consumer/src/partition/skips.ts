@@ -1,0 +1,99 @@
+/**
+ * `sendonce skip` reaches a running consumer through Kafka. Only members may commit for the consumer's own group, so the command commits to a
+ * second group that has none, and lists the skipped messages in that commit's metadata. A consumer reads it only for partitions with a failing
+ * message.
+ */
+import { type Runtime, within } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { Coordinator } from '../group/coordinator.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { textOf } from '../observe/error-text.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { Partition } from './partition.ts';
+import { committedOffsets } from './start-offsets.ts';
+
+/** A message that an operator has given up. */
+export interface Skip {
+  readonly offset: number;
+  /** The record's, which tells it from another one at its offset after a truncation, or in a recreated topic. */
+  readonly timestamp: number;
+  readonly skippedAtMs: number;
+}
+
+/** As many as fit in a commit's metadata. */
+const maxSkips = 80;
+const prefix = 'sendonce skips ';
+const timeoutMs = 2_000;
+
+export const skipGroupOf = (groupId: string): string => `${groupId}.sendonce-skips`;
+
+/** Keeps the newest skips, which come last. */
+export function encodeSkips(skips: readonly Skip[]): string {
+  const entries = skips
+    .slice(-maxSkips)
+    .map(({ offset, timestamp, skippedAtMs }) => `${offset}:${timestamp}:${skippedAtMs}`);
+  return prefix + entries.join(' ');
+}
+
+export function skipsIn(metadata: string | null | undefined): Skip[] {
+  const entries = metadata?.startsWith(prefix) ? metadata.matchAll(/ (\d{1,16}):(-?\d{1,16}):(\d{1,16})/g) : [];
+  return Array.from(entries, ([, offset, timestamp, skippedAtMs]) => ({
+    offset: Number(offset),
+    timestamp: Number(timestamp),
+    skippedAtMs: Number(skippedAtMs),
+  }));
+}
+
+interface Dependencies {
+  readonly groupId: string;
+  readonly transport: ProtocolTransport;
+  readonly runtime: Runtime;
+  readonly observer: Observer;
+}
+
+/** The skips of one consumer's partitions, as last read. */
+export class Skips {
+  readonly #deps: Dependencies;
+  readonly #coordinator: Coordinator;
+  readonly #known = new WeakMap<Partition, readonly Skip[]>();
+  #hasReported = false;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+    this.#coordinator = new Coordinator(deps.transport, skipGroupOf(deps.groupId), deps.runtime, timeoutMs, 'skips');
+  }
+
+  has(partition: Partition, { offset, timestamp }: ConsumerMessage): boolean {
+    return (
+      this.#known.get(partition)?.some((each) => each.offset === Number(offset) && each.timestamp === timestamp) ===
+      true
+    );
+  }
+
+  /** Reads them again, and wakes the messages that wait. Never rejects: a consumer needs no right to that group unless skips are used. */
+  async refresh(partitions: readonly Partition[]): Promise<void> {
+    if (partitions.length > 0) await within(timeoutMs, this.#read(partitions), this.#deps.runtime);
+  }
+
+  async #read(partitions: readonly Partition[]): Promise<void> {
+    const groupId = skipGroupOf(this.#deps.groupId);
+    try {
+      const commits = await committedOffsets({ coordinator: this.#coordinator, groupId }, partitions, {
+        isStable: false,
+      });
+      for (const partition of partitions) {
+        const skips = skipsIn(commits.get(partition.name)?.metadata);
+        if (skips.length === 0) continue;
+        this.#known.set(partition, skips);
+        partition.handling.worker?.strategy.wakeSkipped?.();
+        partition.wake();
+      }
+    } catch (error) {
+      if (this.#hasReported || !/AUTHORIZATION/.test(textOf(error))) return;
+      this.#hasReported = true;
+      this.#deps.observer.info(
+        `sendonce skip cannot reach this consumer, which may not describe the group "${groupId}".`,
+      );
+    }
+  }
+}

@@ -1,0 +1,265 @@
+/**
+ * Delivers a partition's messages with `holdKeys` (rule H2). Each key's messages run in order, in a lane. When one fails, its lane gives up its
+ * slot and its place in the fetch buffer until the retry, and the other lanes go on. `key-lanes.ts` has the state, `slots.ts` decides who runs
+ * next, and `held-keys.ts` tells the next owner what has finished.
+ */
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import type { Delivery } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { keysSourceOf, sourceOf } from '../observe/error-sources.ts';
+import { textOf } from '../observe/error-text.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { blockageCodeOf } from '../partition/blockage.ts';
+import { otherCode } from '../partition/held-keys.ts';
+import type { KeyLanes, Lane } from '../partition/key-lanes.ts';
+import type { Partition } from '../partition/partition.ts';
+import type { Pass } from '../partition/pass.ts';
+import type { Skips } from '../partition/skips.ts';
+import { Condition } from '../time/condition.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { FailureHandler, KeyWait } from './failure-handler.ts';
+import { type Handling, isAheadTooFar, messagesPerPiece } from './handling.ts';
+import { type AttemptKind, Slots } from './slots.ts';
+
+/** As many as fit in the commit's metadata. It also bounds the requests that a provider gets while every key fails. */
+const maxWaitingKeys = 200;
+
+interface Dependencies {
+  readonly options: ResolvedOptions;
+  readonly partition: Partition;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly pipeline: Pipeline;
+  readonly firstAttempt: Delivery;
+  readonly failureHandler: FailureHandler;
+  readonly errors: OngoingErrors;
+  /** Logs waiting keys, which block nothing and so are not among `errors`. */
+  readonly keyErrors: OngoingErrors;
+  readonly skips: Skips;
+  readonly slicer: TimeSlicer;
+  readonly advanceTo: (offset: number) => void;
+  /** Called when buffer space is freed. */
+  readonly onRoom: () => void;
+  readonly onInternalError: (error: unknown) => void;
+}
+
+/** What the lanes of one pass share. */
+interface Run {
+  readonly pass: Pass;
+  readonly lanes: KeyLanes;
+  readonly slots: Slots;
+  readonly sleeping: Map<Lane, Condition>;
+  /** How many lanes have not ended. */
+  active: number;
+}
+
+/** The slot that a lane has. */
+interface Slot {
+  readonly kind: AttemptKind;
+  readonly sinceMs: number;
+}
+
+export class HoldingKeys implements Handling {
+  readonly wanted = messagesPerPiece;
+  readonly needed = 1;
+  readonly isInOrder = false;
+  readonly #deps: Dependencies;
+  #run: Run | null = null;
+  #fullError: SendonceError | null = null;
+
+  constructor(deps: Dependencies) {
+    this.#deps = deps;
+  }
+
+  get hasStartedMessages(): boolean {
+    return this.#run?.lanes.isEmpty === false;
+  }
+
+  get unfinished(): readonly ConsumerMessage[] {
+    return [...(this.#run?.lanes.flowing ?? [])];
+  }
+
+  async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
+    const { partition, options, slicer, onInternalError } = this.#deps;
+    const run = this.#run?.pass === partition.pass ? this.#run : await this.#begin(partition.pass);
+    if (run === null) return;
+    const { pass, lanes } = run;
+    const mustWait = (): boolean =>
+      partition.isPaused ||
+      isAheadTooFar(lanes.flowing.size, lanes.flowing.size, options.concurrency, partition) ||
+      this.#checkCaps(lanes);
+    for (const message of messages) {
+      while (!pass.isCancelled && mustWait()) await partition.wait();
+      if (pass.isCancelled) return;
+      const lane = lanes.add(message);
+      if (lane !== null) this.#runLane(run, lane).catch(onInternalError);
+    }
+    // Messages that have finished or are held wait for nothing, and there may be millions.
+    if (slicer.isOver()) await slicer.next();
+    if (pass.isCancelled) return;
+    // Transaction markers or compaction may leave a gap after the last message.
+    lanes.readTo = nextOffset;
+    this.#advance(run);
+  }
+
+  async end(): Promise<void> {
+    while ((this.#run?.active ?? 0) > 0) await this.#deps.partition.wait();
+  }
+
+  wakeSkipped(): void {
+    const { skips, partition } = this.#deps;
+    for (const [lane, sleep] of this.#run?.sleeping ?? []) if (skips.has(partition, lane.messages[0]!)) sleep.notify();
+  }
+
+  /** `null` if the pass was cancelled meanwhile. */
+  async #begin(pass: Pass): Promise<Run | null> {
+    const { partition, options, skips, onInternalError } = this.#deps;
+    const lanes = partition.handling.lanes!;
+    await this.end();
+    // A skipped message that is read again must not run behind its successors.
+    if (!lanes.isConfirmed) await Promise.all([this.#confirm(lanes, pass), skips.refresh([partition])]);
+    if (pass.isCancelled) return null;
+    const slots = new Slots(options.concurrency, options.runtime, () => lanes.waitingCount < maxWaitingKeys);
+    this.#run = { pass, lanes, slots, sleeping: new Map(), active: 0 };
+    this.#stopWhenCancelled(this.#run).catch(onInternalError);
+    return this.#run;
+  }
+
+  /** Asks the deduplicator's database whether it still has what the previous owner had finished, until it responds. */
+  async #confirm(lanes: KeyLanes, pass: Pass): Promise<void> {
+    const { partition, failureHandler } = this.#deps;
+    const { concurrent } = partition.commits;
+    for (let failures = 1; !pass.isCancelled; failures++) {
+      try {
+        const isValid = (await concurrent?.startCounting(lanes.inherited?.commitCount ?? null)) ?? true;
+        lanes.confirm(isValid, () => concurrent?.keys.commitCount ?? null);
+        if (failures > 1) failureHandler.recovered();
+        return;
+      } catch (error) {
+        const what = `Cannot compare the partition with the dedup database: ${textOf(error)}`;
+        await failureHandler.block(what, 'OFFSETS_UNKNOWN', error, Math.min(failures, 5), pass);
+      }
+    }
+  }
+
+  async #stopWhenCancelled({ pass, slots, sleeping }: Run): Promise<void> {
+    const { partition, keyErrors } = this.#deps;
+    while (!pass.isCancelled) await partition.wait();
+    slots.close();
+    for (const sleep of sleeping.values()) sleep.notify();
+    keyErrors.forget(keysSourceOf(partition));
+    this.#fullError = null;
+  }
+
+  async #runLane(run: Run, lane: Lane): Promise<void> {
+    const { partition, pipeline, firstAttempt, failureHandler, skips, options } = this.#deps;
+    const { pass, lanes, slots } = run;
+    let slot: Slot | null = null;
+    const release = (hasFailed: boolean): void => {
+      if (slot !== null) slots.release(slot.kind, hasFailed ? options.runtime.monotonicMs() - slot.sinceMs : 0);
+      slot = null;
+    };
+    const acquire = async (): Promise<boolean> => {
+      const kind = lane.code === null ? 'first' : 'retry';
+      // The lane queues before it gives up its slot, or a retry would find no first attempt waiting, and take that slot.
+      const acquiring = slots.acquire(kind);
+      release(false);
+      if (await acquiring) slot = { kind, sinceMs: options.runtime.monotonicMs() };
+      return slot !== null && (await this.#mayStart(pass));
+    };
+    const wait: KeyWait = async (waitMs, error) => {
+      this.#hold(run, lane, error);
+      release(true);
+      await this.#sleep(run, lane, waitMs);
+      return acquire();
+    };
+    run.active++;
+    while (lane.messages.length > 0 && (await acquire())) {
+      const message = lane.messages[0]!;
+      let isDone = true;
+      try {
+        if (skips.has(partition, message)) isDone = await failureHandler.settle(message, undefined, pass, wait);
+        else await pipeline.runOne(message, firstAttempt);
+      } catch (thrown) {
+        isDone = await failureHandler.settle(message, thrown, pass, wait);
+      }
+      if (!isDone || !pass.isCounted) break;
+      lanes.finish(lane);
+      this.#advance(run);
+    }
+    release(false);
+    run.active--;
+    partition.wake();
+  }
+
+  async #mayStart(pass: Pass): Promise<boolean> {
+    const { partition, slicer } = this.#deps;
+    // Checked again after each wait: all slots of all partitions wake at once.
+    for (;;) {
+      if (partition.isPaused && !pass.isCancelled) await partition.wait();
+      else if (slicer.isOver()) await slicer.next();
+      else return !pass.isCancelled;
+    }
+  }
+
+  #hold(run: Run, lane: Lane, error: SendonceError): void {
+    const { partition, keyErrors } = this.#deps;
+    run.lanes.hold(lane, blockageCodeOf(error) ?? otherCode);
+    keyErrors.failed(keysSourceOf(partition), error, 0, lane.messages[0]!.offset);
+    this.#advance(run);
+  }
+
+  /** Each lane has a timer of its own, since the partition's `wait` would wake all of them for every finished message. */
+  async #sleep({ sleeping, pass }: Run, lane: Lane, ms: number): Promise<void> {
+    const { options, skips, partition } = this.#deps;
+    if (pass.isCancelled) return;
+    const sleep = new Condition(options.runtime);
+    sleeping.set(lane, sleep);
+    await sleep.wait(skips.has(partition, lane.messages[0]!) ? 1 : ms);
+    sleeping.delete(lane);
+  }
+
+  #advance({ lanes, pass }: Run): void {
+    const { partition, keyErrors, advanceTo, onRoom } = this.#deps;
+    if (!pass.isCounted) return;
+    const { fetchedBytes } = partition.buffer.account;
+    partition.handling.passed(lanes.passedTo);
+    advanceTo(lanes.handledTo);
+    if (partition.buffer.account.fetchedBytes < fetchedBytes) onRoom();
+    if (lanes.waitingCount === 0) keyErrors.ended(keysSourceOf(partition));
+    if (!pass.isCancelled) this.#checkCaps(lanes);
+    partition.wake();
+  }
+
+  /** Whether a cap is reached. Until that ends, the partition is reported as blocked. */
+  #checkCaps(lanes: KeyLanes): boolean {
+    const { partition, errors } = this.#deps;
+    const cap = this.#reachedCap(lanes);
+    if (cap === null && this.#fullError === null) return false;
+    const source = sourceOf(partition);
+    const reported = errors.find(source)?.error;
+    if (cap === null) {
+      if (reported === this.#fullError) errors.ended(source);
+      this.#fullError = null;
+    } else if (reported === undefined) {
+      const what = `The partition reads no further, because ${cap}. Fix their cause, or give up a message with sendonce skip.`;
+      this.#fullError = new SendonceError(what, { code: 'HELD_KEYS_FULL' });
+      errors.failed(source, this.#fullError);
+    }
+    return cap !== null;
+  }
+
+  /** The bytes are capped for the whole consumer, but a partition with less than its share of them goes on. */
+  #reachedCap({ waitingCount, heldBytes }: KeyLanes): string | null {
+    const { partitions, options } = this.#deps;
+    const { fetchAheadBytes } = options;
+    if (waitingCount >= maxWaitingKeys) return `${maxWaitingKeys} keys wait for a retry`;
+    if (heldBytes * partitions.size < fetchAheadBytes) return null;
+    let total = 0;
+    for (const { handling } of partitions.values()) total += handling.lanes?.heldBytes ?? 0;
+    return total < fetchAheadBytes
+      ? null
+      : `the messages of waiting keys have reached fetchAheadBytes (${fetchAheadBytes})`;
+  }
+}

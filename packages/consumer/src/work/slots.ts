@@ -1,0 +1,68 @@
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+
+/** While first attempts are waiting, retries that fail get this share of the slots' time. */
+const retryShare = 0.05;
+
+export type AttemptKind = 'first' | 'retry';
+
+/**
+ * Shares a partition's `concurrency` between first attempts and the retries of waiting keys. A provider may take seconds to fail, so retries that
+ * were served in order would starve healthy keys. With no share at all, a fixed key would never recover under a backlog.
+ */
+export class Slots {
+  readonly #size: number;
+  readonly #runtime: Runtime;
+  /** Whether first attempts may start. */
+  readonly #isOpen: () => boolean;
+  readonly #waiting: Record<AttemptKind, ((hasSlot: boolean) => void)[]> = { first: [], retry: [] };
+  readonly #running: Record<AttemptKind, number> = { first: 0, retry: 0 };
+  /** Until then, retries have used up their share. */
+  #retriesFromMs = Number.NEGATIVE_INFINITY;
+  #isClosed = false;
+
+  constructor(size: number, runtime: Runtime, isOpen: () => boolean) {
+    this.#size = size;
+    this.#runtime = runtime;
+    this.#isOpen = isOpen;
+  }
+
+  /** Resolves to false once the slots are closed. */
+  acquire(kind: AttemptKind): Promise<boolean> {
+    if (this.#isClosed) return Promise.resolve(false);
+    return new Promise((resolve) => {
+      this.#waiting[kind].push(resolve);
+      this.#grant();
+    });
+  }
+
+  /** `failedMs` is how long the attempt took if it failed, and otherwise 0. */
+  release(kind: AttemptKind, failedMs: number): void {
+    this.#running[kind]--;
+    if (kind === 'retry' && failedMs > 0)
+      this.#retriesFromMs = this.#runtime.monotonicMs() + failedMs * (1 / (retryShare * this.#size) - 1);
+    this.#grant();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const waiting of Object.values(this.#waiting)) for (const resolve of waiting.splice(0)) resolve(false);
+  }
+
+  #grant(): void {
+    while (this.#running.first + this.#running.retry < this.#size) {
+      const kind = this.#next();
+      if (kind === null) return;
+      this.#running[kind]++;
+      this.#waiting[kind].shift()!(true);
+    }
+  }
+
+  #next(): AttemptKind | null {
+    const hasFirst = this.#waiting.first.length > 0 && this.#isOpen();
+    // One slot stays free for a message that arrives while retries run.
+    const maxRetries = Math.max(1, hasFirst ? Math.floor(this.#size * retryShare) : this.#size - 1);
+    const mayRetry = this.#waiting.retry.length > 0 && this.#running.retry < maxRetries;
+    if (mayRetry && (!hasFirst || this.#runtime.monotonicMs() >= this.#retriesFromMs)) return 'retry';
+    return hasFirst ? 'first' : null;
+  }
+}
