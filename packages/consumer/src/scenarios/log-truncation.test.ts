@@ -288,3 +288,28 @@ test.each([
     });
   },
 );
+
+test.each([
+  ['while it runs', false],
+  ['between two owners', true],
+])('with holdKeys, a truncation %s loses neither a waiting message nor a new one', async (_, isHandedOver) => {
+  const group = new Scenario();
+  let isBroken = true;
+  const handle = (message: ConsumerMessage): void => {
+    if (isBroken && message.offset === 1n) throw new Error('declined');
+    group.handle(message);
+  };
+  await group.play(async () => {
+    await group.writeUnreplicated();
+    const first = await group.consume({ holdKeys: true, handle });
+    await group.until(() => group.handled.length === 9);
+    if (isHandedOver) await first.close();
+    await group.truncate();
+    if (isHandedOver) await group.consume({ holdKeys: true, handle });
+    await group.pause(settleMs);
+    expect([group.count('kept'), group.count('new'), group.committed()]).toEqual([4, 8, 1]);
+    isBroken = false;
+    await group.until(() => group.committed() === 13);
+    expect([group.count('kept'), group.count('new')]).toEqual([5, 8]);
+  });
+});

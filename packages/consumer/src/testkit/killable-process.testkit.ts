@@ -36,11 +36,11 @@ export class KillableProcess {
 
   async #send<T>(api: string, request: () => Promise<T>): Promise<T> {
     const when = this.#diesAt(api);
-    if (when === 'before') this.#die();
+    if (when === 'before') this.kill();
     if (this.#isDead) return silence;
     try {
       const response = await request();
-      if (when === 'after') this.#die();
+      if (when === 'after') this.kill();
       return this.#isDead ? silence : response;
     } catch (error) {
       if (this.#isDead) return silence;
@@ -54,7 +54,7 @@ export class KillableProcess {
     return this.#last.api === api ? this.#last.when : null;
   }
 
-  #die(): void {
+  kill(): void {
     this.#isDead = true;
     for (const transport of this.#transports) transport.close();
     this.#death.resolve('killed');

@@ -1,0 +1,226 @@
+import { offsetCommit } from '@sendonce/kafka-protocol';
+import { describe, expect, it } from 'vitest';
+import { Coordinator } from '../group/coordinator.ts';
+import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '../index.ts';
+import { encodeSkips, skipGroupOf } from '../partition/skips.ts';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+/** One partition. A message's value is its key and a number, and `failing` has the values or keys whose handler throws. */
+function setUp(options = {}) {
+  const group = new SimulatedGroup(1, { topics: { payments: { partitions: 1, replicationFactor: 3 }, dlq: {} } });
+  const failing = new Set<string>();
+  const handled: string[] = [];
+  const failed: ConsumerMessage[] = [];
+  const handle = async (message: ConsumerMessage): Promise<void> => {
+    const value = String(message.value).trim();
+    if (value.startsWith('invalid')) throw new UnprocessableError('invalid');
+    if (!failing.has(value) && !failing.has(String(message.key))) return void handled.push(value);
+    failed.push(message);
+    throw Object.assign(new Error('declined'), { code: 'DECLINED' });
+  };
+  async function send(...values: string[]): Promise<void> {
+    const producer = await group.producer();
+    const keyOf = (value: string) => (value.startsWith('-') ? null : value.split('-')[0]!);
+    await Promise.all(values.map((value) => producer.send({ topic: 'payments', key: keyOf(value), value })));
+  }
+  const consume = (more = {}) => group.consume({ holdKeys: true, handle, ...options, ...more });
+  const deadLetters = async () => ({
+    onFailure: retryThenDeadLetter({ producer: await group.producer(), topic: 'dlq', attempts: 1_000_000 }),
+  });
+  async function skip({ offset, timestamp }: ConsumerMessage): Promise<void> {
+    const transport = group.cluster.transport();
+    await transport.connect();
+    const groupId = skipGroupOf('ledger');
+    const committedMetadata = encodeSkips([{ offset: Number(offset), timestamp, skippedAtMs: 0 }]);
+    const topics = [{ name: 'payments', partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata }] }];
+    const request = { groupId, generationIdOrMemberEpoch: -1, topics };
+    await new Coordinator(transport, groupId, group.runtime).request(offsetCommit, request, { versions: { min: 2, max: 9 } });
+    await transport.close();
+  }
+  return { group, failing, handled, failed, send, consume, deadLetters, skip };
+}
+
+const healthy = (count: number, from = 0): string[] => numbers(count, from).map((n) => `k${n}-1`);
+
+describe('H2: with holdKeys', () => {
+  it.each([1, 4])('a failure holds only its key, which then goes on in order, at concurrency %i', async (concurrency) => {
+    const { group, failing, handled, send, consume } = setUp({ concurrency });
+    await group.play(async () => {
+      failing.add('a-2').add('-1');
+      await send('a-1', 'a-2', '-1', 'b-1', 'a-3', '-2', ...healthy(500), 'a-4', 'b-2');
+      const consumer = await consume();
+      await group.pause(90_000);
+      expect(handled.filter((value) => !value.startsWith('k')).sort()).toEqual(['-2', 'a-1', 'b-1', 'b-2']);
+      const waiting = { since: expect.any(String), code: 'DECLINED' };
+      expect(consumer.health()).toMatchObject({ canHandle: true, lag: 0, standstill: null, blocked: [] });
+      expect(consumer.health().partitions).toMatchObject([{ state: 'running', offset: '1' }]);
+      expect(consumer.health().partitions[0]!.waitingKeys).toEqual([
+        { ...waiting, key: 'a', offset: '1', messages: 3 },
+        { ...waiting, key: null, offset: '2', messages: 1 },
+      ]);
+      expect(group.warnings.join()).toContain('waiting keys of payments-0');
+      expect(group.committed()).toBe(1);
+      failing.clear();
+      await group.until(() => group.committed() === 508);
+      expect(handled.filter((value) => value.startsWith('a'))).toEqual(['a-1', 'a-2', 'a-3', 'a-4']);
+      expect([handled.length, consumer.health().partitions[0]!.waitingKeys]).toEqual([508, []]);
+    });
+  });
+
+  it('the next owners repeat no finished message and no dead letter, without a deduplicator', async () => {
+    const { group, failing, handled, send, consume, deadLetters } = setUp();
+    await group.play(async () => {
+      failing.add('a').add('b-2').add('-1');
+      for (const round of [0, 1, 2, 3]) {
+        await send(`a-${round}`, `b-${round + 1}`, `-${round}`, `invalid-${round}`, ...healthy(100, round * 100));
+        const consumer = await consume(await deadLetters());
+        await group.until(() => handled.includes(`k${round * 100 + 99}-1`));
+        await consumer.close();
+      }
+      failing.clear();
+      await consume(await deadLetters());
+      await group.until(() => group.committed() === 416);
+      expect([handled.length, new Set(handled).size, group.cluster.records('dlq').length]).toEqual([412, 412, 4]);
+      expect(handled.filter((value) => /^[ab]/.test(value)).sort((x, y) => x[0]!.localeCompare(y[0]!))).toEqual(
+        'a-0 a-1 a-2 a-3 b-1 b-2 b-3 b-4'.split(' '),
+      );
+    });
+  });
+
+  it('a seek back reads finished messages again', async () => {
+    const { group, failing, handled, send, consume } = setUp();
+    await group.play(async () => {
+      failing.add('a');
+      await send('a-1', 'b-1');
+      const consumer = await consume();
+      await group.until(() => handled.length === 1);
+      await consumer.seek({ topic: 'payments', partition: 0, to: 0n });
+      await group.until(() => handled.length === 2);
+    });
+  });
+
+  it('finished messages pass a small fetch budget, also with large batches around the waiting ones', async () => {
+    const { group, failing, handled, send, consume } = setUp({ fetchAheadBytes: 200_000, maxDecompressedBytes: 200_000 });
+    await group.play(async () => {
+      failing.add('a');
+      await consume();
+      for (const round of numbers(40))
+        await send(`a-${round}`, ...healthy(50, Number(round) * 50).map((value) => value.padEnd(1_000)));
+      await group.until(() => handled.length === 2_000);
+    }, 60_000);
+  });
+
+  it('retries of a slow failure leave healthy keys their rate, and a fixed key recovers under a backlog', async () => {
+    const group = new SimulatedGroup(1);
+    let [done, isFixed, recoveredAt] = [0, false, 0];
+    await group.play(async () => {
+      const producer = await group.producer();
+      const keys = [...numbers(10).map((n) => `bad${n}`), ...numbers(3_000)];
+      await Promise.all(keys.map((key) => producer.send({ topic: 'payments', key, value: '' })));
+      await group.consume({
+        holdKeys: true,
+        async handle({ key }) {
+          const isBad = String(key).startsWith('bad');
+          await group.pause(isBad && !isFixed ? 1_000 : 50);
+          if (isBad && !isFixed) throw new Error('timeout');
+          if (isBad) recoveredAt = done;
+          else done++;
+        },
+      });
+      await group.until(() => done > 0);
+      await group.pause(100_000);
+      expect(done).toBeGreaterThan(0.9 * 2_000);
+      isFixed = true;
+      await group.until(() => group.committed() === keys.length);
+      expect(recoveredAt).toBeLessThan(2_900);
+    });
+  });
+
+  it.each([
+    ['200 keys wait', {}, numbers(300).map((n) => `bad${n}-1`)],
+    ['fetchAheadBytes', { fetchAheadBytes: 100_000 }, numbers(300).map((n) => `bad-${n}`.padEnd(1_000))],
+  ])('the partition blocks and says why: %s', async (reason, options, values) => {
+    const { group, failing, handled, failed, send, consume } = setUp(options);
+    await group.play(async () => {
+      for (const value of values) failing.add(value.trim());
+      await send(...values, 'b-1');
+      const first = await consume();
+      await group.pause(30_000);
+      expect(first.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining(reason) });
+      expect(handled).toEqual([]);
+      expect(new Set(failed.map(({ offset }) => offset)).size).toBeLessThanOrEqual(200);
+      await first.close();
+      const next = await consume();
+      await group.pause(10_000);
+      failing.clear();
+      await group.until(() => group.committed() === 301);
+      expect([handled.length, next.health().blocked]).toEqual([301, []]);
+    });
+  });
+
+  it('an outage of the deduplicator holds no key', async () => {
+    const { group, send, consume } = setUp({ concurrency: 2 });
+    const tried = new Set<bigint>();
+    const process = async ({ offset }: ConsumerMessage) => {
+      tried.add(offset);
+      return { status: 'failed', reason: 'store', error: new Error('unreachable') };
+    };
+    await group.play(async () => {
+      await send(...healthy(50));
+      const consumer = await consume({ dedup: { process, processBatch: process } });
+      await group.pause(30_000);
+      expect([tried.size, consumer.health().partitions]).toMatchObject([2, [{ state: 'blocked', waitingKeys: [] }]]);
+    });
+  });
+
+  it('a waiting message that retention has removed is reported, and finished ones stay finished', async () => {
+    const { group, failing, handled, send, consume } = setUp();
+    await group.play(async () => {
+      failing.add('a-1');
+      await send('a-1');
+      await send('b-1', 'a-2');
+      const first = await consume();
+      await group.until(() => handled.length === 1);
+      await first.close();
+      group.cluster.partition('payments', 0).deleteRecordsBefore(1);
+      await consume();
+      await group.until(() => group.committed() === 3);
+      expect([handled, group.eventsOf('messages-missed').length]).toEqual([['b-1', 'a-2'], 1]);
+    });
+  });
+
+  it('options that do not fit are refused by name', async () => {
+    const { group, consume } = setUp();
+    await group.play(async () => {
+      const delays = [{ topic: 'retry', afterMs: 1 }];
+      const conflicts = {
+        handleBatch: { handle: undefined, handleBatch: () => {} },
+        transactions: { transactions: { transaction: () => {} } },
+        onFailure: { onFailure: retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'dlq', delays }) },
+        messagesPerTransaction: { messagesPerTransaction: 2, dedup: { process() {}, processBatch() {}, shareTransaction() {} } },
+      };
+      for (const [name, options] of Object.entries(conflicts))
+        await expect(consume(options)).rejects.toMatchObject({ fields: ['holdKeys', name] });
+    });
+  });
+});
+
+describe.each([true, false])('H3: a skip, with holdKeys %s', (holdKeys) => {
+  it.each([true, false])('gives up the failing message, with a dead-letter topic: %s', async (hasTopic) => {
+    const { group, failing, handled, failed, send, consume, deadLetters, skip } = setUp({ holdKeys });
+    await group.play(async () => {
+      failing.add('a-1');
+      await send('a-1', 'a-2');
+      await consume(hasTopic ? await deadLetters() : {});
+      await group.pause(120_000);
+      await skip({ ...failed[0]!, timestamp: 1 });
+      await group.pause(20_000);
+      expect(handled, 'the skip is of another record at that offset').toEqual([]);
+      await skip(failed[0]!);
+      await group.pause(7_000);
+      expect([handled, group.committed(), group.cluster.records('dlq').length]).toEqual([['a-2'], 2, Number(hasTopic)]);
+      const [event] = group.eventsOf(hasTopic ? 'message-parked' : 'message-skipped');
+      expect(event).toMatchObject({ offset: 0n, error: { code: 'SKIPPED', cause: { code: 'DECLINED' } } });
+    });
+  });
+});
