@@ -274,7 +274,11 @@ describe('D3: the bridges', () => {
   it('transactionPool fails the message when a rollback would undo a write from outside that transaction', async () => {
     const booked = await book(ledger, async ({ client, run }) => {
       const db = drizzleOrm(drizzle(transactionPool(client)));
-      await db.transaction(() => db.write({ run, leg: 'debit' }).then(decline)).catch(() => undefined);
+      const failing = db.transaction(async (tx) => {
+        await tx.write({ run, leg: 'fee' });
+        await db.write({ run, leg: 'debit' }).then(decline);
+      });
+      await failing.catch(() => undefined);
     });
     expect(booked).toEqual(nothing('handler: TRANSACTION_MISUSED'));
   });
