@@ -68,6 +68,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       '@sendonce/producer-core',
       '@sendonce/producer-core/*',
       '@sendonce/consumer',
+      '@sendonce/client',
       '@nestjs/common',
       '@nestjs/microservices',
       '@nestjs/microservices/*',

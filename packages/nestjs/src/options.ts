@@ -50,10 +50,19 @@ export type SendonceStrategyClientOptions<Client extends SendonceClient> = {
   readonly client: Client;
 } & ConsumeOptionsOf<Client>;
 
-/** For a client that Nest creates after the strategy. `listen` calls the function. */
-export type LateClientOptions<Client extends SendonceClient> = {
-  readonly client: () => Client;
-} & ConsumeOptionsOf<Client>;
+/**
+ * For a client that Nest creates, which `app.get(SENDONCE_CLIENT)` returns without a type. `listen` calls the function and checks its
+ * result. That is declared `void` so that TypeScript does not infer it: a microservice's `app` is created from the strategy, which would
+ * make both types circular.
+ */
+export type LateClientOptions = {
+  readonly client: () => void;
+} & ConsumeOptionsOf<WidestClient>;
+
+// A client with Redis accepts the `consume` options of every other client.
+// biome-ignore lint/suspicious/noTsIgnore: the import fails only in a project without the client.
+/** @ts-ignore `@sendonce/client` is optional. Only a JSDoc comment carries this directive into the declaration file. */
+type WidestClient = import('@sendonce/client').Client<unknown, 'redis'>;
 
 type ConsumeOptionsOf<Client> = Pick<SendonceStrategyOptions, 'parser' | 'deserializer' | 'serializer' | 'producer'> &
   (Client extends {

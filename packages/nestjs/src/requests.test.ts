@@ -1,7 +1,7 @@
 import { PGlite } from '@electric-sql/pglite';
 import { BadRequestException, Logger, UseFilters } from '@nestjs/common';
 import { ClientKafka, KafkaRetriableException, MessagePattern, RpcException } from '@nestjs/microservices';
-import { type Client, createClient } from '@sendonce/client';
+import { createClient } from '@sendonce/client';
 import { retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, Producer } from '@sendonce/producer-core';
@@ -322,7 +322,7 @@ describe('with a client', () => {
   test('the strategy consumes and replies with a client that the module builds later', async () => {
     const kafka = createMemoryCluster({ brokers: 1, topics });
     const useFactory = async () => ({ client: await createClient({ kafka, logger: () => {} }) });
-    const strategy = new SendonceStrategy({ client: (): Client => app.get(SENDONCE_CLIENT), groupId: 'shop' });
+    const strategy = new SendonceStrategy({ client: () => app.get(SENDONCE_CLIENT), groupId: 'shop' });
     const controllers = [controller(() => 'done', [onRequest('sum')])];
     const app = await serve({ imports: [SendonceModule.forRootAsync({ useFactory })], controllers }, strategy);
     await app.listen();

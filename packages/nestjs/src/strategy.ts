@@ -68,7 +68,7 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
   #consumer: Consumer | undefined;
 
   /** @throws {ConfigError} naming the invalid option. The consumer's options are checked by `listen`. */
-  constructor(given: LateClientOptions<Client>);
+  constructor(given: LateClientOptions);
   constructor(given: SendonceStrategyOptions<FailureAction> | SendonceStrategyClientOptions<Client>);
   constructor(given: object) {
     super();
