@@ -1,11 +1,14 @@
 /** Application-wide ORM objects, with and without `joined`. */
 import { PGlite } from '@electric-sql/pglite';
+import { createPostgreSqlTypeParsers, defineEntity, MikroORM, p, RequestContext } from '@mikro-orm/postgresql';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
 import { and, eq } from 'drizzle-orm';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { pgTable, text } from 'drizzle-orm/pg-core';
+import knex from 'knex';
 import { Kysely, PostgresDialect } from 'kysely';
+import { types as pgTypes, TypeOverrides } from 'pg';
 import { DataSource, EntitySchema } from 'typeorm';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { joined, outside, typeormManager, withPrisma } from '../src/index.ts';
@@ -40,6 +43,63 @@ describe('Kysely', () => {
           .executeTakeFirst(),
       transaction: (work) => db.transaction().execute(work),
     };
+  });
+});
+
+describe('Knex', () => {
+  itJoins(newDatabase, ({ pool }, wrap) => {
+    const db = knex({ client: 'pg', connectionPool: wrap(pool) });
+    return {
+      add: (run, leg, on = db) => on('legs').insert({ run, leg }),
+      has: (run, leg) => db('legs').where({ run, leg }).first(),
+      transaction: (work) => db.transaction(work),
+    };
+  });
+});
+
+describe('MikroORM', () => {
+  const Leg = defineEntity({ name: 'Legs', properties: { run: p.text().primary(), leg: p.text().primary() } });
+  const ormOn = (pool, dbName, entity = Leg) =>
+    new MikroORM({ dbName, entities: [entity], driverOptions: new PostgresDialect({ pool }) });
+  function open({ pool, name }, wrap) {
+    const { em: root } = ormOn(wrap(pool), name);
+    return {
+      root,
+      add: (run, leg, em = root.fork()) => em.persist(em.create(Leg, { run, leg })).flush(),
+      has: (run, leg) => root.fork().findOne(Leg, { run, leg }),
+      transaction: (work) => root.fork().transactional(work),
+    };
+  }
+  itJoins(newDatabase, open);
+
+  it('forgets the entities of a failed attempt in a request context', async () => {
+    const { handle, add, root, legs } = await startService(newDatabase, open);
+    await handle('a', (run, { attempt }) =>
+      RequestContext.create(root, async () => {
+        if ((await root.findOne(Leg, { run, leg: '1' })) === null) await add(run, '1', root);
+        if (attempt === 1) throw new Error('interrupted');
+      }),
+    );
+    expect(await legs()).toEqual(['a1']);
+  });
+
+  it('reads dates as on its own pool, if the shared pool leaves them as text', async () => {
+    const { connect, name, url } = await newDatabase();
+    const types = new TypeOverrides();
+    for (const [oid, parse] of Object.entries(createPostgreSqlTypeParsers(pgTypes.getTypeParser(1009))))
+      types.setTypeParser(Number(oid), parse);
+    const pool = connect({ types });
+    await pool.query(`CREATE TABLE terms AS
+      SELECT 1 AS id, date '2026-01-02' AS day, timestamp '2026-01-02 03:04' AS at, interval '1 day' AS length`);
+    const properties = { id: p.integer().primary(), day: p.date(), at: p.datetime(), length: p.interval() };
+    const Term = defineEntity({ name: 'Terms', properties });
+    const read = async ({ em }) => JSON.stringify(await em.fork().findOneOrFail(Term, 1));
+    const own = new MikroORM({ clientUrl: url, entities: [Term] });
+    onTestFinished(() => own.close());
+    const expected = await read(own);
+    const { sendonce } = await start({ postgres: pool });
+    expect(await sendonce.transaction(() => read(ormOn(joined(pool), name, Term)))).toBe(expected);
+    expect(expected).toContain('"day":"2026-01-02"');
   });
 });
 
