@@ -4,7 +4,7 @@ import { StoreUnavailableError } from '../model/errors.ts';
 import type { Statement } from '../model/statement.ts';
 import { pgHandlerClient } from '../pg/pg-handler-client.ts';
 import type { Connection } from '../session/connection.ts';
-import { sessionOf } from '../session/handler-session.ts';
+import { sessionOf } from '../session/session-use.ts';
 import type { Transaction } from './transaction.ts';
 import { type TransactionRules, Transactions, wantsRestart } from './transactions.ts';
 
@@ -279,10 +279,10 @@ it('maxTransactionMs ends a transaction whose function hangs, and shows how long
     code: 'TRANSACTION_TIMEOUT',
   });
   await vi.advanceTimersByTimeAsync(999);
-  expect([transactions.idleTimesMs(), log.includes('destroy')]).toEqual([[999], false]);
+  expect([transactions.activities().map(({ idleMs }) => idleMs), log.includes('destroy')]).toEqual([[999], false]);
   await vi.advanceTimersByTimeAsync(1);
   await failed;
-  expect([transactions.idleTimesMs(), log.slice(4), takeSlot.mock.calls]).toEqual([[], ['destroy', 'rollback'], []]);
+  expect([transactions.activities(), log.slice(4), takeSlot.mock.calls]).toEqual([[], ['destroy', 'rollback'], []]);
 });
 
 it('a BEGIN that fails is an outage', async () => {
