@@ -55,9 +55,10 @@ export type SendonceStrategyClientOptions<Client extends SendonceClient> = {
  * result. That is declared `void` so that TypeScript does not infer it: a microservice's `app` is created from the strategy, which would
  * make both types circular.
  */
-export type LateClientOptions = [unknown] extends [WidestClient]
-  ? never // The client is not installed.
-  : { readonly client: () => void } & ConsumeOptionsOf<WidestClient>;
+export type LateClientOptions<Client> = { readonly client: () => void } & ConsumeOptionsOf<Client>;
+
+/** `never` if the client is not installed. */
+export type InjectedClientOptions = [unknown] extends [WidestClient] ? never : LateClientOptions<WidestClient>;
 
 // A client with Redis accepts the `consume` options of every other client.
 // biome-ignore lint/suspicious/noTsIgnore: the import fails only in a project without the client.

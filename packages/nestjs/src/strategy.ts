@@ -27,6 +27,7 @@ import { type ParsedMessage, SendonceContext } from './context.ts';
 import { asKafkajsMessage, metadataOf } from './kafkajs-message.ts';
 import type {
   AnyConsumerOptions,
+  InjectedClientOptions,
   LateClientOptions,
   SendonceClient,
   SendonceStrategyClientOptions,
@@ -68,7 +69,8 @@ export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
   #consumer: Consumer | undefined;
 
   /** @throws {ConfigError} naming the invalid option. The consumer's options are checked by `listen`. */
-  constructor(given: LateClientOptions);
+  constructor(given: InjectedClientOptions);
+  constructor(given: LateClientOptions<Client>);
   constructor(given: SendonceStrategyOptions<FailureAction> | SendonceStrategyClientOptions<Client>);
   constructor(given: object) {
     super();
