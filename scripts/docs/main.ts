@@ -4,7 +4,7 @@ import { dirname, join, relative } from 'node:path';
 import { listFiles, readManifest, repositoryRoot } from '../workspaces.ts';
 import { citationProblems } from './citations.ts';
 import { lineInMarkdown } from './examples.ts';
-import { extractExamples, markdownFiles } from './extracted.ts';
+import { type ExtractedExample, extractExamples, markdownFiles } from './extracted.ts';
 import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
 
 /**
@@ -13,10 +13,19 @@ import { headingsOf, localLinksOf, symbolLinksOf } from './links.ts';
  * `examples.test.ts` beside this file, and those marked `<!-- run: services -->` by `services.test.ts`.
  */
 const extracted = extractExamples('docs-types');
-if (extracted.length > 0) {
+const isForNest = ({ markdown }: ExtractedExample): boolean => markdown === 'docs/reference/nestjs.md';
+typeCheck(extracted.filter((each) => !isForNest(each)));
+// A Nest project has decorators and parameter properties, which the other examples must avoid to run on Node as they are.
+typeCheck(
+  extracted.filter(isForNest),
+  { experimentalDecorators: true, erasableSyntaxOnly: false, exactOptionalPropertyTypes: false },
+  [join(import.meta.dirname, 'nest-libraries.d.ts')],
+);
+
+function typeCheck(examples: readonly ExtractedExample[], settings = {}, declarations: readonly string[] = []): void {
   const project = join(repositoryRoot, '.cache/docs-types.tsconfig.json');
-  const options = { noEmit: true, noUnusedLocals: false };
-  const files = extracted.map(({ file }) => file);
+  const options = { noEmit: true, noUnusedLocals: false, ...settings };
+  const files = [...examples.map(({ file }) => file), ...declarations];
   writeFileSync(project, JSON.stringify({ extends: '../tsconfig.base.json', compilerOptions: options, files }));
   const { status, stdout, stderr } = spawnSync('tsc', ['-p', project, '--pretty', 'false'], {
     cwd: repositoryRoot,
