@@ -36,12 +36,14 @@ export {
 export { reasonOf } from './log/reason.ts';
 export {
   afterMicrotasks,
+  captureContext,
   channel,
   createCallerContext,
   emitWarning,
   endOfTurn,
   type OutsideCallers,
   outsideCallers,
+  withRejectionsHandled,
 } from './runtime/platform-calls.ts';
 export { RunningItems } from './runtime/running-items.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';

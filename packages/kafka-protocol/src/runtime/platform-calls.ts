@@ -7,11 +7,20 @@ export type OutsideCallers = <T>(work: () => T) => T;
 /** Runs `work` outside the caller's async context, such as its trace. */
 export const outsideCallers: OutsideCallers = platform.outsideCallers;
 
+/**
+ * Captures the caller's async context, and returns a function that runs work in it. A queue of callbacks needs this, or they run in
+ * the context of whoever empties the queue. A queue of promises does not, since `await` and `then` restore the context.
+ */
+export const captureContext: () => <T>(work: () => T) => T = platform.captureContext;
+
 /** As `process.nextTick`, also under fake timers. */
 export const afterMicrotasks: (callback: () => void) => void = platform.afterMicrotasks;
 
 /** As `setImmediate`, also under fake timers. */
 export const endOfTurn: (callback: () => void) => void = platform.endOfTurn;
+
+/** Runs `work`, and keeps the promises that it drops from ending the process if they reject. */
+export const withRejectionsHandled: <T>(work: () => T) => T = platform.withRejectionsHandled;
 
 /** A value that goes with some work through all that it awaits. */
 export interface CallerContext<Value> {

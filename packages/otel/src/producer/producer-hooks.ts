@@ -63,14 +63,21 @@ export function createProducerHooks({
       metrics.idResponded(request, outcome);
     }),
     onRecordRefused: whenEnabled((topic, error) => metrics.recordRefused(topic, error)),
+    onPoolRefused: whenEnabled((record, error, waitedMs) => {
+      // No batch leaves while a pool has no producer, so nothing else does these two.
+      refresh();
+      roots.adapt(performance.now());
+      metrics.recordRefused(record?.topic ?? null, error);
+      if (record !== null) spans.poolRefused(record, error, waitedMs, roots.pick());
+    }),
     onBatchDrained: whenEnabled((batch) => {
       refresh();
       const drainedMs = performance.now();
       measured.adapt(drainedMs);
       roots.adapt(drainedMs);
       const facts = registry.of(batch);
-      facts.drained();
-      spans.batchDrained(facts);
+      const hasNewEpoch = facts.drained();
+      spans.batchDrained(facts, hasNewEpoch);
     }),
     onBatchSplit: whenEnabled((batch, parts) => {
       const whole = registry.of(batch);
@@ -114,11 +121,7 @@ export function createProducerHooks({
       metrics.event(event);
       switch (event.type) {
         case 'epoch-bumped':
-          spans.partitionEvent(event, producer, 'sendonce.epoch_bump', {
-            [own.reason]: event.trigger,
-            [own.producerEpoch]: event.epoch,
-            [own.producerId]: String(event.producerId),
-          });
+          spans.epochBumped(event, producer);
           break;
         case 'resolving':
         case 'data-loss-suspected':

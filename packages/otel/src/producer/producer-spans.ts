@@ -35,6 +35,7 @@ import { isTracingSuppressed } from '../suppression.ts';
 import { isTraceKept } from '../trace-kept.ts';
 import type { BatchFacts } from './batch-facts.ts';
 import { BatchTrace, type BatchTraceSettings } from './batch-trace.ts';
+import { type EpochBumped, EpochBumps } from './epoch-bumps.ts';
 import { RecordTrace, type RecordWatchOwner } from './record-trace.ts';
 import type { TransactionSpans } from './transaction-spans.ts';
 
@@ -53,6 +54,7 @@ export interface ProducerSpansPorts {
 export class ProducerSpans implements RecordWatchOwner {
   readonly #ports: ProducerSpansPorts;
   readonly #batchSettings: BatchTraceSettings;
+  readonly #bumps: EpochBumps;
   readonly #openRecords = new Set<RecordTrace>();
   readonly #openBatches = new Map<BatchFacts, BatchTrace>();
   readonly #openRequests = new Map<ProducerIdRequest, Span>();
@@ -65,6 +67,7 @@ export class ProducerSpans implements RecordWatchOwner {
       attemptSpans: ports.options.attemptSpans,
       clock: ports.clock,
     };
+    this.#bumps = new EpochBumps(this.#batchSettings);
   }
 
   /** Spans and batches that are not over. */
@@ -94,6 +97,22 @@ export class ProducerSpans implements RecordWatchOwner {
     return this.#start(record, producer, active, isMeasured);
   }
 
+  /** In the caller's context. No producer has seen the record, so its span starts and ends here. */
+  poolRefused(record: ProducerRecord, error: Error, waitedMs: number, mayBeRoot: boolean): void {
+    const active = context.active();
+    if (isTracingSuppressed(active) || !(isTraceKept(active) ?? mayBeRoot)) return;
+    const span = this.#ports.providers.tracer.startSpan(
+      `send ${record.topic}`,
+      {
+        kind: SpanKind.PRODUCER,
+        startTime: this.#ports.clock.ago(waitedMs),
+        attributes: this.#recordAttributes(record, undefined),
+      },
+      active,
+    );
+    new RecordTrace(this, record.topic, span, active, undefined, null).end(error, null);
+  }
+
   joined(record: RecordTrace, batch: BatchInfo): void {
     const facts = this.#ports.factsOf(batch);
     if (record.facts === facts) return;
@@ -104,6 +123,8 @@ export class ProducerSpans implements RecordWatchOwner {
   settled(record: RecordTrace, error: Error | null): void {
     this.#openRecords.delete(record);
     this.#ports.recordSettled(record, error);
+    const { span, facts } = record;
+    if (error !== null && span !== null && facts !== null) this.#bumps.sendFailed(facts, span.spanContext());
   }
 
   named(attributes: Attributes): Attributes {
@@ -114,10 +135,11 @@ export class ProducerSpans implements RecordWatchOwner {
     return this.#ports.clock.now();
   }
 
-  batchDrained(facts: BatchFacts): void {
+  batchDrained(facts: BatchFacts, hasNewEpoch: boolean): void {
+    this.#bumps.batchDrained(facts);
     const started = this.#openBatches.get(facts);
     if (started !== undefined) {
-      started.renumbered();
+      if (hasNewEpoch) started.renumbered();
       return;
     }
     const { members } = facts;
@@ -134,6 +156,7 @@ export class ProducerSpans implements RecordWatchOwner {
   }
 
   attemptStarted(facts: BatchFacts, attempt: AttemptInfo): void {
+    this.#bumps.attemptStarted(attempt);
     this.#openBatches.get(facts)?.attemptStarted(attempt);
   }
 
@@ -149,6 +172,15 @@ export class ProducerSpans implements RecordWatchOwner {
     if (batchTrace === undefined) return;
     batchTrace.settled(outcome);
     this.#forgetIfOver(facts, batchTrace);
+  }
+
+  epochBumped(event: EpochBumped, producer: ProducerInfo): void {
+    this.#bumps.bumped(event, producer);
+    this.partitionEvent(event, producer, 'sendonce.epoch_bump', {
+      [own.reason]: event.trigger,
+      [own.producerEpoch]: event.epoch,
+      [own.producerId]: String(event.producerId),
+    });
   }
 
   /** Notifies the open batches of a partition what happened to it. */
@@ -197,6 +229,7 @@ export class ProducerSpans implements RecordWatchOwner {
    * Ends the open spans of one producer, or of all. A closed producer has no pending records, but responses may be outstanding.
    */
   abandon(producer: ProducerInfo | null): void {
+    this.#bumps.forget(producer);
     for (const [facts, batchTrace] of this.#openBatches) {
       if (producer !== null && facts.batch.producer !== producer) continue;
       batchTrace.abandon();
@@ -225,7 +258,7 @@ export class ProducerSpans implements RecordWatchOwner {
       {
         kind: supplied === null ? SpanKind.PRODUCER : SpanKind.CLIENT,
         startTime: this.#ports.clock.now(),
-        attributes: this.#recordAttributes(record, producer),
+        attributes: this.#recordAttributes(record, producer.clientId),
         links:
           supplied === null ? [...links] : [...links, { context: supplied, attributes: { [own.link]: 'creation' } }],
       },
@@ -275,7 +308,7 @@ export class ProducerSpans implements RecordWatchOwner {
     return this.#ports.propagation.isPresent(headers) ? this.#ports.propagation.extract(headers) : null;
   }
 
-  #recordAttributes({ topic, key, value, partition }: ProducerRecord, { clientId }: ProducerInfo): Attributes {
+  #recordAttributes({ topic, key, value, partition }: ProducerRecord, clientId: string | undefined): Attributes {
     const shown = keyShown(key, this.#ports.options.keyAttribute);
     return this.named({
       [conventional.systemName]: kafka,

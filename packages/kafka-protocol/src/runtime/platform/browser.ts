@@ -8,11 +8,16 @@ export const channel = (() => ({ hasSubscribers: false, publish() {} })) as unkn
 /** A browser has no async context, so nothing is inherited from callers. */
 export const outsideCallers: typeof node.outsideCallers = (work) => work();
 
+export const captureContext: typeof node.captureContext = () => outsideCallers;
+
 export const createCallerContext: typeof node.createCallerContext = () => ({
   run: (_, work) => work(),
   getStore: () => undefined,
   disable() {},
 });
+
+/** An unhandled rejection does not end a page. */
+export const withRejectionsHandled: typeof node.withRejectionsHandled = (work) => work();
 
 export const monotonicMs: typeof node.monotonicMs = () => performance.now();
 

@@ -2,10 +2,18 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 
 export { channel } from 'node:diagnostics_channel';
+export { withRejectionsHandled } from './node-rejections.ts';
 export { afterMicrotasks, cancelTimeout, endOfTurn, monotonicMs, startTimeout, type Timeout } from './node-timers.ts';
 
 /** As `AsyncLocalStorage.snapshot()`, whose calls take 125 ns where these take 13. */
-const programStart = new AsyncResource('sendonce');
+class ContextSnapshot extends AsyncResource {
+  /** Jest's `--detectOpenHandles` reports every live resource, unless this method says that it cannot keep the process alive. */
+  hasRef(): boolean {
+    return false;
+  }
+}
+
+const programStart = new ContextSnapshot('sendonce');
 
 /**
  * Rule C17: the sender's timers, sockets and requests belong to no caller. Without this, a batch would be traced as the child
@@ -13,6 +21,11 @@ const programStart = new AsyncResource('sendonce');
  * The context is the one in which this module was loaded: the program's start.
  */
 export const outsideCallers = <T>(work: () => T): T => programStart.runInAsyncScope(work);
+
+export const captureContext = (): typeof outsideCallers => {
+  const caller = new AsyncResource('sendonce');
+  return (work) => caller.runInAsyncScope(work);
+};
 
 export const createCallerContext = <Value>(): Pick<AsyncLocalStorage<Value>, 'getStore' | 'disable'> & {
   run<T>(value: Value, work: () => T): T;
