@@ -5,7 +5,7 @@ import type { Cells, Inventory } from './tables.ts';
 
 /** Codes travel through helpers and constants, so every upper-case string counts as one, except these and Kafka's error names. */
 const notCodes = new Set([
-  ...['ABORT', 'BEGIN', 'COMMIT', 'ERROR', 'NULL', 'ROLLBACK', 'SDUP1', 'SDUP2', 'SELECT', 'SET'],
+  ...['ABORT', 'BEGIN', 'COMMIT', 'ERROR', 'NULL', 'RELEASE', 'ROLLBACK', 'SDUP1', 'SDUP2', 'SELECT', 'SET'],
   ...['DELETE', 'EXECUTE', 'FUNCTION', 'INSERT', 'SCHEMA', 'SEQUENCE', 'TABLE', 'TRUNCATE', 'UPDATE', 'USAGE'],
   ...['COUNT', 'EVAL', 'INFO', 'MATCH', 'PING'],
   ...['AAAAAAAAAAAAAAAAAAAAAA', 'JSON', 'OFF', 'PLAIN', 'SASL', 'SIGHUP', 'SIGINT', 'SIGTERM', 'TLS'],

@@ -360,6 +360,18 @@ describe('sendonce.transaction in a handler', () => {
     expect([await Promise.all(late), await legs()]).toEqual([['TRANSACTION_CLOSED', 'TRANSACTION_CLOSED'], ['a1']]);
   });
 
+  it('reports a publish from what is left of a failed handler, which commits by itself', async () => {
+    const { sendonce, handle, invoices, said } = await setUp();
+    const failed = barrier(2);
+    let late = null;
+    await handle('a', (_, { attempt }) => {
+      late ??= failed().then(() => sendonce.publish({ topic: 'invoices', value: 'late' }));
+      return attempt === 1 && decline();
+    });
+    await Promise.all([failed(), late]);
+    expect([await invoices(), said('SENDONCE_ESCAPED_WRITE')]).toEqual([['late'], [expect.stringContaining('had failed')]]);
+  });
+
   it('cannot join through another client’s transaction', async () => {
     const [{ sendonce }, other] = [await setUp(), await setUp()];
     const through = sendonce.transaction(() => other.sendonce.transaction(() => sendonce.publish(order('a'))));

@@ -55,30 +55,32 @@ export class Publisher {
 
   async transaction<T>(work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#postgres === null) throw needsPostgres('transaction');
-    const outer = this.#joinable();
-    if (outer !== null) {
-      return nestedTransaction(outer, (nested) =>
-        this.#withPublishing({ client: nested.client as never }, (own) => {
-          nested.context = own;
-          return work(own);
-        }),
-      );
-    }
+    // What is left of a failed attempt stays in it and is refused, since a retry does that work again.
+    const outer = this.#joinable((attempt) => attempt.isRunning || attempt.hasFailed);
+    if (outer === null) return this.#ownTransaction(this.#postgres, work);
+    return nestedTransaction(outer, (nested) =>
+      this.#withPublishing({ client: nested.client as never }, (own) => {
+        nested.context = own;
+        return work(own);
+      }),
+    );
+  }
+
+  #ownTransaction<T>(postgres: OpenPostgres, work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#attempt !== null) reportEscape('sendonce.transaction, publish or cancel in a row listener');
-    return this.#postgres.transaction((client) => {
+    // A hook or timer that publishes may not handle a rejection, which would end the process.
+    const failed = this.#joinable(({ hasFailed }) => hasFailed);
+    failed?.report?.({ kind: 'escaped', what: 'sendonce.publish or cancel after it had failed', site: () => null });
+    return postgres.transaction((client) => {
       const attempt = new Attempt(client);
       return attempt.run(() => this.scoped(attempt, { client: client as never }, work));
     });
   }
 
-  /**
-   * The attempt of this client in whose transaction the caller is, or `null`. What is left of a failed one stays in it and is refused, since a retry
-   * does that work again.
-   */
-  #joinable(): Attempt | null {
+  /** The attempt of this client in whose transaction the caller is, if it matches; otherwise `null`. */
+  #joinable(matches: (attempt: Attempt) => boolean): Attempt | null {
     const attempt = this.#attempt;
-    if (!attempt?.session || Attempt.scope().side !== 'inside') return null;
-    if (!attempt.isRunning && !attempt.hasFailed) return null;
+    if (!attempt?.session || Attempt.scope().side !== 'inside' || !matches(attempt)) return null;
     if (attempt === Attempt.current()) return attempt;
     throw new SendonceError(
       "This client's handler or transaction has started another client's, so this call cannot join it, and would commit even if it rolls back. Use the client and publish that the outer function was given.",
@@ -90,7 +92,8 @@ export class Publisher {
   #transactionOf(options: CancelOptions, client: OutboxClient | undefined): OutboxClient | undefined {
     // An undefined variable must not silently turn into a transaction of its own.
     if ('transaction' in options) return options.transaction ?? ({} as OutboxClient);
-    return client ?? (this.#joinable() === null ? undefined : (Attempt.joinableClient() as OutboxClient));
+    if (client !== undefined || this.#joinable(({ isRunning }) => isRunning) === null) return client;
+    return Attempt.joinableClient() as OutboxClient;
   }
 
   async publish(events: OutgoingEvents, options: PublishOptions = {}, client?: OutboxClient): Promise<void> {
@@ -115,7 +118,7 @@ export class Publisher {
     const { outbox } = this.#postgres;
     Attempt.joinable()?.actions?.push(...records.map(describe));
     if (transaction !== undefined) await outbox.add(transaction, records, { message });
-    else await this.transaction(({ client: own }) => outbox.add(own, records, { message }));
+    else await this.#ownTransaction(this.#postgres, ({ client: own }) => outbox.add(own, records, { message }));
     records.forEach(this.#warnIfRescheduled);
   }
 
@@ -159,7 +162,7 @@ export class Publisher {
     const { outbox } = this.#postgres;
     const transaction = this.#transactionOf(options, client);
     if (transaction !== undefined) return outbox.cancel(transaction, idempotencyKey);
-    return this.transaction(({ client: own }) => outbox.cancel(own, idempotencyKey));
+    return this.#ownTransaction(this.#postgres, ({ client: own }) => outbox.cancel(own, idempotencyKey));
   }
 
   /** Runs a handler or a transaction's function as this client's attempt, with `publish` and `cancel` added to its context. */
