@@ -69,7 +69,8 @@ export class PendingKeys implements ConcurrentCheckpoint {
   readonly #keys = new Map<bigint, readonly CommittedKey[]>();
   /** Set for a consumer that holds keys. */
   #counter: CommitCounter | null = null;
-  #hasCounted = false;
+  /** Each start after the first follows a loss, and begins a new series of counts. */
+  #starts = 0;
 
   constructor(owner: ConcurrentCheckpoints) {
     this.owner = owner;
@@ -138,19 +139,19 @@ export class PendingKeys implements ConcurrentCheckpoint {
         if (!mayReplace(rowOf(partition)) || (running !== null && !reaches(found, running.stored))) return [];
         // A count that is running vouches for what this owner has finished, stored or not.
         hasPrevious = running !== null || (previous !== null && reaches(found, previous));
-        counter = running ?? new CommitCounter(row, found, previous === null ? !this.#hasCounted : hasPrevious);
+        counter = running ?? new CommitCounter(row, found, previous === null ? this.#starts <= 1 : hasPrevious);
         return running === null ? [counter.offsetOf(counter.current)] : [];
       },
     });
     if (counter === null) throw new DedupError('the database has lost transactions of this partition', behind);
-    this.#hasCounted = true;
-    this.#useCounter(counter);
+    if (counter !== this.#counter) this.#useCounter(counter);
     return hasPrevious;
   }
 
   restart(offset: bigint): void {
     for (const at of this.#keys.keys()) if (at >= offset) this.#keys.delete(at);
     this.#counter = null;
+    this.#starts++;
     this.order.restart();
   }
 

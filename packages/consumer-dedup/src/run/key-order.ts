@@ -48,8 +48,11 @@ export class KeyOrder {
     return { key, topic, partition, expectedOffset };
   }
 
+  /** Called while no transaction runs. The new count vouches for every predecessor that is not lost, and may never reach those that are. */
   useRow(row: Pick<Predecessor, 'topic' | 'partition'>): void {
     this.#row = row;
+    this.#latest.clear();
+    this.#witness = null;
   }
 
   /** Called after each claim of a new message, before its handler's statements. @throws {StoreBehindError} */

@@ -7,7 +7,7 @@ import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Driver } from '../partition/driver.ts';
-import { type HeldKeys, heldKeysIn } from '../partition/held-keys.ts';
+import { type HeldKeys, heldKeysIn, limitedTo } from '../partition/held-keys.ts';
 import { KeyLanes } from '../partition/key-lanes.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -75,9 +75,13 @@ export function startAt(
   errors.ended(sourceOf(partition));
 }
 
-/** What the group's commit says about held keys. It is void for a position before that commit, as after a loss. */
+/**
+ * What the group's commit says about held keys. For a position before that commit, as after a loss, it covers no message. Its commit count still
+ * applies: an owner that continued a count's series after a loss, and died before its own commit, would make that commit valid again.
+ */
 export function heldKeysAt({ offset }: Position, commit: GroupOffset | undefined): HeldKeys | null {
-  return commit === undefined || offset < commit.offset ? null : heldKeysIn(commit.metadata, commit.offset);
+  const held = commit === undefined ? null : heldKeysIn(commit.metadata, commit.offset);
+  return held !== null && offset < commit!.offset ? limitedTo(held, offset) : held;
 }
 
 /** Whether the option `from` can skip records of the topic. A retry topic's are this group's own, whenever they were written. */

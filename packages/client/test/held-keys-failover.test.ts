@@ -1,0 +1,79 @@
+import { offsetCommit } from '@sendonce/kafka-protocol';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { expect, it, vi } from 'vitest';
+import { UnprocessableError } from '../src/index.ts';
+import { start, useDatabases } from './databases.testkit.ts';
+
+const newDatabase = useDatabases();
+const offsets = 'sendonce.sendonce_dedup_offsets';
+const loseEffects = `TRUNCATE invoices, ${[0, 1, 2].map((n) => `sendonce.sendonce_dedup_keys_${n}`).join(', ')}`;
+
+it('with holdKeys, a key goes on after a failover has lost its message, which is then dead-lettered', async () => {
+  const { pool } = await newDatabase();
+  const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {}, dlq: {} } });
+  const { sendonce } = await start(pool, { kafka });
+  const invoices = async () => (await pool.query('TABLE invoices')).rows.map(({ id }) => id);
+  let hasFailedOver = false;
+  await sendonce.consume({
+    groupId: 'billing',
+    topics: ['orders'],
+    holdKeys: true,
+    deadLetterTopic: 'dlq',
+    async handle({ value }, { client }) {
+      if (hasFailedOver && String(value) === 'first') throw new UnprocessableError('The customer is unknown.');
+      await client.query('INSERT INTO invoices VALUES ($1)', [String(value)]);
+    },
+  });
+  await sendonce.producer.send({ topic: 'orders', key: 'account', value: 'first' });
+  await kafka.untilConsumed('billing', { timeoutMs: 20_000 });
+
+  // The standby is from before the consumer's start, so the commit count begins again below that of the lost message.
+  hasFailedOver = true;
+  await pool.query(`${loseEffects}, ${offsets}`);
+  await sendonce.producer.send({ topic: 'orders', key: 'account', value: 'second' });
+  await vi.waitFor(async () => expect(await invoices()).toEqual(['second']), 30_000);
+  expect(kafka.records('dlq').map(({ value }) => value)).toEqual(['first']);
+});
+
+it('with holdKeys, an owner that cannot commit to Kafka does not hide a failover from the next one', async () => {
+  const { pool } = await newDatabase();
+  const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {} } });
+  const select = async (sql: string) => (await pool.query(sql)).rows.flatMap(Object.values);
+  const until = (sql: string, expected: unknown[]) =>
+    vi.waitFor(async () => expect(await select(sql)).toEqual(expected), 30_000);
+  async function own(failing: readonly string[], transport = () => kafka.transport()) {
+    const { sendonce } = await start(pool, { kafka: { transport } });
+    await sendonce.consume({
+      groupId: 'billing',
+      topics: ['orders'],
+      holdKeys: true,
+      async handle({ key }, { client }) {
+        if (failing.includes(String(key))) throw new Error('The provider is down.');
+        await client.query('INSERT INTO invoices VALUES ($1)', [String(key)]);
+      },
+    });
+    return sendonce;
+  }
+  function withoutCommits(): ProtocolTransport {
+    const transport = kafka.transport();
+    const request = transport.request.bind(transport);
+    transport.request = (brokerId, api, ...rest) =>
+      Object.is(api, offsetCommit) ? Promise.reject(new Error('timed out')) : request(brokerId, api, ...rest);
+    return transport;
+  }
+
+  const first = await own(['b']);
+  for (const key of ['a', 'b', 'c']) await first.producer.send({ topic: 'orders', key, value: 'ordered' });
+  await until('TABLE invoices', ['a', 'c']);
+  await first.close();
+  await pool.query(`${loseEffects}; UPDATE ${offsets} SET next_offset = greatest(next_offset - 2, 0)`);
+
+  // This owner brings the stored offset back to the group's commit, which still says that c has finished.
+  const second = await own(['b', 'c'], withoutCommits);
+  await until(`SELECT next_offset::int FROM ${offsets} WHERE topic = 'orders'`, [1]);
+  await second.close({ timeoutMs: 0 });
+
+  await own([]);
+  await until('TABLE invoices ORDER BY id', ['a', 'b', 'c']);
+});
