@@ -1,34 +1,24 @@
-import { execFileSync, fork } from 'node:child_process';
+import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import * as current from '@sendonce/consumer-dedup';
 import { createOutbox } from '@sendonce/outbox';
 import { startKafka } from '@sendonce/test-services';
+import { checkOutRelease } from '@sendonce/test-services/releases';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { createClient } from '../src/index.ts';
 import { newCluster, useDatabases } from './databases.testkit.ts';
 import type { WorkerCommand, WorkerSettings } from './release-worker.ts';
 
 const earlier = 'b19a2fe1';
-const root = join(import.meta.dirname, '../../..');
 const ownWorker = join(import.meta.dirname, 'release-worker.ts');
 const newDatabase = useDatabases();
 
-/** The worker, beside that release's packages from git. Other dependencies are this checkout's. */
+/** The worker, beside that release's packages from git. */
 function workerOf(commit: string): string {
-  const folder = mkdtempSync(join(tmpdir(), 'sendonce-release-'));
-  onTestFinished(() => rmSync(folder, { recursive: true }));
-  const tree = join(folder, commit);
-  mkdirSync(join(tree, 'node_modules/@sendonce'), { recursive: true });
-  execFileSync('git', ['archive', '--output', join(folder, 'packages.tar'), commit, 'packages', 'tsconfig.base.json'], {
-    cwd: root,
-  });
-  execFileSync('tar', ['-xf', '../packages.tar'], { cwd: tree });
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
-  for (const name of readdirSync(join(tree, 'packages')))
-    symlinkSync(join(tree, 'packages', name), join(tree, 'node_modules/@sendonce', name));
+  const { tree, remove } = checkOutRelease(commit);
+  onTestFinished(remove);
   copyFileSync(ownWorker, join(tree, 'worker.mts'));
   return join(tree, 'worker.mts');
 }

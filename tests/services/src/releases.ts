@@ -1,0 +1,27 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+const root = join(import.meta.dirname, '../../..');
+
+export interface Release {
+  /** The folder that has the release's `packages`. A file in it imports those by their names. */
+  readonly tree: string;
+  remove(): void;
+}
+
+/** Takes a release's packages from git. Their other dependencies are this checkout's. */
+export function checkOutRelease(commit: string): Release {
+  const folder = mkdtempSync(join(tmpdir(), 'sendonce-release-'));
+  const tree = join(folder, commit);
+  mkdirSync(join(tree, 'node_modules/@sendonce'), { recursive: true });
+  execFileSync('git', ['archive', '--output', join(folder, 'packages.tar'), commit, 'packages', 'tsconfig.base.json'], {
+    cwd: root,
+  });
+  execFileSync('tar', ['-xf', '../packages.tar'], { cwd: tree });
+  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
+  for (const name of readdirSync(join(tree, 'packages')))
+    symlinkSync(join(tree, 'packages', name), join(tree, 'node_modules/@sendonce', name));
+  return { tree, remove: () => rmSync(folder, { recursive: true }) };
+}
