@@ -7,6 +7,7 @@ import { brokenConsumers } from './consuming/broken-consumers.ts';
 import { pinnedSeeds } from './consuming/pinned-seeds.ts';
 import { type Patch, patchSource } from './patched-sources.ts';
 import { brokenPaths } from './path/broken-paths.ts';
+import { brokenHoldings } from './path/holding/broken-holdings.ts';
 import { brokenTransactions } from './transactions/broken-transactions.ts';
 
 const repositoryRoot = join(import.meta.dirname, '../../..');
@@ -24,6 +25,7 @@ test.each([
   ...brokenTransactions,
   ...brokenConsumers,
   ...brokenPaths,
+  ...brokenHoldings,
   ...pinnedSeeds,
 ])('the patches fit: $name', ({ name, patches, ...more }) => {
   const patched = new Map<string, string>();

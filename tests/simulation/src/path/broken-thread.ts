@@ -3,16 +3,24 @@ import { PGlite } from '@electric-sql/pglite';
 import { patchSources } from '../patched-sources.ts';
 import type { BrokenPath } from './broken-paths.ts';
 
+export interface BrokenRun extends BrokenPath {
+  readonly scenario: 'path' | 'holding';
+  readonly seeds: readonly number[];
+}
+
 /** Loads the packages with patches on their sources, and reports the first seed whose audit has the finding, or `null`. */
-const { name, patches, finding, seeds } = workerData as BrokenPath & { readonly seeds: readonly number[] };
+const { name, patches, finding, seeds, scenario } = workerData as BrokenRun;
 const checkAll = patchSources(name, patches);
-const { runPathSeed } = await import('./run-seed.ts');
+const runSeed =
+  scenario === 'path'
+    ? (await import('./run-seed.ts')).runPathSeed
+    : (await import('./holding/run-seed.ts')).runHoldingSeed;
 checkAll();
 
 async function firstFailure(): Promise<number | null> {
   await using db = await PGlite.create();
   for (const seed of seeds) {
-    const { violations } = await runPathSeed(db, seed);
+    const { violations } = await runSeed(db, seed);
     if (violations.some((violation) => finding.test(violation))) return seed;
   }
   return null;

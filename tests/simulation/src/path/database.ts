@@ -10,6 +10,8 @@ export class ServiceDatabase {
   readonly schema: string;
   /** The chance that a transaction's connection breaks before its COMMIT, and again before the response. */
   breakChance = 0;
+  /** When a connection last broke, by `Date.now`. */
+  brokenAtMs = Number.NEGATIVE_INFINITY;
   /** The effects that were committed, and then lost in a failover. */
   readonly lostEffects: string[] = [];
   readonly #db: PGlite;
@@ -68,6 +70,16 @@ export class ServiceDatabase {
     return rows.map(({ effect }) => effect);
   }
 
+  /** Removes the deduplicator's keys of these messages, as their retention would. */
+  async expireKeys(messages: readonly { readonly partition: number; readonly offset: number }[]): Promise<void> {
+    const positions = messages.map(({ partition, offset }) => `${partition}:${offset}`).join(',');
+    await this.#db.exec(
+      this.#forEachRelation(`IF original LIKE '%dedup_keys_%' THEN
+        EXECUTE format('DELETE FROM %s WHERE partition || '':'' || "offset" = ANY (%L)', original, '{${positions}}');
+      END IF;`),
+    );
+  }
+
   /** The standby catches up. */
   async replicate(): Promise<void> {
     await this.#db.exec(
@@ -103,8 +115,9 @@ export class ServiceDatabase {
   }
 
   readonly #mayBreak = <T>(result: T): T => {
-    if (this.#rng.chance(this.breakChance)) throw new ConnectionLost();
-    return result;
+    if (!this.#rng.chance(this.breakChance)) return result;
+    this.brokenAtMs = Date.now();
+    throw new ConnectionLost();
   };
 }
 

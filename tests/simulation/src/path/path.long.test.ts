@@ -1,9 +1,7 @@
-import { once } from 'node:events';
-import { Worker } from 'node:worker_threads';
-import { expect, test } from 'vitest';
+import { test } from 'vitest';
 import { freshFrom } from '../testkit/seeds.testkit.ts';
 import { brokenPaths } from './broken-paths.ts';
-import { expectOneEffectEach, quickSeeds } from './seeds.testkit.ts';
+import { expectCaught, expectOneEffectEach, quickSeeds } from './seeds.testkit.ts';
 
 test.each([
   ['known', 0],
@@ -16,13 +14,6 @@ test.each([
 
 test.each(brokenPaths)(
   'the quick seeds fail when $name',
-  async (broken) => {
-    const worker = new Worker(new URL('./broken-thread.ts', import.meta.url), {
-      workerData: { ...broken, seeds: quickSeeds },
-      execArgv: ['--conditions=@sendonce/source'],
-    });
-    const [seed] = await once(worker, 'message');
-    expect(quickSeeds).toContain(seed);
-  },
+  (broken) => expectCaught({ ...broken, scenario: 'path', seeds: quickSeeds }),
   900_000,
 );

@@ -1,5 +1,5 @@
 import type { Call, CallContext } from '@sendonce/client';
-import { type PathWorld, sleep } from './world.ts';
+import { sleep, type World } from './world.ts';
 
 const timeoutMs = 1_500;
 
@@ -9,7 +9,8 @@ const timeoutMs = 1_500;
  */
 export class Provider {
   readonly violations: string[] = [];
-  readonly #world: PathWorld;
+  readonly #world: World;
+  readonly #recordsResults: boolean;
   /** The order of each charge, by its key. */
   readonly #charges = new Map<string, string>();
   /** The orders whose results the database must have. */
@@ -17,8 +18,9 @@ export class Provider {
   readonly #killed = new Set<object>();
   #running = 0;
 
-  constructor(world: PathWorld) {
+  constructor(world: World, recordsResults: boolean) {
     this.#world = world;
+    this.#recordsResults = recordsResults;
   }
 
   get charges(): string[] {
@@ -38,9 +40,14 @@ export class Provider {
     this.#recorded = new Set(replicated.filter((order) => this.#recorded.has(order)));
   }
 
+  /** The key of this order's message has expired, and with it what the database knew of its call. */
+  noteExpiry(order: string): void {
+    this.#recorded.delete(order);
+  }
+
   /** A handler's first step. */
   async charge(order: string, call: Call, instance: object): Promise<void> {
-    const { plan, coverage } = this.#world;
+    const { coverage } = this.#world;
     // A handler that began earlier may have looked for the record before it was written.
     const wasRecorded = this.#recorded.has(order);
     let hasResponded = false;
@@ -54,7 +61,7 @@ export class Provider {
     try {
       const charged = await call('charge', work, { timeoutMs });
       if (charged !== order) this.violations.push(`wrong result: ${order} got that of ${charged}`);
-      if (plan.ledger.mode !== 'leases') this.#recorded.add(order);
+      if (this.#recordsResults) this.#recorded.add(order);
       coverage.add(hasResponded ? 'calls: made' : 'calls: recorded');
     } catch (error) {
       const { code, cause } = error as { code?: string; cause?: { code?: string } };

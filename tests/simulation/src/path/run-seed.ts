@@ -59,7 +59,7 @@ async function live(world: PathWorld, db: PGlite): Promise<string[]> {
     new ServiceDatabase(db, 'ledger', rng),
     new ServiceDatabase(db, 'bank', rng),
   ];
-  const provider = plan.hasCalls ? new Provider(world) : undefined;
+  const provider = plan.hasCalls ? new Provider(world, plan.ledger.mode !== 'leases') : undefined;
   const reminders = new Reminders(world, shopData);
   const shop = new Service(world, { database: shopData, instances: plan.shopInstances, publishesTo: 'orders' });
   const ledger = new Service(world, {

@@ -4,22 +4,26 @@ import type { Coverage } from '../coverage.ts';
 import type { Rng } from '../rng.ts';
 import type { PathPlan } from './plan.ts';
 
-/** What the services of one run share. */
-export interface PathWorld {
-  readonly plan: PathPlan;
+/** What every scenario runs on. */
+export interface World {
   readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
   readonly rng: Rng;
   readonly coverage: Coverage;
-  /** For each delayed event, the earliest time for which it was ever scheduled. */
-  readonly firstDueMs: Map<string, number>;
   /** When a handler last ran, or a fault last happened. */
   activeAtMs: number;
 }
 
+/** What the services of one run share. */
+export interface PathWorld extends World {
+  readonly plan: PathPlan;
+  /** For each delayed event, the earliest time for which it was ever scheduled. */
+  readonly firstDueMs: Map<string, number>;
+}
+
 export const quiet = { info(): void {}, warn(): void {} };
 
-export function sleep({ runtime }: PathWorld, delayMs: number): Promise<void> {
+export function sleep({ runtime }: World, delayMs: number): Promise<void> {
   return new Promise((resolve) => void runtime.schedule(delayMs, resolve));
 }
 

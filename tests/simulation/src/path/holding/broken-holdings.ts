@@ -1,0 +1,52 @@
+import type { BrokenPath } from '../broken-paths.ts';
+
+const checkpoints = 'consumer-dedup/src/run/concurrent-checkpoints.ts';
+
+export const brokenHoldings: readonly BrokenPath[] = [
+  {
+    name: 'a new owner does not check the commit count after a failover',
+    finding: /^lost/,
+    patches: [{ file: checkpoints, find: 'previous !== null && reaches(found, previous)', replace: 'true' }],
+  },
+  {
+    name: 'a running owner does not check the commit count after a failover',
+    finding: /^(lost|reordered)/,
+    patches: [{ file: checkpoints, find: '!reaches(rowOf(counter.row), counter.stored)', replace: 'false' }],
+  },
+  {
+    name: 'a held key’s later message is taken for finished',
+    finding: /^lost/,
+    patches: [
+      {
+        file: 'consumer/src/partition/held-keys.ts',
+        find: 'each.offset <= offset',
+        replace: 'each.offset === Number(offset)',
+      },
+    ],
+  },
+  {
+    name: 'a new owner ignores what has finished beyond the committed offset',
+    finding: /^repeated (effect|dead letter)/,
+    patches: [
+      { file: 'consumer/src/start/start-at.ts', find: 'heldKeysIn(commit.metadata, commit.offset)', replace: 'null' },
+    ],
+  },
+  {
+    name: 'a message overtakes a predecessor that a failover has lost',
+    finding: /^reordered/,
+    patches: [
+      {
+        file: 'consumer-dedup/src/run/key-order.ts',
+        find: 'Math.max(storedTo, Number(predecessor?.provenBy ?? 0))',
+        replace: '0',
+      },
+    ],
+  },
+  {
+    name: 'a skipped message runs when it is read again',
+    finding: /^effect after a skip/,
+    patches: [
+      { file: 'consumer/src/work/holding-keys.ts', find: 'if (skips.has(partition, message))', replace: 'if (false)' },
+    ],
+  },
+];

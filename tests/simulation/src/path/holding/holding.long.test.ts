@@ -1,0 +1,33 @@
+import { join } from 'node:path';
+import { checkOutRelease } from '@sendonce/test-services/releases';
+import { expect, onTestFinished, test } from 'vitest';
+import { freshFrom } from '../../testkit/seeds.testkit.ts';
+import { expectCaught, expectOneEffectEach } from '../seeds.testkit.ts';
+import { brokenHoldings } from './broken-holdings.ts';
+import { holding, quickSeeds } from './seeds.testkit.ts';
+
+const earlier = 'b19a2fe1';
+const seedsFrom = (from: number, length: number): number[] => Array.from({ length }, (_, index) => from + index);
+
+test.each([
+  ['known', 0],
+  ['fresh', freshFrom],
+])(
+  'with holdKeys, each event has one outcome and each key stays in order, on %s seeds',
+  async (_, from) => void (await expectOneEffectEach(seedsFrom(from, 20), holding())),
+  1_200_000,
+);
+
+test(`with holdKeys, each event has one outcome and each key stays in order beside members of ${earlier}`, async () => {
+  const { tree, remove } = checkOutRelease(earlier);
+  onTestFinished(remove);
+  const { createClient } = await import(join(tree, 'packages/client/src/index.ts'));
+  const { counts } = await expectOneEffectEach(seedsFrom(100, 12), holding(createClient));
+  expect(counts.get('faults while keys wait: rollback')).toBeGreaterThan(5);
+}, 1_200_000);
+
+test.each(brokenHoldings)(
+  'the quick seeds fail when $name',
+  (broken) => expectCaught({ ...broken, scenario: 'holding', seeds: quickSeeds }),
+  900_000,
+);
