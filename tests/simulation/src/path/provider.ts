@@ -50,6 +50,8 @@ export class Provider {
     const { coverage } = this.#world;
     // A handler that began earlier may have looked for the record before it was written.
     const wasRecorded = this.#recorded.has(order);
+    // A failover replaces the set. It may lose a record that this call has already read or written.
+    const recorded = this.#recorded;
     let hasResponded = false;
     const work = async (context: CallContext): Promise<string> => {
       if (wasRecorded && this.#recorded.has(order)) this.violations.push(`repeated call: ${order} has a result`);
@@ -61,7 +63,7 @@ export class Provider {
     try {
       const charged = await call('charge', work, { timeoutMs });
       if (charged !== order) this.violations.push(`wrong result: ${order} got that of ${charged}`);
-      if (this.#recordsResults) this.#recorded.add(order);
+      if (this.#recordsResults) recorded.add(order);
       coverage.add(hasResponded ? 'calls: made' : 'calls: recorded');
     } catch (error) {
       const { code, cause } = error as { code?: string; cause?: { code?: string } };
