@@ -3,8 +3,8 @@ import type { RetryTopic } from '@sendonce/consumer';
 import { metadata, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { listFromText } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { readSettings } from '../kafka/topic-settings.ts';
-import { replicationFactorOf, type Topics } from '../kafka/topics.ts';
+import { forbiddenSettings, readSettings } from '../kafka/topic-settings.ts';
+import { type PlannedTopics, replicationFactorOf } from '../kafka/topics.ts';
 import type { Log } from '../model/log.ts';
 import type { ConsumeOptions } from './options.ts';
 import { leastRetentionMs, retryTopicOptions, settingNames, type TopicFacts } from './retry-topic-options.ts';
@@ -27,7 +27,7 @@ export async function topicsFor(
   retryTopics: readonly RetryTopic[],
   options: ConsumeOptions,
   transport: ProtocolTransport,
-): Promise<Topics> {
+): Promise<PlannedTopics> {
   const subscription = subscriptionOf(options);
   const own = retryTopics.map(({ topic }) => topic);
   const names = subscription.filter((each) => typeof each === 'string');
@@ -38,16 +38,27 @@ export async function topicsFor(
   const request = { topics, allowAutoTopicCreation: false };
   const { body } = await transport.request(null, metadata, request, { timeoutMs: 15_000, connection: 'admin' });
   const facts = new Map<string, TopicFacts>();
-  for (const { name, partitions } of body.topics) {
+  const reasons: string[] = [];
+  for (const { name, errorCode, partitions } of body.topics) {
+    // `ensureTopics` reports a retry topic that cannot be read.
+    const onUnknown = (reason: string): void => void (own.includes(name!) || reasons.push(reason));
+    if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) onUnknown(forbiddenSettings(name!));
     if (!name || partitions.length === 0 || !(own.includes(name) || names.includes(name) || isMatched(name))) continue;
-    const settings = await readSettings(transport, name, settingNames);
+    const settings = await readSettings(transport, name, settingNames, onUnknown);
     facts.set(name, { partitions: partitions.length, replicationFactor: replicationFactorOf(partitions), settings });
   }
   const sources = [...facts].flatMap(([name, each]) => (own.includes(name) ? [] : each));
+  const caveatOf = (topic: string): string | undefined =>
+    reasons.length === 0
+      ? undefined
+      : `Retry topic "${topic}" may be less durable than its source, or reject its larger records. ${reasons.join(' ')}`;
   return Object.fromEntries(
     retryTopics.map(({ topic, afterMs }) => [
       topic,
-      retryTopicOptions(sources, leastRetentionMs(afterMs, options.dedup?.retentionMs), facts.get(topic)),
+      {
+        ...retryTopicOptions(sources, leastRetentionMs(afterMs, options.dedup?.retentionMs), facts.get(topic)),
+        caveat: caveatOf(topic),
+      },
     ]),
   );
 }

@@ -1,4 +1,4 @@
-import { describeConfigs } from '@sendonce/kafka-protocol';
+import { describeConfigs, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 export interface TopicSetting {
@@ -10,18 +10,25 @@ export interface TopicSetting {
 const topicResource = 2;
 const topicSource = 1;
 
-/** By name. Empty if this user may not read them. */
+export const forbiddenSettings = (topic: string): string =>
+  `This user needs DESCRIBE_CONFIGS on topic "${topic}" to read its settings.`;
+
+/** By name. If they cannot be read, it is empty, and `onUnknown` gets a sentence that says why. */
 export async function readSettings(
   transport: ProtocolTransport,
   topic: string,
   names: readonly string[],
+  onUnknown: (reason: string) => void = () => {},
 ): Promise<ReadonlyMap<string, TopicSetting>> {
   if (names.length === 0) return new Map();
   const resources = [{ resourceType: topicResource, resourceName: topic, configurationKeys: [...names] }];
   const response = await transport
     .request(null, describeConfigs, { resources }, { timeoutMs: 5_000, connection: 'admin' })
-    .catch(() => null);
-  const configs = response?.body.results[0]?.configs ?? [];
+    .catch((error: Error) => onUnknown(`The settings of topic "${topic}" cannot be read: ${error.message}`));
+  const { errorCode = protocolErrorCodes.NONE, configs = [] } = response?.body.results[0] ?? {};
+  if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) onUnknown(forbiddenSettings(topic));
+  else if (errorCode !== protocolErrorCodes.NONE)
+    onUnknown(`The settings of topic "${topic}" cannot be read: the broker returned ${protocolErrorName(errorCode)}.`);
   return new Map(
     configs.map(({ name, value, configSource }) => [name, { value, isOwn: configSource === topicSource }]),
   );

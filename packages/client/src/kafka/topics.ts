@@ -21,8 +21,11 @@ export interface TopicOptions {
 /** By name. */
 export type Topics = Readonly<Record<string, TopicOptions>>;
 
+/** A `caveat` says why a topic's options may be wrong. */
+export type PlannedTopics = Readonly<Record<string, TopicOptions & { readonly caveat?: string | undefined }>>;
+
 /** Topics whose options depend on the cluster. It may throw what a request throws. */
-export type TopicPlan = (transport: ProtocolTransport) => Topics | Promise<Topics>;
+export type TopicPlan = (transport: ProtocolTransport) => PlannedTopics | Promise<PlannedTopics>;
 
 const codes = protocolErrorCodes;
 const requestOptions = { timeoutMs: 15_000, connection: 'admin' };
@@ -69,13 +72,16 @@ export async function ensureTopics(
 ): Promise<void> {
   const attempts = new StartAttempts({ who: 'ensureTopics', waitForBrokersMs, backoff }, platformRuntime);
   const created = new Set<string>();
-  let topics: Topics | undefined;
+  let topics: PlannedTopics | undefined;
   let leaders: TimeLimit | undefined;
   while (true) {
     let pending: readonly string[];
     try {
       await transport.connect();
-      topics ??= await plan(transport);
+      if (topics === undefined) {
+        topics = await plan(transport);
+        for (const [topic, { caveat }] of Object.entries(topics)) if (caveat) warnOfUnknownSettings(topic, caveat, log);
+      }
       pending = await createMissing(transport, topics, created, log);
     } catch (error) {
       const { pauseMs, warning } = attempts.after(error);
@@ -141,16 +147,23 @@ async function warnOfDifferences(
   log: Log,
 ): Promise<void> {
   const replicas = replicationFactorOf(layout);
+  const settings = await readSettings(transport, topic, Object.keys(config), (reason) =>
+    warnOfUnknownSettings(topic, `${reason} They may differ from those that it needs.`, log),
+  );
   const differences = [
     ...(layout.length < partitions ? [`${layout.length} partitions, not ${partitions}`] : []),
     ...(replicas < replicationFactor ? [`replication factor ${replicas}, not ${replicationFactor}`] : []),
-    ...[...(await readSettings(transport, topic, Object.keys(config)))]
+    ...[...settings]
       .filter(([name, { value }]) => value !== String(config[name]))
       .map(([name, { value }]) => `${name}=${value}, not ${config[name]}`),
   ];
   if (differences.length === 0) return;
   const message = `Topic "${topic}" exists with ${differences.join('; ')}. It is left unchanged: use Kafka's admin tools.`;
   log(message, { code: 'SENDONCE_TOPIC_DIFFERS', topic });
+}
+
+function warnOfUnknownSettings(topic: string, message: string, log: Log): void {
+  log(message, { code: 'SENDONCE_TOPIC_SETTINGS_UNKNOWN', topic });
 }
 
 /** The least of any partition, since one that is being reassigned has more replicas. */

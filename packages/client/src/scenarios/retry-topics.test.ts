@@ -1,5 +1,5 @@
 import { memoryStore } from '@sendonce/consumer-dedup';
-import { metadata } from '@sendonce/kafka-protocol';
+import { metadata, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { settingNames } from '../consuming/retry-topic-options.ts';
@@ -98,6 +98,18 @@ describe('a retry topic', () => {
     expect([await factsOf(sendonce), await factsOf(sendonce, 'billing.retry-2')]).toMatchObject([
       { 'retention.ms': 3 * dayMs },
       { 'retention.ms': 17 * dayMs },
+    ]);
+  });
+
+  it('is reported if its settings, or those of its source, cannot be read', async () => {
+    const { sendonce, kafka, logs } = await start();
+    kafka.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, { api: 'describeConfigs', times: 100 });
+    for (let starts = 0; starts < 2; starts++) await (await sendonce.consume(retrying)).close();
+    const reported = logs.filter(({ code }) => code === 'SENDONCE_TOPIC_SETTINGS_UNKNOWN');
+    expect(reported.map(({ message }) => /DESCRIBE_CONFIGS on topic "(.*?)"/.exec(message)?.[1])).toEqual([
+      'orders',
+      'orders',
+      'billing.retry-1',
     ]);
   });
 
