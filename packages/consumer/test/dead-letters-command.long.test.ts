@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer, type ProducerRecord } from '@sendonce/producer-core';
 import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test } from 'vitest';
@@ -58,7 +59,16 @@ async function start(letters: readonly ProducerRecord[], listen: ListenOptions =
     logger,
   });
   await Promise.all(letters.map((record) => producer.send(record)));
-  return { cluster, environment: { KAFKA_BROKERS: address.brokers.join(',') } };
+  const ledger = await createConsumer({
+    transport: cluster.transport(),
+    groupId: 'ledger',
+    topics: ['payments'],
+    handle() {},
+    logger,
+  });
+  onTestFinished(() => ledger.close());
+  await ledger.ready();
+  return { cluster, ledger, environment: { KAFKA_BROKERS: address.brokers.join(',') } };
 }
 
 function startProgram(args: string, environment: Record<string, string>) {
@@ -262,7 +272,7 @@ test.for([
   ['replay dlq --error=', '--error is empty'],
   ['replay dlq --code a --code b', '--code is given twice'],
   ['replay dlq --replay-group --dry-run', '--replay-group has no value'],
-  ['replay dlq --force', '--force is not an option of replay'],
+  ['list dlq --force', '--force is not an option of list'],
   ['discard dlq', 'confirm with --force'],
   ['list dlq --origin a:b', '--origin must be'],
   ['list dlq --before=', '--before must be'],
@@ -321,29 +331,61 @@ test.for(['SIGHUP', 'SIGQUIT', 'SIGTERM', 'SIGUSR2'] as const)('%s aborts the op
 
 test('a replay first names the other groups that read its topic', async () => {
   const { cluster, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
-  for (const groupId of ['ledger', 'mail']) {
-    await using _consumer = await createConsumer({
-      transport: cluster.transport(),
-      groupId,
-      topics: ['payments'],
-      handle() {},
-      logger,
-    });
-    await cluster.untilConsumed(groupId);
-  }
+  const options = { transport: cluster.transport(), groupId: 'mail', topics: ['payments'], handle() {}, logger };
+  await using _mail = await createConsumer(options);
+  await cluster.untilConsumed('mail');
   expect((await command('replay dlq', environment)).err).toMatch(
     /^The replay goes to payments, for group ledger\. Also read by: mail\./,
   );
 });
 
-test('a replay says that its group has no member, since a renamed one keeps its offsets', async () => {
-  const { cluster, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
-  const options = { transport: cluster.transport(), groupId: 'ledger', topics: ['payments'], handle() {}, logger };
-  await using consumer = await createConsumer(options);
+test('a replay for a group without a member is refused, since a renamed one keeps its offsets', async () => {
+  const { cluster, ledger, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
   await cluster.untilConsumed('ledger');
   expect((await command('replay dlq --dry-run', environment)).err).not.toContain('--for-group');
-  await consumer.close();
-  expect((await command('replay dlq --dry-run', environment)).err).toMatch(/ledger has no member.*--for-group/);
+  await ledger.close();
+  for (const args of ['replay dlq --dry-run', 'replay dlq'])
+    expect(await command(args, environment)).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(/"ledger" has no member.*--for-group.*--force/),
+    });
+  expect(await command('replay dlq --force', environment)).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('Replayed 1 of 1'),
+  });
+});
+
+test('a replay behind a later event of its key needs --force, and a discarded event is not a later one', async () => {
+  const events = ['k0', 'k1', 'k0', 'k1'].map((key) => ({ topic: 'payments', key, value: 'event' }));
+  const { environment } = await start([...events, letter(0), letter(1), letter(3, {}, { key: 'k1' })]);
+  await command('discard dlq --origin payments:0:3', environment);
+  const risk = '1 dead letter from "payments" would run after later events';
+  expect(await command('replay dlq', environment)).toMatchObject({ code: 2, err: expect.stringContaining(risk) });
+  expect(await command('replay dlq --force', environment)).toEqual({
+    code: 0,
+    out: expect.stringContaining('Replayed 2 of 2'),
+    err: expect.stringContaining(`Warning: ${risk}`),
+  });
+});
+
+test('list --all shows the state of each dead letter, and exits with 3 if it cannot tell', async () => {
+  const { cluster, environment } = await start([letter(0), letter(1, {}, { key: Buffer.of(0xff) }), letter(2)]);
+  await command('discard dlq --key 0xff', environment);
+  await command('replay dlq --key k2', environment);
+  const states = async () => {
+    const { code, out } = await command('list dlq --all --json', environment);
+    return [code, ...linesOf(out).map(({ state }) => state)];
+  };
+  expect(await states()).toEqual([0, 'open', 'discarded', 'replayed']);
+  expect((await command('list dlq --all', environment)).out).toMatch(/^POSITION +STATE +TIME.*\n0:0 +open +1970/);
+  const { TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED } = protocolErrorCodes;
+  const topic = '__sendonce-resolutions.dlq';
+  cluster.faults.injectError(TOPIC_AUTHORIZATION_FAILED, { api: 'fetch', topic, times: 1_000 });
+  expect(await command('list dlq', environment)).toMatchObject({ code: 3, err: expect.stringContaining('READ') });
+  expect(await states()).toEqual([3, 'unknown', 'unknown', 'unknown']);
+  cluster.faults.injectError(GROUP_AUTHORIZATION_FAILED, { api: 'offsetFetch', times: 1_000 });
+  expect(await command('list dlq', environment)).toMatchObject({ code: 1, err: expect.stringContaining('DESCRIBE') });
+  expect(await states()).toEqual([3, 'unknown', 'unknown', 'unknown']);
 });
 
 test('a replay that another one takes over advises no second replay group', async () => {

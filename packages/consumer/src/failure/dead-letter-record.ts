@@ -5,10 +5,17 @@ import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';
+import { timestampBeforeReplay, timestampHeader, timestampHeaderOf } from '../model/source-timestamp.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { addressedTo, replayFor } from './addressee.ts';
-import { positionsAfter, positionsAgain, positionsBack, positionsKept } from './earlier-positions.ts';
+import {
+  positionsAfter,
+  positionsAgain,
+  positionsBack,
+  positionsKept,
+  recordedPositionIn,
+} from './earlier-positions.ts';
 import {
   type Headers,
   hasProvenance,
@@ -112,6 +119,12 @@ export function originOf(message: ConsumerMessage): TopicPartition | null {
   return origin?.topic === message.topic ? null : origin;
 }
 
+/** Where a dead letter's event was first published, however often it has been replayed; `null` if its headers do not say. */
+export function firstPositionOf(letter: ConsumerMessage): LogPosition | null {
+  const failedAt = positionIn(letter, deadLetterPrefix, () => undefined);
+  return failedAt && (recordedPositionIn(letter, failedAt.topic) ?? failedAt);
+}
+
 /** The position that the headers with this prefix name. They have no topic ID, so `topicIdOf` supplies the current one. */
 export function positionIn(
   message: ConsumerMessage,
@@ -149,25 +162,32 @@ export interface ReplayRoute {
   readonly target: TopicMetadata;
   /** `null` for every group. */
   readonly group: string | null;
+  /** For a record that has no room for its first timestamp. */
+  readonly omitsTimestamp?: boolean;
 }
 
 /**
- * The record to replay: the original message, plus its replay count, earlier position and group. It gets a new timestamp, or retention
- * could remove it unread. Outside its own topic it has the headers of a retry topic, by which it keeps its deduplication key.
+ * The record to replay: the original message, plus its replay count, group, and first position and timestamp. Its own timestamp is new, or
+ * retention could remove it unread. Outside its own topic it has the headers of a retry topic, by which it keeps its deduplication key.
  */
 export function recordBack(
   message: ConsumerMessage,
-  { origin, originTopicId, target, group }: ReplayRoute,
+  { origin, originTopicId, target, group, omitsTimestamp }: ReplayRoute,
 ): MovedRecord {
   const { key, value } = message;
   const { topic, partitions } = target;
   const deadLetteredFrom = positionIn(message, deadLetterPrefix, () => originTopicId);
   const before = message.headers.get(notReturned) === undefined ? numberIn(message, returnedTimes) : null;
   const times = String((before ?? 0) + 1);
-  const kept = withoutProvenance(message.headers, deadLetterPrefix).filter(outlastsMove);
+  const failedAtMs = numberIn(message, `${deadLetterPrefix}timestamp`);
+  const timestamp = omitsTimestamp ? null : (timestampBeforeReplay(origin.topic, message) ?? failedAtMs);
+  const kept = withoutProvenance(message.headers, deadLetterPrefix).filter(
+    (header) => outlastsMove(header) && header[0] !== timestampHeader,
+  );
   const headers: Headers = [
     ...withoutLast(kept, before === null ? notReturned : returnedTimes),
     ...positionsBack(message, origin.topic, deadLetteredFrom),
+    ...(timestamp === null ? [] : [timestampHeaderOf(origin.topic, message, timestamp)]),
     [returnedTimes, times],
     ...addressedTo(group, { topic, key, value }, times),
   ];
@@ -184,7 +204,7 @@ export function recordBack(
     topic: origin.topic,
     partition: String(origin.partition),
     offset: deadLetteredFrom?.offset.toString(),
-    timestamp: numberIn(message, `${deadLetterPrefix}timestamp`)?.toString(),
+    timestamp: failedAtMs?.toString(),
     group: group ?? undefined,
   };
   const partition = key === null && partitions.length > 0 ? origin.partition % partitions.length : undefined;

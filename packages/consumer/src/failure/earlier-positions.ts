@@ -35,6 +35,16 @@ export function positionsBack(message: ConsumerMessage, topic: string, deadLette
   return headerOf(kept.length > 0 || deadLetteredFrom === null ? kept : [deadLetteredFrom], `;${digestOf(message)}`);
 }
 
+/** Where a record was first published in its topic: for a replay, the position that it failed at, and otherwise its own. */
+export function firstPositionIn(message: ConsumerMessage, topicId: string | undefined): LogPosition {
+  return withOwnPosition(message, topicId).at(-1)!;
+}
+
+/** Where a moved message was first published in `topic`; `undefined` if its header does not say. */
+export function recordedPositionIn(message: ConsumerMessage, topic: string): LogPosition | undefined {
+  return read(message).entries.findLast((entry) => entry.topic === topic);
+}
+
 function withOwnPosition(message: ConsumerMessage, topicId: string | undefined): readonly LogPosition[] {
   const { topic, partition, offset } = message;
   const own = { topic, partition, offset, topicId };

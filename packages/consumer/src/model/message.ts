@@ -1,4 +1,5 @@
 import { markReceivedKey } from '@sendonce/producer-core/transport';
+import { sourceTimestampOf } from './source-timestamp.ts';
 import { bigintAsString } from './thrown.ts';
 
 /**
@@ -43,9 +44,11 @@ export interface ConsumerMessage<Value = Buffer | null> {
   readonly leaderEpoch?: number | undefined;
   /**
    * Milliseconds since the Unix epoch: the producer's timestamp, or the broker's if the topic uses
-   * LogAppendTime.
+   * LogAppendTime. A replay, or a move to a retry topic, gives the event a new one.
    */
   readonly timestamp: number;
+  /** The timestamp that it was published with, also in a retry topic and after a replay. Use it to order events. A consumer always sets it. */
+  readonly sourceTimestamp?: number | undefined;
   /**
    * With `onFailure`, `dedup` or `transactions`, each handler call gets its own copy of the bytes. Otherwise this is a view of the fetch
    * response, and a retry sees what the handler overwrote in it.
@@ -77,6 +80,7 @@ class Message<Value> implements ConsumerMessage<Value> {
   declare readonly offset: bigint;
   declare readonly leaderEpoch: number | undefined;
   declare readonly timestamp: number;
+  declare readonly sourceTimestamp: number;
   declare readonly key: Buffer | null;
   declare readonly value: Value;
   declare readonly headers: MessageHeaders;
@@ -89,6 +93,9 @@ class Message<Value> implements ConsumerMessage<Value> {
     this.offset = message.offset;
     this.leaderEpoch = message.leaderEpoch;
     this.timestamp = message.timestamp;
+    this.sourceTimestamp =
+      message.sourceTimestamp ??
+      (headers.length === 0 ? message.timestamp : sourceTimestampOf(message, this.sourceTopic));
     this.key = key;
     this.value = value;
     this.headers = headers;

@@ -3,6 +3,7 @@ import { longestTimerMs, oneOf, optional, text, wholeNumber } from '@sendonce/ka
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import type { Command } from 'commander';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { ReviewOptions } from '../tools/dead-letters/review.ts';
 import type { ConnectionFlags } from './connection.ts';
 import { filterOf, hasFilter, withFilterOptions } from './filter.ts';
 import { kafkaFlagsOf, withKafkaOptions } from './parser.ts';
@@ -10,7 +11,7 @@ import { kafkaFlagsOf, withKafkaOptions } from './parser.ts';
 /** The options that only some actions take. */
 const optionsOf = {
   list: ['all'],
-  replay: ['dry-run', 'compression', 'to', 'for-group'],
+  replay: ['dry-run', 'compression', 'to', 'for-group', 'force'],
   discard: ['dry-run', 'compression', 'force'],
 };
 
@@ -20,6 +21,7 @@ export interface Arguments {
   readonly topic: string;
   readonly to: string | undefined;
   readonly forGroup: string | undefined;
+  readonly refuses: ReviewOptions['refuses'];
   readonly isDryRun: boolean;
   readonly isJson: boolean;
   readonly isAll: boolean;
@@ -48,11 +50,11 @@ Actions; messages that a filter leaves out stay in the topic:
   ${name} discard TOPIC   Give them up, so that they no longer count.`,
     )
     .option('--json', 'one JSON object per line, with values and headers')
-    .option('--all', 'list: include resolved messages')
+    .option('--all', 'list: include resolved messages, and show the state of each')
     .option('--dry-run', 'replay, discard: show the selected messages, and write nothing')
     .option('--to <topic>', 'replay: to a retry topic of the group; default: the original topic')
     .option('--for-group <id>', 'replay: for this group, as after a rename; default: the one that failed')
-    .option('--force', 'discard: every message, without a filter')
+    .option('--force', 'replay: despite the risks that it names; discard: every message, without a filter')
     .option('--compression <name>', 'gzip, snappy, lz4 or zstd, for messages that only fit compressed')
     .option(
       '--replay-group <id>',
@@ -61,7 +63,7 @@ Actions; messages that a filter leaves out stay in the topic:
     .option('--timeout <seconds>', 'fail after this long without progress; default: 30');
   withKafkaOptions(withFilterOptions(command)).addHelpText(
     'after',
-    '\nExit codes: 0 done, 1 failed, 2 invalid arguments, 3 some messages have no origin, 130 interrupted.',
+    '\nExit codes: 0 done, 1 failed, 2 invalid arguments or a refused replay, 3 incomplete, 130 interrupted.',
   );
   const given: GivenOption[] = [];
   for (const option of command.options)
@@ -105,13 +107,14 @@ function readArguments(command: Command, given: readonly GivenOption[]): Argumen
     topic,
     to: optional(text)(flags.to, '--to'),
     forGroup: optional(text)(flags.forGroup, '--for-group'),
+    refuses: flags.force ? 'nothing' : 'any risk',
     isDryRun: flags.dryRun ?? false,
     isJson: flags.json ?? false,
     isAll: flags.all ?? false,
     compression: oneOf(['none', 'gzip', 'snappy', 'lz4', 'zstd'], 'none')(flags.compression, '--compression'),
     groupId: text(flags.replayGroup ?? `${topic}.return`, '--replay-group'),
     timeoutMs: 1_000 * wholeNumber(30, { min: 1, max: Math.floor(longestTimerMs / 1_000) })(flags.timeout, '--timeout'),
-    select: filterOf(flags),
+    select: filterOf(flags, { isForChange: action !== 'list' }),
     connection: kafkaFlagsOf(command),
   };
 }

@@ -1,6 +1,6 @@
 import type { ReplayRoute } from '../failure/dead-letter-record.ts';
 import { isRetryTopicOf } from '../tools/dead-letters/selector.ts';
-import { subscriptionOf, topicsByGroup } from '../tools/topic-groups.ts';
+import { topicsByGroup } from '../tools/topic-groups.ts';
 import type { KafkaAccess } from '../tools/topic-reader.ts';
 
 const groupsNamed = 20;
@@ -15,17 +15,12 @@ export function audienceReporter(
     const { topic } = route.target;
     groups ??= topicsByGroup(access, topic).catch(() => null);
     const all = await groups;
-    const isStopped = route.group !== null && (await subscriptionOf(access, route.group))?.size === 0;
-    report(audienceOf(route, all && [...all.keys()].filter((id) => all.get(id)!.has(topic)).sort(), isStopped));
+    report(audienceOf(route, all && [...all.keys()].filter((id) => all.get(id)!.has(topic)).sort()));
   };
 }
 
 /** `readers` is `null` if they are unknown. */
-function audienceOf(
-  { origin, target: { topic }, group }: ReplayRoute,
-  readers: readonly string[] | null,
-  isStopped: boolean,
-): string {
+function audienceOf({ origin, target: { topic }, group }: ReplayRoute, readers: readonly string[] | null): string {
   const others = readers?.filter((id) => id !== group);
   const sentences = [`The replay goes to ${topic}, for ${group === null ? 'every group' : `group ${group}`}.`];
   if (others === undefined) sentences.push('Its other readers could not be listed.');
@@ -34,14 +29,11 @@ function audienceOf(
     const more = others.length > groupsNamed ? ` and ${others.length - groupsNamed} more` : '';
     sentences.push(`Also read by: ${others.slice(0, groupsNamed).join(', ')}${more}.`);
   }
-  if (isStopped) sentences.push(`Group ${group} has no member; if it was renamed, use --for-group.`);
   if (group === null || isRetryTopicOf(group, topic)) return sentences.join(' ');
   if (others?.length !== 0)
     sentences.push(
       'Current sendonce consumers skip it; earlier releases and other clients receive it again (see --to).',
     );
-  if (!isStopped && readers?.includes(group) === false)
-    sentences.push(`No offsets of ${group} were found there; if it was renamed, use --for-group.`);
   if (topic !== origin.topic)
     sentences.push(
       'Unless it is a retry topic or in originalTopics, events get new keys there, and their calls are repeated.',

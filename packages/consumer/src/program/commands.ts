@@ -2,13 +2,17 @@ import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
 import type { ConsumerMessage } from '../model/message.ts';
+import { messageOf } from '../model/thrown.ts';
 import { DeadLetterTopic } from '../tools/dead-letters/dead-letter-topic.ts';
+import type { Resolutions } from '../tools/dead-letters/resolutions.ts';
+import { Review } from '../tools/dead-letters/review.ts';
 import { retryReporter } from '../tools/dead-letters/run.ts';
 import { countsWith, isSelected, noCounts, Selector } from '../tools/dead-letters/selector.ts';
+import { isForbidden } from '../tools/forbidden.ts';
 import { type ReturnedCounts, resolveDeadLetters } from '../tools/replay-dead-letters.ts';
 import type { Arguments } from './arguments.ts';
 import { audienceReporter } from './audience.ts';
-import { jsonLines, table } from './format.ts';
+import { jsonLines, type StateOf, table } from './format.ts';
 import type { CallLookup } from './surroundings.ts';
 
 /** What a command works with. */
@@ -21,6 +25,8 @@ export interface Session {
   callsOf(letters: readonly ConsumerMessage[]): ReturnType<CallLookup>;
   /** Restarts the timeout. */
   onProgress(): void;
+  /** Sets the exit code for a result that may lack messages. */
+  onIncomplete(): void;
   readonly signal: AbortSignal;
 }
 
@@ -31,26 +37,34 @@ const reportEveryMs = 1_000;
 /** Prints the selected messages. For a dry run, only those that it would resolve, and returns what it would count. */
 export async function list(args: Arguments, session: Session): Promise<ReturnedCounts> {
   const { action, isAll } = args;
-  const { signal, report } = session;
+  const { signal, report, onProgress: onFetched } = session;
   const transport = session.createTransport();
-  const access = { transport, runtime: platformRuntime, onRetry: retryReporter(report), signal };
+  const access = { transport, runtime: platformRuntime, onRetry: retryReporter(report), onFetched, signal };
   const topic = new DeadLetterTopic(access, args.topic, args.groupId);
-  const selector = new Selector(access, { ...args, onRoute: audienceReporter(access, report) });
-  const format = args.isJson ? jsonLines : table();
+  const selector = new Selector(access, args);
   let counts = noCounts;
   try {
     await transport.connect(signal);
-    const pages = isAll
-      ? topic.letters.pages(await topic.letters.ranges())
-      : topic.open(await topic.resolutions({ isStable: true }));
+    const resolutions = await topic.resolutions({ isStable: !isAll }).catch((error: unknown) => {
+      if (!isAll || !isForbidden(error, 'group')) throw error;
+      report(messageOf(error));
+      return null;
+    });
     if (topic.gap !== null) report(topic.gap);
+    const isKnown = resolutions !== null && topic.gap === null;
+    if (!isKnown) session.onIncomplete();
+    const format = (args.isJson ? jsonLines : table)(isAll ? stateIn(isKnown ? resolutions : null) : undefined);
+    const onRoute = audienceReporter(access, report);
+    const review = resolutions && new Review({ ...args, ...access, onRoute }, topic, resolutions);
+    const pages = isAll ? topic.letters.pages(await topic.letters.ranges()) : topic.open(resolutions!);
     for await (const page of pages) {
-      session.onProgress();
       const choices = await selector.choose(page);
+      await review?.add(choices);
       counts = countsWith(counts, choices);
       const shown = choices.filter(isSelected).map(({ letter }) => letter);
       if (shown.length > 0 && !(await session.print(format(shown, await session.callsOf(shown))))) return counts;
     }
+    await review?.settle(riskReporter(session));
   } finally {
     await transport.close();
   }
@@ -92,10 +106,16 @@ export async function resolve(args: Arguments, session: Session): Promise<Return
     session.report(summaryOf(soFar, counts));
   };
   try {
-    const access = { transport: session.createTransport(), runtime: platformRuntime, signal };
+    const access = {
+      transport: session.createTransport(),
+      runtime: platformRuntime,
+      onFetched: session.onProgress,
+      signal,
+    };
     const onRoute = audienceReporter(access, session.report);
     const onSelected = action === 'discard' ? callReporter(session) : undefined;
-    const counts = await resolveDeadLetters({ ...args, ...access, producer, onRoute, onSelected, onProgress, logger });
+    const reports = { onRoute, onSelected, onProgress, onRisk: riskReporter(session), onGap: session.onIncomplete };
+    const counts = await resolveDeadLetters({ ...args, ...access, ...reports, producer, logger });
     const { returned: discarded, ...others } = counts;
     await session.print([
       isJson ? JSON.stringify(action === 'discard' ? { discarded, ...others } : counts) : summaryOf(done, counts),
@@ -105,6 +125,19 @@ export async function resolve(args: Arguments, session: Session): Promise<Return
     if (unreported !== null) session.report(summaryOf(soFar, unreported));
     throw error;
   }
+}
+
+function stateIn(resolutions: Resolutions | null): StateOf {
+  return (letter) => {
+    if (resolutions === null) return 'unknown';
+    const action = resolutions.of(letter)?.action ?? 'open';
+    return action === 'unknown' ? 'resolved' : action;
+  };
+}
+
+/** The operator's page recognises a risk by this prefix. */
+function riskReporter({ report }: Session): (risk: string) => void {
+  return (risk) => report(`Warning: ${risk}`);
 }
 
 function callReporter({ callsOf, report }: Session): (letters: readonly ConsumerMessage[]) => Promise<void> {

@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { deadLetterPrefix } from '../failure/dead-letter-record.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { mayHave } from '../tools/deferred-message.ts';
+import { keyFilterOf } from './printed-key.ts';
 
 export function withFilterOptions(command: Command): Command {
   return command
@@ -11,7 +12,7 @@ export function withFilterOptions(command: Command): Command {
     .option('--code <code>', 'the error’s code')
     .option('--origin <topic[:partition[:offset]]>', 'the original record')
     .option('--group <id>', 'the consumer group in which it failed')
-    .option('--key <text>', 'the record’s key')
+    .option('--key <text>', 'the record’s key, as it is or as list prints it')
     .option('--before <partition:offset,...>', 'in these partitions of the dead-letter topic, before these offsets')
     .option('--header <name=value>', 'may be repeated', (pair, earlier: readonly string[] = []) => [...earlier, pair])
     .optionsGroup('Options:');
@@ -31,16 +32,14 @@ export function deadLetterHeader({ headers }: ConsumerMessage, field: string): s
   return headers.get(`${deadLetterPrefix}${field}`)?.toString();
 }
 
-/** @throws {ConfigError} */
-export function filterOf({
-  error,
-  code,
-  origin,
-  group,
-  key,
-  before,
-  header = [],
-}: Filters): (message: ConsumerMessage) => boolean {
+/**
+ * The filter for a change also throws, at the second of two keys that `key` may stand for.
+ * @throws {ConfigError}
+ */
+export function filterOf(
+  { error, code, origin, group, key, before, header = [] }: Filters,
+  { isForChange = false } = {},
+): (message: ConsumerMessage) => boolean {
   // As from an unset shell variable. Taken literally, it could replay everything.
   const empty = Object.entries({ error, code, origin, group, key }).find(([, given]) => given === '')?.[0];
   if (empty !== undefined) throw new ConfigError(`--${empty} is empty.`, [empty]);
@@ -57,13 +56,16 @@ export function filterOf({
   if (before !== undefined && !/^\d+:\d+(,\d+:\d+)*$/.test(before))
     throw new ConfigError('--before must be PARTITION:OFFSET, or several with commas.', ['before']);
   const ends = before && new Map(before.split(',').map((each) => each.split(':').map(Number) as [number, number]));
-  const exact = [key, offset, code, group, topic].flatMap((text) => (text === undefined ? [] : [Buffer.from(text)]));
+  const keyFilter = key === undefined ? null : keyFilterOf(key, isForChange);
+  const exact = [keyFilter?.isLiteral ? key : undefined, offset, code, group, topic].flatMap((text) =>
+    text === undefined ? [] : [Buffer.from(text)],
+  );
   const mayMatch = mayHave([...exact, ...pairs.map(({ value }) => value)]);
   return (message) =>
     (!ends || message.offset < (ends.get(message.partition) ?? 0)) &&
     mayMatch(message) &&
     fields.every(([field, wanted]) => wanted === undefined || deadLetterHeader(message, field) === wanted) &&
     (error === undefined || (deadLetterHeader(message, 'error') ?? '').toLowerCase().includes(error.toLowerCase())) &&
-    (key === undefined || message.key?.equals(Buffer.from(key)) === true) &&
-    pairs.every(({ name, value }) => message.headers.some(([each, bytes]) => each === name && bytes?.equals(value)));
+    pairs.every(({ name, value }) => message.headers.some(([each, bytes]) => each === name && bytes?.equals(value))) &&
+    (keyFilter?.matches(message.key) ?? true);
 }

@@ -1,12 +1,16 @@
-import { isUtf8 } from 'node:buffer';
 import { inOneLine } from '@sendonce/kafka-protocol/common';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { Resolution } from '../tools/dead-letters/resolutions.ts';
 import { deadLetterOf, timeOf } from './entries.ts';
 import { deadLetterHeader } from './filter.ts';
+import { printedKey } from './printed-key.ts';
 import type { CallLookup } from './surroundings.ts';
 
 /** Turns each page of messages into lines. Any producer chooses their text, so nothing in it may control a terminal. */
 export type Format = (messages: readonly ConsumerMessage[], calls: Awaited<ReturnType<CallLookup>>) => string[];
+
+/** For `list --all`: `resolved` if a run has kept no record of what it did, and `unknown` if the records cannot be read. */
+export type StateOf = (letter: ConsumerMessage) => 'open' | 'resolved' | Resolution['action'];
 
 /** `JSON.stringify` escapes only the ASCII control characters. */
 const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu;
@@ -21,13 +25,16 @@ export function jsonLine(value: object): string {
   );
 }
 
-export const jsonLines: Format = (messages, calls) =>
-  messages.map((message, index) =>
-    jsonLine({
-      ...deadLetterOf(message),
-      ...(calls[index]?.length && { calls: calls[index].map(({ json }) => json) }),
-    }),
-  );
+export const jsonLines =
+  (stateOf?: StateOf): Format =>
+  (messages, calls) =>
+    messages.map((message, index) =>
+      jsonLine({
+        ...deadLetterOf(message),
+        ...(stateOf && { state: stateOf(message) }),
+        ...(calls[index]?.length && { calls: calls[index].map(({ json }) => json) }),
+      }),
+    );
 
 /** Pads cells into columns. `widths` is updated, so that the next rows line up with these. */
 export function alignedRows(rows: readonly (readonly string[])[], widths: number[] = []): string[] {
@@ -43,11 +50,12 @@ export function alignedRows(rows: readonly (readonly string[])[], widths: number
 }
 
 /** Rows are printed as they are read, so a column may widen from one page to the next. */
-export function table(): Format {
+export function table(stateOf?: StateOf): Format {
   const widths: number[] = [];
   return (messages, calls) => {
-    const rows = messages.map(rowOf);
-    if (widths.length === 0) rows.unshift('POSITION TIME ORIGIN GROUP ATTEMPTS KEY CODE ERROR'.split(' '));
+    const rows = messages.map((each) => rowOf(each).toSpliced(1, 0, ...(stateOf ? [stateOf(each)] : [])));
+    if (widths.length === 0)
+      rows.unshift(`POSITION ${stateOf ? 'STATE ' : ''}TIME ORIGIN GROUP ATTEMPTS KEY CODE ERROR`.split(' '));
     const heads = rows.length - messages.length;
     return alignedRows(rows, widths).flatMap((row, index) => [
       row,
@@ -66,7 +74,7 @@ function rowOf(message: ConsumerMessage): string[] {
     cell(origin, 300),
     cell(deadLetterHeader(message, 'group')),
     cell(deadLetterHeader(message, 'attempts')),
-    cell(key === null || isUtf8(key) ? key?.toString() : `0x${key.toString('hex')}`),
+    key?.length ? printedKey(key) : '-',
     cell(deadLetterHeader(message, 'error-code')),
     cell(deadLetterHeader(message, 'error'), 1_000),
   ];

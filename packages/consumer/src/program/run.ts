@@ -9,7 +9,7 @@ import { connectionOf } from './connection.ts';
 import { printable, runProgram } from './parser.ts';
 import type { Surroundings } from './surroundings.ts';
 
-const exitCodes = { done: 0, failed: 1, invalid: 2, withoutOrigin: 3, interrupted: 130 };
+const exitCodes = { done: 0, failed: 1, invalid: 2, incomplete: 3, interrupted: 130 };
 /** How long a stopped command may take to abort its transaction and leave its group. */
 const cleanUpMs = 3_000;
 
@@ -61,6 +61,7 @@ async function execute(
   const signal = AbortSignal.any([interrupt, stalled.signal]);
   signal.throwIfAborted();
   let isPrinting = false;
+  let isIncomplete = false;
   const timer = setTimeout(() => {
     // A pager that is not reading is no fault of the cluster.
     if (isPrinting) return;
@@ -80,6 +81,9 @@ async function execute(
     report,
     callsOf: (letters) => callsOf(letters, report),
     onProgress: () => void timer.refresh(),
+    onIncomplete: () => {
+      isIncomplete = true;
+    },
     signal,
   };
   const working = (args.action === 'list' || args.isDryRun ? list : resolve)(args, session);
@@ -93,7 +97,7 @@ async function execute(
   });
   try {
     const { withoutOrigin } = await Promise.race([working, stopped]);
-    return withoutOrigin === 0 ? exitCodes.done : exitCodes.withoutOrigin;
+    return isIncomplete || withoutOrigin > 0 ? exitCodes.incomplete : exitCodes.done;
   } catch (error) {
     throw signal.aborted ? signal.reason : error;
   } finally {

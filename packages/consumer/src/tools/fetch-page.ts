@@ -68,7 +68,8 @@ export async function fetchPage(
   if (errorCode === protocolErrorCodes.OFFSET_OUT_OF_RANGE) return null;
   if (errorCode !== protocolErrorCodes.NONE) {
     const isRetriable = errorCode !== protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED;
-    throw notRead(range, `the broker returned ${protocolErrorName(errorCode)}`, isRetriable);
+    const advice = isRetriable ? '' : '. Grant this user READ on the topic';
+    throw notRead(range, `the broker returned ${protocolErrorName(errorCode)}${advice}`, isRetriable);
   }
   const batches = (response?.records ?? []).flatMap((piece) =>
     splitBatches(piece, response!.abortedTransactions ?? []),

@@ -8,6 +8,7 @@ import type { ResolvedOptions } from '../options.ts';
 import { offsetsAt } from '../partition/start-offsets.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
+import { isForbidden } from './forbidden.ts';
 
 type Source = Pick<ResolvedOptions, 'transport' | 'topics' | 'patterns' | 'isolation' | 'runtime'>;
 
@@ -53,7 +54,7 @@ export class ReadingToEnd {
       try {
         return new ReadingToEnd(consumer, source, await endOffsets(source));
       } catch (error) {
-        if (runtime.monotonicMs() >= endMs) throw error;
+        if (runtime.monotonicMs() >= endMs || isForbidden(error)) throw error;
         await new Condition(runtime).wait(backoffMs(failures, longestBackoffMs, runtime));
       }
     }

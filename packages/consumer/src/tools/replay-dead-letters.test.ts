@@ -78,7 +78,7 @@ test('H3: dead-lettered messages are replayed to their origin unchanged, with a 
     expect(valuesOf(all)).toEqual([...numbers(3), ...numbers(3), ...numbers(3)]);
     expect(all.every(({ key, partition }) => String(key) === 'k' && partition === 2)).toBe(true);
     const own = all.map(({ headers }) =>
-      headers.filter(([name]) => name !== 'sendonce-positions' && name !== 'sendonce-replay-for'),
+      headers.filter(([name]) => !['sendonce-positions', 'sendonce-replay-for', 'sendonce-timestamp'].includes(name)),
     );
     expect(own.map((headers) => headers.map(([name, value]) => `${name} ${value}`).join())).toEqual([
       ...Array(3).fill('trace t'),
@@ -176,11 +176,8 @@ test.each(modes)('an aborted run ends at once, and the next one continues (%s)',
   await group.play(async () => {
     await deadLetter(group, numbers(600));
     const abort = new AbortController();
-    const select = ({ value }: ConsumerMessage): boolean => {
-      if (String(value) === '550') abort.abort(new Error('enough'));
-      return true;
-    };
-    await expect(runOnce(group, { select, signal: abort.signal })).rejects.toThrow('enough');
+    const onProgress = (): void => abort.abort(new Error('enough'));
+    await expect(runOnce(group, { onProgress, signal: abort.signal })).rejects.toThrow('enough');
     await expect(runOnce(group, { signal: abort.signal })).rejects.toThrow('enough');
     expect(valuesOf(await recordsIn(group))).toEqual(numbers(500));
     expect(await runOnce(group)).toMatchObject({ returned: 100 });

@@ -2,6 +2,7 @@ import { ConfigError } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   type FieldReaders,
+  flag,
   logger,
   optional,
   type Resolved,
@@ -32,8 +33,8 @@ export interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 'transpo
   readonly topic: string;
   /**
    * Chooses the messages to replay, for example by their `parked-error-code` header. The others
-   * stay in the dead-letter topic and are offered again in the next run. May be called twice for a
-   * message.
+   * stay in the dead-letter topic and are offered again in the next run. It sees every message before
+   * the first one is replayed.
    * @defaultValue all messages
    */
   readonly select?: ((message: ConsumerMessage) => boolean | Promise<boolean>) | undefined;
@@ -47,6 +48,11 @@ export interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 'transpo
    * @defaultValue the group in which each message failed
    */
   readonly forGroup?: string | undefined;
+  /**
+   * Replays although the messages may reach nobody, or may replace a key's value in a compacted topic.
+   * @defaultValue `false`
+   */
+  readonly force?: boolean | undefined;
   /**
    * The consumer group whose offsets follow the progress. Use the same for every run.
    * @defaultValue the topic's name followed by `.return`
@@ -76,6 +82,7 @@ const readers: FieldReaders<Given> = {
   select: withDefault(() => true, callback('(message) => boolean')),
   to: optional(text),
   forGroup: optional(text),
+  force: withDefault(false, flag),
   groupId: optional(text),
   onProgress: withDefault(() => {}, callback('(counts) => …')),
   signal: optional(withMethods('throwIfAborted', 'addEventListener')),
@@ -91,7 +98,8 @@ const readers: FieldReaders<Given> = {
  * Each batch is one transaction with its record in the topic `__sendonce-resolutions.TOPIC`, so
  * `read_committed` consumers see each message once, even after a crash. If that topic cannot be
  * created or used, it warns, and relies on the group's offsets. Connects and closes `transport`.
- * @throws {ConfigError} for invalid options.
+ * @throws {ConfigError} for invalid options, or with the field `force` if the replay is refused. Nothing
+ * has then been replayed.
  * @throws {SendonceError} `TOPIC_UNKNOWN` if the topic does not exist, or `NOT_RETURNED` if a
  * message is rejected; earlier messages have then been replayed.
  * @throws {TransactionError} with the outcome `unknown` if a commit got no response. The next run
@@ -100,7 +108,8 @@ const readers: FieldReaders<Given> = {
 export async function replayDeadLetters(options: ReplayDeadLettersOptions): Promise<ReturnedCounts> {
   const given = readOptions<Given>('replayDeadLetters', options, readers);
   const { groupId = `${given.topic}.return` } = given;
-  return resolveDeadLetters({ ...given, action: 'replay', groupId, select: (each) => given.select(deepCopyOf(each)) });
+  const select: RunOptions['select'] = (each) => given.select(deepCopyOf(each));
+  return resolveDeadLetters({ ...given, action: 'replay', groupId, select, refuses: given.force ? 'nothing' : 'harm' });
 }
 
 /** @deprecated Use {@link replayDeadLetters}. */
@@ -129,7 +138,11 @@ async function recordOrCopy(run: Run): Promise<void> {
   const warn = (what: string): void => run.observer.warn(what, 'SENDONCE_RESOLUTIONS_NOT_KEPT');
   const resolutions = await run.unlessStopped(run.topic.resolutions({ isStable: true }));
   const ranges = resolutions.openRanges;
-  if (run.topic.gap !== null) warn(run.topic.gap);
+  if (run.topic.gap !== null) {
+    warn(run.topic.gap);
+    run.options.onGap?.();
+  }
+  await run.unlessStopped(run.choose(resolutions));
   const recording = new RecordingPass(run, resolutions);
   try {
     await run.unlessStopped(recording.end());

@@ -8,10 +8,12 @@ import {
 } from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Coordinator } from '../group/coordinator.ts';
+import { GroupError } from '../group/group-errors.ts';
 import { committedOffsets } from '../partition/start-offsets.ts';
 import type { KafkaAccess } from './topic-reader.ts';
 
 const concurrentRequests = 16;
+const absentCodes: readonly number[] = [protocolErrorCodes.GROUP_ID_NOT_FOUND, protocolErrorCodes.UNSUPPORTED_VERSION];
 
 /** The topics in which a group has committed offsets. */
 export async function topicsOfGroup({ transport, runtime }: KafkaAccess, groupId: string): Promise<Set<string>> {
@@ -19,30 +21,45 @@ export async function topicsOfGroup({ transport, runtime }: KafkaAccess, groupId
   return new Set(Array.from(offsets.values(), ({ topic }) => topic));
 }
 
-/** The topics that a group's members read: empty if it has no member, and `null` if that is unknown. */
-export async function subscriptionOf(
-  { transport, runtime }: KafkaAccess,
-  groupId: string,
-): Promise<Set<string> | null> {
+/** A group's running members. */
+export interface Members {
+  readonly count: number;
+  /** The topics that they read; `null` during a rebalance. */
+  readonly topics: ReadonlySet<string> | null;
+}
+
+/** A group that does not exist has no members. */
+export async function membersOf({ transport, runtime }: KafkaAccess, groupId: string): Promise<Members> {
   const coordinator = new Coordinator(transport, groupId, runtime);
-  const ofConsumerProtocol = async (): Promise<(readonly string[])[] | null> => {
-    const { errorCode, members } = (await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] })).body
-      .groups[0]!;
-    if (errorCode !== protocolErrorCodes.NONE) return null;
-    return members.map(({ subscribedTopicNames, assignment }) => [
-      ...subscribedTopicNames,
-      ...assignment.topicPartitions.map(({ topicName }) => topicName),
-    ]);
+  const exists = (errorCode: number): boolean => {
+    if (errorCode === protocolErrorCodes.NONE || absentCodes.includes(errorCode))
+      return errorCode === protocolErrorCodes.NONE;
+    throw new GroupError(errorCode, `Describing group "${groupId}"`);
   };
   const ofClassic = async (): Promise<(readonly string[])[] | null> => {
     const { errorCode, groupState, members } = (await coordinator.request(describeGroups, { groups: [groupId] })).body
       .groups[0]!;
     // A group of the other protocol is described as dead, and during a rebalance a member has no metadata.
-    if (errorCode !== protocolErrorCodes.NONE || !['Stable', 'Empty'].includes(groupState)) return null;
-    return members.map(({ memberMetadata }) => consumerSubscription.decode(memberMetadata).topics);
+    if (!exists(errorCode) || groupState === 'Dead') return null;
+    return members.map(({ memberMetadata }) =>
+      groupState === 'Stable' ? consumerSubscription.decode(memberMetadata).topics : [],
+    );
   };
-  const members = (await ofClassic().catch(() => null)) ?? (await ofConsumerProtocol().catch(() => null));
-  return members?.every((topics) => topics.length > 0) ? new Set(members.flat()) : null;
+  const ofConsumerProtocol = async (): Promise<(readonly string[])[]> => {
+    const response = await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] }).catch((error) => {
+      if (error instanceof SendonceError && error.retriable) throw error;
+      // A broker before Kafka 4.0 has neither the request nor such groups.
+      return null;
+    });
+    const group = response?.body.groups[0];
+    if (group === undefined || !exists(group.errorCode)) return [];
+    return group.members.map(({ subscribedTopicNames, assignment }) => [
+      ...subscribedTopicNames,
+      ...assignment.topicPartitions.map(({ topicName }) => topicName),
+    ]);
+  };
+  const members = (await ofClassic()) ?? (await ofConsumerProtocol());
+  return { count: members.length, topics: members.every(({ length }) => length > 0) ? new Set(members.flat()) : null };
 }
 
 /** As {@link topicsOfGroup}, for each group that this user may list. */

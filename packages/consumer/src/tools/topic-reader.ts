@@ -6,6 +6,7 @@ import { nameOf } from '../model/topic-partition.ts';
 import { type LogLookup, offsetsAt } from '../partition/start-offsets.ts';
 import { Condition } from '../time/condition.ts';
 import { fetchPage, notRead, type OffsetRange, type Page, type PageRequest } from './fetch-page.ts';
+import { isForbidden } from './forbidden.ts';
 
 /** How a tool reaches Kafka. */
 export interface KafkaAccess {
@@ -14,6 +15,8 @@ export interface KafkaAccess {
   readonly runtime: Runtime;
   /** Called for retriable errors that persist. Requests are retried until it throws, or `signal` aborts. */
   readonly onRetry?: ((error: unknown) => void) | undefined;
+  /** Called after each fetch. */
+  readonly onFetched?: (() => void) | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -39,7 +42,7 @@ export class TopicReader {
       try {
         return await request(pauseMs > firstPauseMs);
       } catch (error) {
-        if (!(error instanceof SendonceError && error.retriable)) throw error;
+        if (!(error instanceof SendonceError && error.retriable) || isForbidden(error)) throw error;
         if (pauseMs > longestPauseMs) onRetry?.(error);
         await new Condition(runtime).wait(Math.min(pauseMs, longestPauseMs));
       }
@@ -74,6 +77,7 @@ export class TopicReader {
       for (let from = range.from; from < range.to; ) {
         const { messages, next } = await this.retried((isRetry) => this.#fetch({ ...range, from }, request, isRetry));
         from = next;
+        this.#access.onFetched?.();
         yield messages;
       }
   }

@@ -23,7 +23,7 @@ const keysOfCalls = new WeakMap<HandledHeaders, ReadonlyMap<string, HandledKey>>
 const positionFields = ['topic', 'partition', 'offset'];
 const provenanceFields = [...positionFields, 'timestamp', 'group', 'attempts', 'error', 'error-code'];
 const notReturned = 'sendonce-not-returned';
-const reserved = [positionsHeader, notReturned, 'sendonce-replay-for'];
+const reserved = [positionsHeader, notReturned, 'sendonce-replay-for', 'sendonce-timestamp'];
 
 /** Marks the bytes of a consumed message's business key, so that they are recognised however and whenever the headers are copied. */
 export function markReceivedKey(headers: HeaderPairs): void {

@@ -1,3 +1,4 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Consumer } from '../../consumer.ts';
 import { recordAgain, recordBack } from '../../failure/dead-letter-record.ts';
 import type { GroupMetadata } from '../../model/handler.ts';
@@ -7,6 +8,7 @@ import { nameOf } from '../../model/topic-partition.ts';
 import { resolveOptions } from '../../options.ts';
 import { Condition } from '../../time/condition.ts';
 import type { OffsetRange } from '../fetch-page.ts';
+import { isForbidden } from '../forbidden.ts';
 import { hasReached, runningHealth } from '../reading-to-end.ts';
 import type { Resolutions } from './resolutions.ts';
 import type { Run } from './run.ts';
@@ -51,8 +53,10 @@ export class CopyingPass {
       logger,
       runtime,
       hooks: {
-        onEvent: ({ type }) => {
-          this.#mayEndSooner ||= type === 'topic-recreated' || type === 'log-truncated';
+        onEvent: (event) => {
+          this.#mayEndSooner ||= event.type === 'topic-recreated' || event.type === 'log-truncated';
+          if (event.type === 'trouble' && isForbidden(event.reason, 'group'))
+            run.stop(new SendonceError(`Cannot join group "${groupId}": ${event.reason}`, { code: 'GROUP' }));
         },
       },
       handleBatch: (messages, context) => {

@@ -1,21 +1,20 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Coordinator } from '../../group/coordinator.ts';
 import type { GroupMetadata } from '../../model/handler.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
 import type { MovedRecord } from '../../model/moved-record.ts';
-import { causesOf, fieldOf, messageOf } from '../../model/thrown.ts';
+import { fieldOf } from '../../model/thrown.ts';
 import { encodeMetadata } from '../../partition/commit-metadata.ts';
 import { committedOffsets } from '../../partition/start-offsets.ts';
 import { Condition } from '../../time/condition.ts';
 import { notRead } from '../fetch-page.ts';
+import { isForbidden } from '../forbidden.ts';
 import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
 import { Resolutions, resolutionsTopicOf } from './resolutions.ts';
 
 /** Ends the metadata of an offset before which dead letters may be open. */
 const recordedMark = '; sendonce resolutions';
 const longestPauseMs = 512;
-
-export const isForbidden = (thrown: unknown): boolean =>
-  [thrown, ...causesOf(thrown)].some((error) => messageOf(error).includes('TOPIC_AUTHORIZATION_FAILED'));
 
 /** Reads a dead-letter topic, its resolutions topic, and the offsets of its replay group. */
 export class DeadLetterTopic {
@@ -28,6 +27,8 @@ export class DeadLetterTopic {
   #logReadTo = 0;
   #hasLog = false;
   #isMarked = false;
+  /** The resolutions topic is known to hold records, and this user may not read them. */
+  #isLogForbidden = false;
 
   constructor(access: KafkaAccess, topic: string, groupId = `${topic}.return`) {
     this.letters = new TopicReader(access, topic);
@@ -47,8 +48,10 @@ export class DeadLetterTopic {
     return this.#isMarked;
   }
 
-  /** Why open dead letters may be taken for resolved; `null` if none is. */
+  /** Why it is uncertain which dead letters are resolved; `null` if that is known. */
   get gap(): string | null {
+    if (this.#isLogForbidden && !this.#isMarked)
+      return `This user needs READ on topic "${this.log.topic}". Without it, resolved dead letters may count as open.`;
     if (this.#hasLog || !this.#isMarked) return null;
     return `Topic "${this.log.topic}" was deleted, or this user needs READ on it. Without it, dead letters before the last resolved one are left out.`;
   }
@@ -62,7 +65,7 @@ export class DeadLetterTopic {
 
   /**
    * Reads what is new. Returns the same object each time, until the topic is recreated. With `isStable`, it waits for open transactions.
-   * @throws {SendonceError} `TOPIC_UNKNOWN`
+   * @throws {SendonceError} `TOPIC_UNKNOWN`, or `OFFSETS_UNKNOWN` if this user may not describe the replay group.
    */
   async resolutions({ isStable = false } = {}): Promise<Resolutions> {
     const { cluster, topic } = this.letters;
@@ -75,9 +78,14 @@ export class DeadLetterTopic {
     const resolutions = this.#resolutions;
     // In this order, no offset is newer than its record, and no record newer than the end offsets.
     const lookup = { coordinator: this.#coordinator, groupId: this.#groupId, cluster };
-    const offsets = [
-      ...(await this.letters.retried(() => committedOffsets(lookup, partitions, { isStable }))).values(),
-    ];
+    const committed = await this.letters
+      .retried(() => committedOffsets(lookup, partitions, { isStable }))
+      .catch((cause: unknown) => {
+        if (!isForbidden(cause, 'group')) throw cause;
+        const what = `This user needs DESCRIBE on group "${this.#groupId}", whose offsets say which dead letters are resolved.`;
+        throw new SendonceError(what, { code: 'OFFSETS_UNKNOWN', cause });
+      });
+    const offsets = [...committed.values()];
     this.#isMarked = offsets.some(({ metadata }) => metadata?.endsWith(recordedMark));
     this.#hasLog = await this.#readLog(resolutions, isStable);
     resolutions.update(await this.letters.ranges(), new Map(offsets.map((each) => [each.partition, each.offset])));
@@ -99,6 +107,7 @@ export class DeadLetterTopic {
   }
 
   async #readLog(resolutions: Resolutions, isStable: boolean): Promise<boolean> {
+    this.#isLogForbidden = false;
     try {
       const range = (await this.log.ranges(isStable ? 'read_uncommitted' : 'read_committed'))[0]!;
       for (let pauseMs = 2; isStable && (await this.log.ranges())[0]!.to < range.to; pauseMs *= 2) {
@@ -110,6 +119,7 @@ export class DeadLetterTopic {
       this.#logReadTo = range.to;
       return true;
     } catch (error) {
+      this.#isLogForbidden = fieldOf(error, 'code') === 'FETCH' && isForbidden(error);
       if (fieldOf(error, 'code') === 'TOPIC_UNKNOWN' || isForbidden(error)) return false;
       throw error;
     }

@@ -3,7 +3,7 @@ import { type ConsumerMessage, MessageHeaders } from '../../model/message.ts';
 import { fieldOf } from '../../model/thrown.ts';
 import { backoffMs } from '../../time/backoff.ts';
 import { Condition } from '../../time/condition.ts';
-import { isForbidden } from './dead-letter-topic.ts';
+import { isForbidden } from '../forbidden.ts';
 import type { Destination, PartitionProgress, Resolutions } from './resolutions.ts';
 import { createResolutionsTopic, NotRecordable, settingOf } from './resolutions-topic.ts';
 import type { Run } from './run.ts';
@@ -126,7 +126,7 @@ export class RecordingPass {
         await send([claim]);
         if (!(await topic.isNext(claim))) throw new Overtaken();
       } catch (error) {
-        throw isForbidden(error) ? new NotRecordable(`This user may not use topic "${claim.topic}".`) : error;
+        throw isForbidden(error, 'topic') ? new NotRecordable(`This user may not use topic "${claim.topic}".`) : error;
       }
       if (last === undefined) return;
       const sent = await send(choices.flatMap(({ letter, route }) => (route ? recordBack(letter, route) : [])));

@@ -10,8 +10,11 @@ import { nameOf } from '../../model/topic-partition.ts';
 import { textOf } from '../../observe/error-text.ts';
 import { Observer } from '../../observe/observer.ts';
 import type { ConsumerOptions } from '../../options.ts';
+import { isForbidden } from '../forbidden.ts';
 import type { KafkaAccess } from '../topic-reader.ts';
 import { DeadLetterTopic } from './dead-letter-topic.ts';
+import type { Resolutions } from './resolutions.ts';
+import { Review, type ReviewOptions } from './review.ts';
 import { type Choice, countsWith, noCounts, type ReturnedCounts, type Selection, Selector } from './selector.ts';
 
 /** The part of a transactional producer that `replayDeadLetters` uses. */
@@ -24,10 +27,14 @@ export interface ReturningProducer {
   ): Promise<unknown>;
 }
 
-export interface RunOptions extends KafkaAccess, Selection, Pick<ConsumerOptions, 'logger'> {
+export interface RunOptions extends KafkaAccess, Selection, ReviewOptions, Pick<ConsumerOptions, 'logger'> {
   readonly producer: ReturningProducer;
   readonly groupId: string;
   readonly onProgress: (counts: ReturnedCounts) => void;
+  /** Called if it is uncertain which dead letters are resolved, which is also logged. */
+  readonly onGap?: (() => void) | undefined;
+  /** Gets each risk of a replay that is not refused, instead of the logger. */
+  readonly onRisk?: ((risk: string) => void) | undefined;
 }
 
 type Send = (records: readonly MovedRecord[]) => Promise<unknown[]>;
@@ -44,8 +51,10 @@ export class Run {
   readonly selector: Selector;
   readonly observer: Observer;
   counts = { ...noCounts };
-  /** The dead letters that have no room for another header. */
-  readonly #tooLarge = new Set<string>();
+  /** How often each dead letter's record was rejected as too large. */
+  readonly #tooLarge = new Map<string, number>();
+  /** The timestamps of the dead letters that `select` has chosen, by partition and offset. */
+  readonly #chosen: Map<number, number>[] = [];
   readonly #abort = new AbortController();
   readonly #stopped = Promise.withResolvers<never>();
   #transaction: Promise<unknown> | undefined;
@@ -56,8 +65,32 @@ export class Run {
     const onRetry = retryReporter((line) => this.observer.warn(line, 'SENDONCE_REPLAY_WAITING'));
     this.options = { ...options, onRetry, signal: this.#abort.signal };
     this.topic = new DeadLetterTopic(this.options, options.topic, groupId);
-    this.selector = new Selector(this.options, options);
+    const select = (letter: ConsumerMessage): boolean => {
+      const timestamp = this.#chosen[letter.partition]?.get(Number(letter.offset));
+      // Reading a dead letter's timestamp decodes its batch.
+      return timestamp !== undefined && timestamp === letter.timestamp;
+    };
+    this.selector = new Selector(this.options, { ...options, select });
     this.#stopped.promise.catch(() => {});
+  }
+
+  /**
+   * Applies `select` to all open dead letters and reviews their replay, so that a refusal comes before the first transaction. The run
+   * then takes no others.
+   */
+  async choose(resolutions: Resolutions): Promise<void> {
+    const { options, topic, observer } = this;
+    const selector = new Selector(options, { ...options, onSelected: undefined });
+    const review = new Review(options, topic, resolutions);
+    for await (const page of topic.open(resolutions)) {
+      const choices = (await selector.choose(page)).filter(({ count }) => count !== 'left');
+      for (const { letter } of choices) {
+        this.#chosen[letter.partition] ??= new Map();
+        this.#chosen[letter.partition]!.set(Number(letter.offset), letter.timestamp);
+      }
+      await review.add(choices);
+    }
+    await review.settle(options.onRisk ?? ((risk) => observer.warn(risk, 'SENDONCE_REPLAY_RISK')));
   }
 
   /** Starts nothing more, and aborts a transaction that is not yet committing. */
@@ -85,11 +118,13 @@ export class Run {
     return this.#tooLarge.has(positionOf(letter));
   }
 
-  /** A replay that its original topic has rejected as too large is tried without its group's name. */
+  /** A replay that is rejected as too large is tried without its first timestamp, and in its original topic then without its group's name. */
   fitted(choice: Choice): Choice {
     const { letter, route } = choice;
-    if (route === undefined || route.target.topic !== route.origin.topic || !this.isTooLarge(letter)) return choice;
-    return { ...choice, route: { ...route, group: null } };
+    const rejections = this.#tooLarge.get(positionOf(letter)) ?? 0;
+    if (route === undefined || rejections === 0) return choice;
+    const group = rejections > 1 && route.target.topic === route.origin.topic ? null : route.group;
+    return { ...choice, route: { ...route, group, omitsTimestamp: true } };
   }
 
   /** Commits what `work` sends, with the offsets after `consumed`, and then counts `choices`. */
@@ -127,8 +162,9 @@ export class Run {
 
   /** Stops the run, unless another attempt at this message may succeed. */
   failed(letter: ConsumerMessage | undefined, error: unknown, attempt: number): void {
-    if (letter !== undefined && isTooLarge(error)) this.#tooLarge.add(positionOf(letter));
-    if (error instanceof SendonceError && error.retriable) this.options.onRetry?.(error);
+    if (letter !== undefined && isTooLarge(error))
+      this.#tooLarge.set(positionOf(letter), (this.#tooLarge.get(positionOf(letter)) ?? 0) + 1);
+    if (error instanceof SendonceError && error.retriable && !isForbidden(error)) this.options.onRetry?.(error);
     else if (attempt >= attempts) this.stop(this.#reasonOf(letter, error));
   }
 

@@ -3,7 +3,6 @@ import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { failedGroupOf, originOf, type ReplayRoute } from '../../failure/dead-letter-record.ts';
 import { existingTopics } from '../../failure/missing-topics.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
-import { subscriptionOf, topicsOfGroup } from '../topic-groups.ts';
 import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
 
 /** The result of a replay. */
@@ -22,8 +21,6 @@ export interface Selection {
   readonly select: (message: ConsumerMessage) => boolean | Promise<boolean>;
   readonly to?: string | undefined;
   readonly forGroup?: string | undefined;
-  /** Awaited before the first dead letter of each group and destination is selected. */
-  readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
   /** Awaited before these are resolved. */
   readonly onSelected?: ((letters: readonly ConsumerMessage[]) => Promise<void>) | undefined;
 }
@@ -50,7 +47,6 @@ export class Selector {
   readonly #access: KafkaAccess;
   readonly #selection: Selection;
   readonly #reader: TopicReader;
-  readonly #routes = new Set<string>();
   readonly #topics = new Map<string, TopicMetadata | undefined>();
   #isDeadLetterTopic: boolean | undefined;
 
@@ -60,7 +56,7 @@ export class Selector {
     this.#reader = new TopicReader(access, selection.topic);
   }
 
-  /** @throws {ConfigError} if a selected dead letter would be lost in the topic `to`. */
+  /** @throws {ConfigError} if the topic `to` does not exist, or no group is known to read it. */
   async choose(letters: readonly ConsumerMessage[]): Promise<Choice[]> {
     this.#topics.clear();
     const choices: Choice[] = [];
@@ -72,7 +68,7 @@ export class Selector {
   }
 
   async #take(letter: ConsumerMessage): Promise<Choice> {
-    const { action, to, forGroup, onRoute } = this.#selection;
+    const { action, to, forGroup } = this.#selection;
     const origin = originOf(letter);
     if (action === 'list' || (action === 'discard' && (origin !== null || (await this.#hasDeadLetters()))))
       return { letter, count: 'returned' };
@@ -82,34 +78,11 @@ export class Selector {
     if (target === undefined) return { letter, count: 'withoutOrigin' };
     const originTopicId = (await this.#metadataOf(origin.topic))?.topicId;
     const route = { origin, originTopicId, target, group: forGroup ?? failedGroupOf(letter) };
-    const name = JSON.stringify([target.topic, route.group, target.topic === origin.topic]);
-    if (!this.#routes.has(name)) {
-      if (target.topic !== origin.topic) await this.#checkReads(route);
-      await onRoute?.(route);
-      this.#routes.add(name);
+    if (route.group === null && target.topic !== origin.topic) {
+      const advice = `Name the reader of "${target.topic}" with --for-group or forGroup.`;
+      throw new ConfigError(`A dead letter names no group. ${advice}`, ['to']);
     }
     return { letter, count: 'returned', route };
-  }
-
-  async #checkReads({ group, target: { topic } }: ReplayRoute): Promise<void> {
-    if (group === null)
-      throw new ConfigError(
-        `A dead letter names no group. Name the reader of "${topic}" with --for-group or forGroup.`,
-        ['to'],
-      );
-    // A retry topic and its offsets outlast the removal of its delay.
-    const subscription = await subscriptionOf(this.#access, group);
-    if (subscription?.size && !subscription.has(topic))
-      throw new ConfigError(
-        `No member of group "${group}" reads "${topic}", so it would miss its dead letters there.`,
-        ['to'],
-      );
-    if (isRetryTopicOf(group, topic)) return;
-    if ((await this.#reader.retried(() => topicsOfGroup(this.#access, group))).has(topic)) return;
-    throw new ConfigError(
-      `Group "${group}" has no offsets in "${topic}", so it would miss its dead letters there. Select those of the group that reads it.`,
-      ['to'],
-    );
   }
 
   async #metadataOf(topic: string): Promise<TopicMetadata | undefined> {

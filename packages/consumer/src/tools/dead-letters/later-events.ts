@@ -1,0 +1,175 @@
+import { failedGroupOf, firstPositionOf, type ReplayRoute } from '../../failure/dead-letter-record.ts';
+import { firstPositionIn } from '../../failure/earlier-positions.ts';
+import type { LogPosition } from '../../model/deduplicator.ts';
+import type { ConsumerMessage } from '../../model/message.ts';
+import { fieldOf, messageOf } from '../../model/thrown.ts';
+import { nameOf, type TopicPartition } from '../../model/topic-partition.ts';
+import type { OffsetRange } from '../fetch-page.ts';
+import { isForbidden } from '../forbidden.ts';
+import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
+import type { DeadLetterTopic } from './dead-letter-topic.ts';
+import type { Resolutions } from './resolutions.ts';
+
+// A replay lands behind everything in its partition. So every later event of its key comes first, whether or not the group has reached it
+// yet, unless that event is a dead letter too. Events are compared by the offset at which they were first published, which a replay keeps
+// in its headers: the replay of an earlier event is not a later event.
+
+/** What replaying the dead letters of one topic of origin would do to their keys. Each figure counts dead letters. */
+export interface KeyEffects {
+  /** A later event of the key is handled before it. */
+  late: number;
+  /** It would end up as its key's last record, in place of another event or of none. */
+  replacing: number;
+  /** The records after it could not all be read. */
+  unchecked: number;
+  /** Why some are unchecked. */
+  reason: string | null;
+}
+
+interface Replay {
+  /** The event's first offset. */
+  readonly offset: number;
+  readonly failedIn: string | null;
+}
+
+interface KeyHistory {
+  /** In the order in which they would be sent. */
+  readonly replays: Replay[];
+  /** For each group in which one of them failed, the first offset of its earliest one, or of the latest event that it handles. */
+  readonly latestHandled: Map<string | null, number>;
+  /** The first offset of the event that the key's last record holds. */
+  lastInLog: number | null;
+}
+
+interface PartitionHistory extends TopicPartition {
+  readonly keys: Map<string, KeyHistory>;
+  from: number;
+}
+
+/** Bounds the check, however long the topics are. */
+const maxOffsetsRead = 2_000_000;
+
+/** An event of a deleted topic precedes all that its successor holds. */
+const offsetIn = (topicId: string | undefined, first: LogPosition): number =>
+  first.topicId !== undefined && topicId !== undefined && first.topicId !== topicId ? -1 : Number(first.offset);
+
+const eventName = (group: string | null, { topic, partition, offset }: LogPosition): string =>
+  `${topic}:${partition}:${offset}:${group}`;
+
+/** Looks for the later events of the keys that a run would replay. */
+export class LaterEvents {
+  readonly #access: KafkaAccess;
+  readonly #topic: DeadLetterTopic;
+  readonly #resolutions: Resolutions;
+  /** By partition name. */
+  readonly #partitions = new Map<string, PartitionHistory>();
+  #offsetsLeft = maxOffsetsRead;
+  #unhandled: ReadonlySet<string> | undefined;
+
+  constructor(access: KafkaAccess, topic: DeadLetterTopic, resolutions: Resolutions) {
+    this.#access = access;
+    this.#topic = topic;
+    this.#resolutions = resolutions;
+  }
+
+  /** Takes the dead letters in the order of their replay. One without a key has no order to keep. */
+  add(letter: ConsumerMessage, { origin, originTopicId }: ReplayRoute): void {
+    if (letter.key === null) return;
+    const first = firstPositionOf(letter);
+    const offset = first === null ? -1 : offsetIn(originTopicId, first);
+    const partition = this.#partitions.get(nameOf(origin)) ?? { ...origin, keys: new Map(), from: offset };
+    this.#partitions.set(nameOf(origin), partition);
+    partition.from = Math.min(partition.from, offset);
+    const key = letter.key.toString('latin1');
+    const history: KeyHistory = partition.keys.get(key) ?? { replays: [], latestHandled: new Map(), lastInLog: null };
+    partition.keys.set(key, history);
+    const failedIn = failedGroupOf(letter);
+    history.replays.push({ offset, failedIn });
+    history.latestHandled.set(failedIn, Math.min(offset, history.latestHandled.get(failedIn) ?? offset));
+  }
+
+  /** By topic of origin. */
+  async effects(): Promise<Map<string, KeyEffects>> {
+    const byTopic = new Map<string, KeyEffects>();
+    for (const [topic, partitions] of Map.groupBy(this.#partitions.values(), (each) => each.topic)) {
+      const effects: KeyEffects = { late: 0, replacing: 0, unchecked: 0, reason: null };
+      byTopic.set(topic, effects);
+      const reader = new TopicReader(this.#access, topic);
+      let ranges: Promise<OffsetRange[]> | undefined;
+      for (const partition of partitions) {
+        ranges ??= reader.ranges();
+        const coverage = await this.#read(reader, ranges, partition).catch((error: unknown): Coverage => {
+          if (fieldOf(error, 'code') !== 'TOPIC_UNKNOWN' && !isForbidden(error)) throw error;
+          return { from: 0, cutShort: isForbidden(error) ? 'This user needs READ on it.' : messageOf(error) };
+        });
+        for (const history of partition.keys.values()) count(effects, history, coverage);
+      }
+    }
+    return byTopic;
+  }
+
+  async #read(reader: TopicReader, ranges: Promise<OffsetRange[]>, partition: PartitionHistory): Promise<Coverage> {
+    const range = (await ranges)[partition.partition];
+    if (range === undefined) return { from: 0, cutShort: 'Their partition no longer exists.' };
+    const topicId = reader.cluster.topicIdOf(reader.topic);
+    const from = Math.min(Math.max(range.from, partition.from), range.to);
+    const to = Math.min(range.to, from + this.#offsetsLeft);
+    this.#offsetsLeft -= to - from;
+    const historyOf = (key: Buffer | null): KeyHistory | undefined =>
+      key === null ? undefined : partition.keys.get(key.toString('latin1'));
+    const keep = ({ key }: Pick<ConsumerMessage, 'key'>): boolean => historyOf(key) !== undefined;
+    for await (const page of reader.pages([{ ...range, from, to }], { keep }))
+      for (const record of page) {
+        const history = historyOf(record.key)!;
+        const first = firstPositionIn(record, topicId);
+        const offset = offsetIn(topicId, first);
+        history.lastInLog = offset;
+        for (const [group, latest] of history.latestHandled) {
+          if (offset <= latest) continue;
+          this.#unhandled ??= await this.#readUnhandled();
+          if (!this.#unhandled.has(eventName(group, first))) history.latestHandled.set(group, offset);
+        }
+      }
+    return { from: range.from, cutShort: to < range.to ? `The check reads at most ${maxOffsetsRead} records.` : null };
+  }
+
+  /** The events whose dead letters are open or discarded. */
+  async #readUnhandled(): Promise<Set<string>> {
+    const { letters } = this.#topic;
+    const events = new Set<string>();
+    for await (const page of letters.pages(await letters.ranges()))
+      for (const letter of page) {
+        const first = firstPositionOf(letter);
+        if (first !== null && (this.#resolutions.of(letter)?.action ?? 'discarded') === 'discarded')
+          events.add(eventName(failedGroupOf(letter), first));
+      }
+    return events;
+  }
+}
+
+/** How much of a partition was read. */
+interface Coverage {
+  /** Kafka has deleted the records before this offset. */
+  readonly from: number;
+  /** Why the end was not reached; `null` if it was. */
+  readonly cutShort: string | null;
+}
+
+function count(
+  effects: KeyEffects,
+  { replays, latestHandled, lastInLog }: KeyHistory,
+  { from, cutShort }: Coverage,
+): void {
+  const latestBefore = new Map(latestHandled);
+  for (const { offset, failedIn } of replays) {
+    // The replays before this one count too: an event that failed twice can follow a later one in the dead-letter topic.
+    const latest = Math.max(offset, latestBefore.get(failedIn)!);
+    latestBefore.set(failedIn, latest);
+    if (latest > offset) effects.late++;
+    else if (cutShort !== null || offset + 1 < from) {
+      effects.unchecked++;
+      effects.reason ??= cutShort ?? 'Kafka has deleted records that followed them.';
+    }
+  }
+  if (cutShort !== null || lastInLog !== replays.at(-1)!.offset) effects.replacing += replays.length;
+}

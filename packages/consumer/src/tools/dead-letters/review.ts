@@ -1,0 +1,116 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
+import { isForbidden } from '../forbidden.ts';
+import { membersOf, topicsByGroup, topicsOfGroup } from '../topic-groups.ts';
+import type { KafkaAccess } from '../topic-reader.ts';
+import type { DeadLetterTopic } from './dead-letter-topic.ts';
+import { LaterEvents } from './later-events.ts';
+import type { Resolutions } from './resolutions.ts';
+import { settingOf } from './resolutions-topic.ts';
+import { type Addressee, type Risk, risksOfCompaction, risksOfOrder, risksOfRoute } from './risks.ts';
+import type { Choice } from './selector.ts';
+
+// A dead letter is replayed only once, so all that a run has selected are reviewed before it resolves the first. The command refuses any
+// risk, since its operator can decide. A program cannot be asked, so `replayDeadLetters` refuses only evident harm, and logs the rest.
+
+export interface ReviewOptions extends KafkaAccess {
+  readonly refuses: 'any risk' | 'harm' | 'nothing';
+  /** Awaited at the first dead letter of each group and destination. */
+  readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
+}
+
+/** The rest would not fit in a line of the log. */
+const risksNamed = 5;
+
+/** Collects the dead letters that a run would replay, and finds the risks in that. */
+export class Review {
+  readonly #options: ReviewOptions;
+  readonly #topic: DeadLetterTopic;
+  readonly #laterEvents: LaterEvents;
+  readonly #routes = new Map<string, ReplayRoute>();
+  /** By destination, the dead letters with a key that come from another topic. */
+  readonly #redirected = new Map<string, number>();
+
+  constructor(options: ReviewOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
+    this.#options = options;
+    this.#topic = topic;
+    this.#laterEvents = new LaterEvents(options, topic, resolutions);
+  }
+
+  /** Ignores the choices that are not replays. */
+  async add(choices: readonly Choice[]): Promise<void> {
+    for (const { letter, route } of choices) {
+      if (route === undefined) continue;
+      const { topic } = route.target;
+      const isRedirected = topic !== route.origin.topic;
+      this.#laterEvents.add(letter, route);
+      if (isRedirected && letter.key !== null) this.#redirected.set(topic, (this.#redirected.get(topic) ?? 0) + 1);
+      const name = JSON.stringify([topic, route.group, isRedirected]);
+      if (this.#routes.has(name)) continue;
+      this.#routes.set(name, route);
+      await this.#options.onRoute?.(route);
+    }
+  }
+
+  /** @throws {ConfigError} if the replay is refused. Otherwise it reports each risk. */
+  async settle(report: (risk: string) => void): Promise<void> {
+    const { refuses } = this.#options;
+    const risks = [...(await this.#risksOfRoutes()), ...(await this.#risksOfKeys())];
+    const texts = [...new Set(risks.toSorted((a, b) => Number(b.isHarm) - Number(a.isHarm)).map(({ text }) => text))];
+    if (!risks.some(({ isHarm }) => refuses === 'any risk' || (refuses === 'harm' && isHarm))) {
+      for (const text of texts) report(text);
+      return;
+    }
+    const more = texts.length > risksNamed ? [`There are ${texts.length - risksNamed} more risks.`] : [];
+    const override = `To replay anyway, ${refuses === 'harm' ? 'set force: true' : 'add --force'}.`;
+    throw new ConfigError(['Nothing was replayed.', ...texts.slice(0, risksNamed), ...more, override].join(' '), [
+      'force',
+    ]);
+  }
+
+  async #risksOfRoutes(): Promise<Risk[]> {
+    const risks: Risk[] = [];
+    // A replay for every group is also for any that reads the topic later.
+    for (const {
+      group,
+      target: { topic },
+      origin,
+    } of this.#routes.values())
+      if (group !== null) risks.push(...risksOfRoute(group, topic, await this.#addressee(group, topic, origin.topic)));
+    return risks;
+  }
+
+  async #addressee(group: string, topic: string, origin: string): Promise<Addressee | null> {
+    const access = this.#options;
+    const { letters } = this.#topic;
+    try {
+      const members = await letters.retried(() => membersOf(access, group));
+      const hasOffsets = (await letters.retried(() => topicsOfGroup(access, group))).has(topic);
+      const runningReader = members.count > 0 ? null : await this.#runningReader(topic, origin);
+      return { members, hasOffsets, runningReader };
+    } catch (error) {
+      if (isForbidden(error)) return null;
+      throw error;
+    }
+  }
+
+  /** Other groups are only a hint, so one that cannot be listed or described counts as stopped. */
+  async #runningReader(topic: string, origin: string): Promise<string | null> {
+    const groups = await topicsByGroup(this.#options, topic).catch(() => []);
+    for (const [id, topics] of groups)
+      if ((topics.has(topic) || topics.has(origin)) && (await membersOf(this.#options, id).catch(() => null))?.count)
+        return id;
+    return null;
+  }
+
+  async #risksOfKeys(): Promise<Risk[]> {
+    const effects = await this.#laterEvents.effects();
+    const risks = [...effects].flatMap(([topic, each]) => risksOfOrder(topic, each));
+    for (const topic of new Set(Array.from(this.#routes.values(), ({ target }) => target.topic))) {
+      const count = (effects.get(topic)?.replacing ?? 0) + (this.#redirected.get(topic) ?? 0);
+      if (count === 0) continue;
+      risks.push(...risksOfCompaction(topic, await settingOf(this.#options.transport, topic, 'cleanup.policy'), count));
+    }
+    return risks;
+  }
+}

@@ -1,0 +1,66 @@
+import type { Members } from '../topic-groups.ts';
+import type { KeyEffects } from './later-events.ts';
+import { isRetryTopicOf } from './selector.ts';
+
+/** A reason not to replay. */
+export interface Risk {
+  /** Kafka shows that the replay would be lost or would destroy data. Otherwise it may be exactly what the caller wants. */
+  readonly isHarm: boolean;
+  /** Whole sentences, with what to do instead. */
+  readonly text: string;
+}
+
+/** What Kafka shows of the group that a replay is for. */
+export interface Addressee {
+  readonly members: Members;
+  /** In the replay's topic. */
+  readonly hasOffsets: boolean;
+  /** For a stopped group, another one that is reading the replay's topic or the original one, and so may have replaced it. */
+  readonly runningReader: string | null;
+}
+
+const harm = (text: string): Risk[] => [{ isHarm: true, text }];
+const doubt = (text: string): Risk[] => [{ isHarm: false, text }];
+const deadLetters = (count: number): string => `${count} dead letter${count === 1 ? '' : 's'}`;
+const ifRenamed = 'If it was renamed, name the new group with --for-group or forGroup.';
+
+/** Whether a replay to `topic` reaches `group`. `addressee` is `null` if this user may not describe the group. */
+export function risksOfRoute(group: string, topic: string, addressee: Addressee | null): Risk[] {
+  if (addressee === null)
+    return doubt(
+      `It is unknown whether group "${group}" reads "${topic}". This user needs DESCRIBE on the group and its topics.`,
+    );
+  const { members, hasOffsets, runningReader } = addressee;
+  const missed = 'so it would miss its dead letters there.';
+  if (members.count > 0 && members.topics !== null)
+    return members.topics.has(topic) ? [] : harm(`No member of group "${group}" reads "${topic}", ${missed}`);
+  // A retry topic has no offsets before its first message.
+  const mayRead = hasOffsets || isRetryTopicOf(group, topic);
+  if (members.count > 0)
+    return hasOffsets ? [] : doubt(`Group "${group}" is rebalancing, and has no offsets in "${topic}". Try again.`);
+  if (!mayRead) return harm(`Group "${group}" has no member and no offsets in "${topic}", ${missed} ${ifRenamed}`);
+  if (runningReader === null)
+    return doubt(
+      `Group "${group}" has no member, so nothing shows that it will read "${topic}". Start the group first. ${ifRenamed}`,
+    );
+  return harm(
+    `Group "${group}" has no member, while "${runningReader}" reads the same events. Start the group first. ${ifRenamed}`,
+  );
+}
+
+/** Whether the replays of events from `topic` keep the order of their keys. */
+export function risksOfOrder(topic: string, { late, unchecked, reason }: KeyEffects): Risk[] {
+  const overtaken = `${deadLetters(late)} from "${topic}" would run after later events of the same key, and may undo their effects.`;
+  const advice = 'Discard what is outdated, or let the handler compare message.sourceTimestamp.';
+  const unknown = `${deadLetters(unchecked)} from "${topic}" could not be checked for later events of the same key. ${reason}`;
+  return [...(late > 0 ? doubt(`${overtaken} ${advice}`) : []), ...(unchecked > 0 ? doubt(unknown) : [])];
+}
+
+/** For `count` replays that are not known to leave their keys' last records as they are. `policy` is `null` if it cannot be read. */
+export function risksOfCompaction(topic: string, policy: string | null, count: number): Risk[] {
+  const effect = `${deadLetters(count)} may replace the current value of the same key for every reader.`;
+  const advice = 'Replay to a retry topic of the group, with --to or the option to.';
+  if (policy === null)
+    return doubt(`If "${topic}" is compacted, ${effect} This user needs DESCRIBE_CONFIGS on it to check that.`);
+  return policy.includes('compact') ? harm(`Topic "${topic}" is compacted, so ${effect} ${advice}`) : [];
+}

@@ -1,0 +1,15 @@
+import { causesOf, messageOf } from '../model/thrown.ts';
+
+const patterns = {
+  topic: /TOPIC_AUTHORIZATION_FAILED|^Not authorized to read topic/,
+  group: /GROUP_AUTHORIZATION_FAILED/,
+  any: /_AUTHORIZATION_FAILED|^Not authorized to read topic/,
+};
+
+/**
+ * Whether Kafka refused a request for a missing ACL. A consumer retries such errors until an operator grants the right, so some are marked
+ * retriable. A tool reports them at once, since its operator is waiting for it.
+ */
+export function isForbidden(thrown: unknown, resource: keyof typeof patterns = 'any'): boolean {
+  return [thrown, ...causesOf(thrown)].some((error) => patterns[resource].test(messageOf(error)));
+}
