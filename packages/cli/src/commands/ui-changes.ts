@@ -14,7 +14,7 @@ import { discardRows, retryRows } from './outbox.ts';
 /** After a crashed replay, the next one waits for that member's session to expire. */
 const leastReplayTimeoutSeconds = 30;
 /** An exit code of `dead-letters`. */
-const someWithoutOrigin = 3;
+const incomplete = 3;
 const callsShown = 5;
 
 /** Makes the page's changes by running `outbox` and `dead-letters`, so that both ways have the same checks. */
@@ -56,7 +56,10 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       ends.set(partition, Number(offset) + 1);
       count++;
     };
-    await this.#run(action, { ...selector, 'dry-run': true }, signal, onLetter, (line) => notes.push(line));
+    // With `force`, the risks of a replay become notes, instead of a refusal.
+    await this.#run(action, { ...selector, 'dry-run': true, force: true }, signal, onLetter, (line) =>
+      notes.push(line),
+    );
     const summary = notes.pop();
     if (count === 0) throw new Refusal(409, `No dead letter matches. It may be resolved already. ${summary}`);
     if (calls.length > 0)
@@ -96,14 +99,14 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
 
   async #run(
     action: 'replay' | 'discard',
-    { topic, ...flags }: DeadLetterSelector & { readonly 'dry-run'?: true },
+    { topic, ...flags }: DeadLetterSelector & { readonly 'dry-run'?: true; readonly force?: boolean },
     interrupt: AbortSignal,
     onResult: (line: string) => void,
     onReport: (line: string) => void,
   ): Promise<void> {
     const { environment, timeoutMs } = this.#sources.session;
     const timeout = Math.max(leastReplayTimeoutSeconds, timeoutMs / 1_000);
-    const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard', json: true };
+    const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard' || flags.force, json: true };
     const options = Object.entries(all).flatMap(([name, value]) =>
       value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
     );
@@ -116,7 +119,7 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       action === 'discard' && flags['dry-run'] ? callLookupOf(async () => this.#sources.databases) : undefined;
     const surroundings = { callsOf, environment, stdout: onEachLine(onResult), stderr, interrupt };
     const exitCode = await runDeadLetters([...options, '--', action, topic], surroundings);
-    if (exitCode !== exitCodes.done && exitCode !== someWithoutOrigin)
+    if (exitCode !== exitCodes.done && exitCode !== incomplete)
       throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error);
   }
 

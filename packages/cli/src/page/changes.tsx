@@ -124,6 +124,8 @@ interface ConfirmationProps {
   onClose(wasConfirmed: boolean): void;
 }
 
+const routingLabels = { to: 'To a retry topic', 'for-group': 'For another group' };
+
 type Step = { readonly state: 'asking' | 'running' | 'done' | 'failed'; readonly text: string };
 
 /** `null` until it is known, and without a path. A string is an error. */
@@ -140,6 +142,9 @@ function usePreview(path: string | null): Preview | string | null {
   return last?.path === path ? last.result : null;
 }
 
+/** `dead-letters` prints the risks of a replay with this prefix. */
+const isRisk = (note: string): boolean => note.startsWith('Warning: ');
+
 function Previewed({ preview }: { readonly preview: Preview | string | null }): VNode {
   if (preview === null) return <p class="muted">Counting…</p>;
   if (typeof preview === 'string') return <p class="notice bad">{visible(preview, 2_000)}</p>;
@@ -149,7 +154,7 @@ function Previewed({ preview }: { readonly preview: Preview | string | null }): 
         <strong>{counted(preview.count, 'dead letter')}.</strong> Any that arrive from now on stay.
       </p>
       {preview.notes.map((note) => (
-        <p key={note} class="muted">
+        <p key={note} class={isRisk(note) ? 'notice bad' : 'muted'}>
           {visible(note, 2_000)}
         </p>
       ))}
@@ -160,12 +165,16 @@ function Previewed({ preview }: { readonly preview: Preview | string | null }): 
 /** Asks, makes the change, and shows its result. */
 export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps): VNode {
   const { verb, subject, recordKey, consequence, target } = proposal;
-  const [to, setTo] = useState('');
+  const [routing, setRouting] = useState({ to: '', 'for-group': '' });
   const route = `${target}/${verb.toLowerCase()}`;
-  const query = { ...proposal.query, ...(to && { to }) };
+  const query = { ...proposal.query, ...Object.fromEntries(Object.entries(routing).filter(([, value]) => value)) };
   const hasPreview = target === 'dead-letters';
   const preview = usePreview(hasPreview ? `${route}/preview?${new URLSearchParams(query)}` : null);
   const before = typeof preview === 'string' ? undefined : preview?.before;
+  const hasRisks = typeof preview === 'object' && preview?.notes.some(isRisk) === true;
+  // Consent is for the risks of one preview, so another topic or group needs it again.
+  const [accepted, setAccepted] = useState<Preview | string | null>(null);
+  const isForced = hasRisks && accepted === preview;
   const dialog = useRef<HTMLDialogElement>(null);
   const close = useRef<HTMLButtonElement>(null);
   const [{ state, text }, setStep] = useState<Step>({ state: 'asking', text: consequence });
@@ -175,7 +184,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
   const confirm = async (): Promise<void> => {
     const onProgress = (step: string): void => setStep({ state: 'running', text: `${step}…` });
     onProgress('Starting');
-    const path = `${route}?${new URLSearchParams({ ...query, ...(before && { before }) })}`;
+    const path = `${route}?${new URLSearchParams({ ...query, ...(before && { before }), ...(isForced && { force: '' }) })}`;
     await request<Change>(path, { method: 'POST' }, onProgress).then(
       ({ message }) => setStep({ state: 'done', text: message }),
       (error: unknown) => setStep({ state: 'failed', text: `${reasonOf(error)}.` }),
@@ -198,18 +207,32 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
       <p role="status" class={{ asking: '', running: '', done: 'notice good', failed: 'notice bad' }[state]}>
         {visible(text, 2_000)}
       </p>
-      {state === 'asking' && verb === 'Replay' && (
-        <p>
-          <label>
-            To a retry topic{' '}
-            <input type="text" placeholder="optional" onChange={(event) => setTo(event.currentTarget.value.trim())} />
-          </label>
-        </p>
-      )}
+      {state === 'asking' &&
+        verb === 'Replay' &&
+        Object.entries(routingLabels).map(([name, label]) => (
+          <p key={name}>
+            <label>
+              {label}{' '}
+              <input
+                type="text"
+                placeholder="optional"
+                onChange={(event) => setRouting({ ...routing, [name]: event.currentTarget.value.trim() })}
+              />
+            </label>
+          </p>
+        ))}
       {state === 'asking' && hasPreview && (
         <div aria-live="polite">
           <Previewed preview={preview} />
         </div>
+      )}
+      {state === 'asking' && hasRisks && (
+        <p>
+          <label>
+            <input type="checkbox" checked={isForced} onChange={() => setAccepted(isForced ? null : preview)} /> Replay
+            anyway
+          </label>
+        </p>
       )}
       <div class="buttons">
         <button ref={close} type="button" aria-disabled={state === 'running'} onClick={() => dialog.current!.close()}>
@@ -219,7 +242,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
           <button
             type="button"
             class={verb === 'Discard' ? 'danger' : 'primary'}
-            disabled={hasPreview && !before}
+            disabled={(hasPreview && !before) || (hasRisks && !isForced)}
             onClick={confirm}
           >
             {verb}

@@ -1,0 +1,39 @@
+import { createProducer } from '@sendonce/producer-core';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { expect, test } from 'vitest';
+import { logger } from '../command.testkit.ts';
+import { startUi } from '../ui.testkit.ts';
+import { launchBrowser } from './shop.testkit.ts';
+
+test('a replay with risks needs consent, which is for one preview only', { timeout: 240_000 }, async () => {
+  const cluster = createMemoryCluster({ profile: 'kafka-4', topics: { orders: {}, 'billing.dlq': {} } });
+  await using address = await cluster.listen();
+  await using producer = await createProducer({ transport: cluster.transport(), logger });
+  const headers = {
+    'parked-topic': 'orders',
+    'parked-partition': '0',
+    'parked-offset': '0',
+    'parked-group': 'billing',
+  };
+  for (const value of ['charged', 'refunded']) await producer.send({ topic: 'orders', key: 'order-1', value });
+  await producer.send({ topic: 'billing.dlq', key: 'order-1', value: 'charged', headers });
+  await using ui = await startUi(['--allow-changes', '--timeout', '30'], { KAFKA_BROKERS: address.brokers.join() });
+  await using browser = await launchBrowser();
+  const page = await browser.newPage();
+  page.setDefaultTimeout(90_000);
+  await page.goto(ui.url);
+
+  await page.getByRole('button', { name: /^Replay the dead letter/ }).click();
+  await page.getByText(/1 dead letter from "orders" would run after later events/).waitFor();
+  const replay = page.getByRole('dialog').getByRole('button', { name: 'Replay' });
+  expect(await replay.isDisabled()).toBe(true);
+  await page.getByLabel('Replay anyway').check();
+  await page.getByLabel('For another group').fill('billing-2');
+  await page.keyboard.press('Tab');
+  await page.getByText(/Group "billing-2" has no member/).waitFor();
+  expect(await replay.isDisabled()).toBe(true);
+  await page.getByLabel('Replay anyway').check();
+  await replay.click();
+  await page.getByText('Replayed 1 dead letter.').waitFor();
+  expect(cluster.records('orders').at(-1)!.headers['sendonce-replay-for']).toMatch(/:billing-2$/);
+});
