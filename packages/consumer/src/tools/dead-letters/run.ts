@@ -57,13 +57,16 @@ export class Run {
   readonly #chosen: Map<number, number>[] = [];
   readonly #abort = new AbortController();
   readonly #stopped = Promise.withResolvers<never>();
+  #hasChosen = false;
   #transaction: Promise<unknown> | undefined;
 
   constructor(options: RunOptions) {
     const { groupId, logger, runtime } = options;
     this.observer = new Observer({ groupId, logger, runtime, hooks: { onEvent: () => {} } });
     const onRetry = retryReporter((line) => this.observer.warn(line, 'SENDONCE_REPLAY_WAITING'));
-    this.options = { ...options, onRetry, signal: this.#abort.signal };
+    // Later fetches are no progress: each attempt of a failing transaction reads the resolutions topic.
+    const onFetched = (): void => (this.#hasChosen ? undefined : options.onFetched?.());
+    this.options = { ...options, onRetry, onFetched, signal: this.#abort.signal };
     this.topic = new DeadLetterTopic(this.options, options.topic, groupId);
     const select = (letter: ConsumerMessage): boolean => {
       const timestamp = this.#chosen[letter.partition]?.get(Number(letter.offset));
@@ -91,6 +94,7 @@ export class Run {
       await review.add(choices);
     }
     await review.settle(options.onRisk ?? ((risk) => observer.warn(risk, 'SENDONCE_REPLAY_RISK')));
+    this.#hasChosen = true;
   }
 
   /** Starts nothing more, and aborts a transaction that is not yet committing. */
