@@ -115,7 +115,11 @@ test('a change affects only the dead letters that it names', async () => {
   expect(await json(`${discard}&origin=orders:0:1&group=mail`, 'POST')).toEqual({
     error: expect.stringContaining('No dead letter matches'),
   });
-  expect(await json('api/dead-letters/replay?topic=-a.dlq&origin=orders:0:1&group=billing', 'POST')).toEqual({
+  const replay = 'api/dead-letters/replay?topic=-a.dlq&origin=orders:0:1&group=billing';
+  expect(await json(`${replay}&for-group=typo`, 'POST')).toEqual({
+    error: expect.stringMatching(/^Nothing was replayed. Group "typo" has no member/),
+  });
+  expect(await json(`${replay}&force`, 'POST')).toEqual({
     message: 'Replayed 1 dead letter.',
   });
   expect(await left()).toBe(deadLetters - 1);
@@ -136,7 +140,8 @@ test('a change of all that match a code and a group takes only those that its pr
   const listed = async () => (await json(`api/dead-letters?${query}`)).messages;
   expect(await listed()).toMatchObject([{ key: 'order-30' }, { key: 'order-32' }]);
   expect((await json(`api/dead-letters/replay/preview?${query}`)).notes).toEqual([
-    expect.stringMatching(/^The replay goes to orders, for group mail.*if it was renamed/),
+    expect.stringMatching(/^The replay goes to orders, for group mail/),
+    expect.stringMatching(/^Warning: Group "mail" has no member.*If it was renamed/),
   ]);
   const { count, before } = await json(`api/dead-letters/discard/preview?${query}`);
   await Promise.all([send(40, wanted), send(41, wanted)]);

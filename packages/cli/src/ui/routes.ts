@@ -26,6 +26,9 @@ export interface DeadLetterSelector {
   /** From a {@link Preview}. */
   readonly before: string | undefined;
   readonly to: string | undefined;
+  readonly 'for-group': string | undefined;
+  /** Replays despite the risks that the preview has named. */
+  readonly force: boolean;
 }
 
 /** What a change of dead letters would do. */
@@ -33,7 +36,7 @@ export interface Preview {
   readonly count: number;
   /** Leaves out the dead letters that arrive later. */
   readonly before: string;
-  /** Who would see a replay. */
+  /** Who would see a replay, and its risks. */
   readonly notes: readonly string[];
 }
 
@@ -148,5 +151,6 @@ function required(query: URLSearchParams, name: string): string {
 function selectorOf(query: URLSearchParams): DeadLetterSelector {
   const origin = query.has('all') && !query.has('origin') ? undefined : required(query, 'origin');
   const [group, code, before, to] = ['group', 'code', 'before', 'to'].map((name) => query.get(name) ?? undefined);
-  return { topic: required(query, 'topic'), origin, group, code, before, to };
+  const replay = { to, 'for-group': query.get('for-group') ?? undefined, force: query.has('force') };
+  return { topic: required(query, 'topic'), origin, group, code, before, ...replay };
 }
