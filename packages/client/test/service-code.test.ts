@@ -369,7 +369,10 @@ describe('sendonce.transaction in a handler', () => {
       return attempt === 1 && decline();
     });
     await Promise.all([failed(), late]);
-    expect([await invoices(), said('SENDONCE_ESCAPED_WRITE')]).toEqual([['late'], [expect.stringContaining('had failed')]]);
+    expect([await invoices(), said('SENDONCE_ESCAPED_WRITE')]).toEqual([
+      ['late'],
+      [expect.stringContaining('had failed')],
+    ]);
   });
 
   it('cannot join through another client’s transaction', async () => {

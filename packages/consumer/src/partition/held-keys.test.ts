@@ -11,7 +11,12 @@ import { readingIn } from './reading.ts';
 const topicTag = '0123456789abcdef0123';
 const big = 2 ** 52;
 const created = { offset: big, atMs: big, namespace: '0123456789ab' };
-const reading = { id: `${topicTag}2gosa7pa2gv_7`, storedTo: big, created, movedBack: { from: big, to: big, storedBy: 6, atMs: big } };
+const reading = {
+  id: `${topicTag}2gosa7pa2gv_7`,
+  storedTo: big,
+  created,
+  movedBack: { from: big, to: big, storedBy: 6, atMs: big },
+};
 const blockage = { offset: big, sinceMs: 10 ** 14, cause: 'error', code: 'c'.repeat(60) };
 
 const heldKeys = (count: number, gap: number, codeOf: (index: number) => string | null): HeldKeys => ({
@@ -42,13 +47,19 @@ it.each([
 
 it('the parser of format 4 still finds what the database has stored', () => {
   const metadata = withExtension(encodeMetadata({ reading, initialCount: null, topicTag }), 10, { crashes: [1] });
-  expect(readingIn(metadata)).toEqual({ ...reading, id: expect.stringMatching(new RegExp(`^${topicTag}[a-z0-9]+_7$`)) });
+  expect(readingIn(metadata)).toEqual({
+    ...reading,
+    id: expect.stringMatching(new RegExp(`^${topicTag}[a-z0-9]+_7$`)),
+  });
 });
 
 it('too many keys cover fewer offsets, within the default limit of a broker', () => {
   const held = heldKeys(5_000, 10 ** 9, (index) => String(index).padEnd(60, 'x'));
   const sections = { heldKeys: encodeHeldKeys(held, 10), crashes: [9, ...Array(20).fill(10 ** 9)] };
-  const metadata = withBlockage(withExtension(encodeMetadata({ reading, initialCount: 999, topicTag }), 10, sections), blockage);
+  const metadata = withBlockage(
+    withExtension(encodeMetadata({ reading, initialCount: 999, topicTag }), 10, sections),
+    blockage,
+  );
   const { readTo, keys } = heldKeysIn(metadata, 10)!;
   expect(metadata.length).toBeLessThanOrEqual(4_096);
   expect([readTo, keys.at(-1)!.code]).toEqual([held.keys[keys.length]!.offset, 'Error']);
@@ -60,17 +71,24 @@ it('any numbers are read without an error', () => {
 });
 
 it('H2: after any owners, what a commit calls finished is exactly what has finished', () => {
-  const actions = fc.array(fc.tuple(fc.constantFrom('read', 'read', 'finish', 'fail', 'hand over'), fc.nat()), { maxLength: 200, size: 'max' });
+  const actions = fc.array(fc.tuple(fc.constantFrom('read', 'read', 'finish', 'fail', 'hand over'), fc.nat()), {
+    maxLength: 200,
+    size: 'max',
+  });
   const logs = fc.array(fc.constantFrom('a', 'b', 'c', 'd', null), { minLength: 40, maxLength: 40 });
   fc.assert(
     fc.property(logs, actions, (keys, steps) => {
-      const log = keys.map((key, at) => ({ offset: BigInt(at), key: key === null ? null : Buffer.from(key), value: null, headers: [] }) as never);
+      const log = keys.map(
+        (key, at) =>
+          ({ offset: BigInt(at), key: key === null ? null : Buffer.from(key), value: null, headers: [] }) as never,
+      );
       const finished = new Set<number>();
       let lanes = new KeyLanes(0, null);
       let running: NonNullable<ReturnType<KeyLanes['add']>>[] = [];
       for (const [action, pick] of steps) {
         const lane = running[pick % running.length];
-        if (action === 'read' && lanes.readTo < log.length) running = running.concat(lanes.add(log[lanes.readTo]!) ?? []);
+        if (action === 'read' && lanes.readTo < log.length)
+          running = running.concat(lanes.add(log[lanes.readTo]!) ?? []);
         if (action === 'fail' && lane) lanes.hold(lane, 'DECLINED');
         if (action === 'finish' && lane) {
           expect(finished.size).toBeLessThan(finished.add(Number(lane.messages[0]!.offset)).size);
@@ -79,7 +97,8 @@ it('H2: after any owners, what a commit calls finished is exactly what has finis
         }
         const [offset, own] = [lanes.handledTo, lanes.heldKeys(() => 0)];
         const held = own && heldKeysIn(withExtension('', offset, { heldKeys: encodeHeldKeys(own, offset) }), offset);
-        const isFinished = (at: number) => at < offset || (held !== null && at < held.readTo && !heldKeyFinder(held)(log[at]!));
+        const isFinished = (at: number) =>
+          at < offset || (held !== null && at < held.readTo && !heldKeyFinder(held)(log[at]!));
         expect(keys.flatMap((_, at) => (isFinished(at) ? at : []))).toEqual([...finished].sort((a, b) => a - b));
         if (action === 'hand over') [lanes, running] = [new KeyLanes(offset, held), []];
       }

@@ -10,7 +10,12 @@ const newGroup = () => new SimulatedGroup(2, { topics: { payments: { partitions:
 const deadLettersOf = (group: SimulatedGroup) => group.cluster.records('dlq').map(({ value }) => String(value));
 
 /** Restarts a process whenever its handler kills it, until the partitions are committed to `ends`. Resolves to the number of kills. */
-async function supervise(group: SimulatedGroup, ends: readonly number[], handle: Handle, { isBatch = false, ...options } = {}) {
+async function supervise(
+  group: SimulatedGroup,
+  ends: readonly number[],
+  handle: Handle,
+  { isBatch = false, ...options } = {},
+) {
   const isDone = () => ends.every((end, partition) => group.committed(partition) === end);
   for (let kills = 0; ; kills++) {
     const process = new KillableProcess(Number.POSITIVE_INFINITY);
@@ -20,7 +25,8 @@ async function supervise(group: SimulatedGroup, ends: readonly number[], handle:
       process.kill();
       return new Promise(() => {});
     };
-    const one = (message: ConsumerMessage, context: MessageContext) => (isDead ? kill() : handle(message, context, kill));
+    const one = (message: ConsumerMessage, context: MessageContext) =>
+      isDead ? kill() : handle(message, context, kill);
     const handleBatch = async (messages: readonly ConsumerMessage[], context: MessageContext) => {
       for (const message of messages) await one(message, context);
     };

@@ -32,9 +32,13 @@ function setUp(options = {}) {
     await transport.connect();
     const groupId = skipGroupOf('ledger');
     const committedMetadata = encodeSkips([{ offset: Number(offset), timestamp, skippedAtMs: 0 }]);
-    const topics = [{ name: 'payments', partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata }] }];
+    const topics = [
+      { name: 'payments', partitions: [{ partitionIndex: 0, committedOffset: offset, committedMetadata }] },
+    ];
     const request = { groupId, generationIdOrMemberEpoch: -1, topics };
-    await new Coordinator(transport, groupId, group.runtime).request(offsetCommit, request, { versions: { min: 2, max: 9 } });
+    await new Coordinator(transport, groupId, group.runtime).request(offsetCommit, request, {
+      versions: { min: 2, max: 9 },
+    });
     await transport.close();
   }
   return { group, failing, handled, failed, send, consume, deadLetters, skip };
@@ -43,29 +47,32 @@ function setUp(options = {}) {
 const healthy = (count: number, from = 0): string[] => numbers(count, from).map((n) => `k${n}-1`);
 
 describe('H2: with holdKeys', () => {
-  it.each([1, 4])('a failure holds only its key, which then goes on in order, at concurrency %i', async (concurrency) => {
-    const { group, failing, handled, send, consume } = setUp({ concurrency });
-    await group.play(async () => {
-      failing.add('a-2').add('-1');
-      await send('a-1', 'a-2', '-1', 'b-1', 'a-3', '-2', ...healthy(500), 'a-4', 'b-2');
-      const consumer = await consume();
-      await group.pause(90_000);
-      expect(handled.filter((value) => !value.startsWith('k')).sort()).toEqual(['-2', 'a-1', 'b-1', 'b-2']);
-      const waiting = { since: expect.any(String), code: 'DECLINED' };
-      expect(consumer.health()).toMatchObject({ canHandle: true, lag: 0, standstill: null, blocked: [] });
-      expect(consumer.health().partitions).toMatchObject([{ state: 'running', offset: '1' }]);
-      expect(consumer.health().partitions[0]!.waitingKeys).toEqual([
-        { ...waiting, key: 'a', offset: '1', messages: 3 },
-        { ...waiting, key: null, offset: '2', messages: 1 },
-      ]);
-      expect(group.warnings.join()).toContain('waiting keys of payments-0');
-      expect(group.committed()).toBe(1);
-      failing.clear();
-      await group.until(() => group.committed() === 508);
-      expect(handled.filter((value) => value.startsWith('a'))).toEqual(['a-1', 'a-2', 'a-3', 'a-4']);
-      expect([handled.length, consumer.health().partitions[0]!.waitingKeys]).toEqual([508, []]);
-    });
-  });
+  it.each([1, 4])(
+    'a failure holds only its key, which then goes on in order, at concurrency %i',
+    async (concurrency) => {
+      const { group, failing, handled, send, consume } = setUp({ concurrency });
+      await group.play(async () => {
+        failing.add('a-2').add('-1');
+        await send('a-1', 'a-2', '-1', 'b-1', 'a-3', '-2', ...healthy(500), 'a-4', 'b-2');
+        const consumer = await consume();
+        await group.pause(90_000);
+        expect(handled.filter((value) => !value.startsWith('k')).sort()).toEqual(['-2', 'a-1', 'b-1', 'b-2']);
+        const waiting = { since: expect.any(String), code: 'DECLINED' };
+        expect(consumer.health()).toMatchObject({ canHandle: true, lag: 0, standstill: null, blocked: [] });
+        expect(consumer.health().partitions).toMatchObject([{ state: 'running', offset: '1' }]);
+        expect(consumer.health().partitions[0]!.waitingKeys).toEqual([
+          { ...waiting, key: 'a', offset: '1', messages: 3 },
+          { ...waiting, key: null, offset: '2', messages: 1 },
+        ]);
+        expect(group.warnings.join()).toContain('waiting keys of payments-0');
+        expect(group.committed()).toBe(1);
+        failing.clear();
+        await group.until(() => group.committed() === 508);
+        expect(handled.filter((value) => value.startsWith('a'))).toEqual(['a-1', 'a-2', 'a-3', 'a-4']);
+        expect([handled.length, consumer.health().partitions[0]!.waitingKeys]).toEqual([508, []]);
+      });
+    },
+  );
 
   it('the next owners repeat no finished message and no dead letter, without a deduplicator', async () => {
     const { group, failing, handled, send, consume, deadLetters } = setUp();
@@ -100,7 +107,10 @@ describe('H2: with holdKeys', () => {
   });
 
   it('finished messages pass a small fetch budget, also with large batches around the waiting ones', async () => {
-    const { group, failing, handled, send, consume } = setUp({ fetchAheadBytes: 200_000, maxDecompressedBytes: 200_000 });
+    const { group, failing, handled, send, consume } = setUp({
+      fetchAheadBytes: 200_000,
+      maxDecompressedBytes: 200_000,
+    });
     await group.play(async () => {
       failing.add('a');
       await consume();
@@ -197,7 +207,10 @@ describe('H2: with holdKeys', () => {
         handleBatch: { handle: undefined, handleBatch: () => {} },
         transactions: { transactions: { transaction: () => {} } },
         onFailure: { onFailure: retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'dlq', delays }) },
-        messagesPerTransaction: { messagesPerTransaction: 2, dedup: { process() {}, processBatch() {}, shareTransaction() {} } },
+        messagesPerTransaction: {
+          messagesPerTransaction: 2,
+          dedup: { process() {}, processBatch() {}, shareTransaction() {} },
+        },
       };
       for (const [name, options] of Object.entries(conflicts))
         await expect(consume(options)).rejects.toMatchObject({ fields: ['holdKeys', name] });
