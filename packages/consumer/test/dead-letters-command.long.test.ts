@@ -339,32 +339,34 @@ test('a replay first names the other groups that read its topic', async () => {
   );
 });
 
-test('a replay for a group without a member is refused, since a renamed one keeps its offsets', async () => {
+test('a replay for a stopped group warns, since a renamed one keeps its offsets, and one for an unknown group is refused', async () => {
   const { cluster, ledger, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
   await cluster.untilConsumed('ledger');
   expect((await command('replay dlq --dry-run', environment)).err).not.toContain('--for-group');
   await ledger.close();
-  for (const args of ['replay dlq --dry-run', 'replay dlq'])
+  for (const args of ['replay dlq --for-group ledgr --dry-run', 'replay dlq --for-group ledgr'])
     expect(await command(args, environment)).toMatchObject({
       code: 2,
-      err: expect.stringMatching(/"ledger" has no member.*--for-group.*--force/),
+      err: expect.stringMatching(/"ledgr" has no member.*--for-group.*--force/),
     });
-  expect(await command('replay dlq --force', environment)).toMatchObject({
+  expect((await command('replay dlq --for-group ledgr --dry-run --force', environment)).code).toBe(0);
+  expect(await command('replay dlq', environment)).toEqual({
     code: 0,
     out: expect.stringContaining('Replayed 1 of 1'),
+    err: expect.stringMatching(/Warning: Group "ledger" has no member.*--for-group/),
   });
 });
 
-test('a replay behind a later event of its key needs --force, and a discarded event is not a later one', async () => {
+test('a replay behind a later event of its key warns, and a discarded event is not a later one', async () => {
   const events = ['k0', 'k1', 'k0', 'k1'].map((key) => ({ topic: 'payments', key, value: 'event' }));
   const { environment } = await start([...events, letter(0), letter(1), letter(3, {}, { key: 'k1' })]);
   await command('discard dlq --origin payments:0:3', environment);
-  const risk = '1 dead letter from "payments" would run after later events';
-  expect(await command('replay dlq', environment)).toMatchObject({ code: 2, err: expect.stringContaining(risk) });
-  expect(await command('replay dlq --force', environment)).toEqual({
+  const err = expect.stringContaining('Warning: 1 dead letter from "payments" would run after later events');
+  expect(await command('replay dlq --dry-run', environment)).toMatchObject({ code: 0, err });
+  expect(await command('replay dlq', environment)).toEqual({
     code: 0,
     out: expect.stringContaining('Replayed 2 of 2'),
-    err: expect.stringContaining(`Warning: ${risk}`),
+    err,
   });
 });
 

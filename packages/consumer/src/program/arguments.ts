@@ -3,7 +3,6 @@ import { longestTimerMs, oneOf, optional, text, wholeNumber } from '@sendonce/ka
 import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import type { Command } from 'commander';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { ReviewOptions } from '../tools/dead-letters/review.ts';
 import type { ConnectionFlags } from './connection.ts';
 import { filterOf, hasFilter, withFilterOptions } from './filter.ts';
 import { kafkaFlagsOf, withKafkaOptions } from './parser.ts';
@@ -21,7 +20,7 @@ export interface Arguments {
   readonly topic: string;
   readonly to: string | undefined;
   readonly forGroup: string | undefined;
-  readonly refuses: ReviewOptions['refuses'];
+  readonly force: boolean;
   readonly isDryRun: boolean;
   readonly isJson: boolean;
   readonly isAll: boolean;
@@ -54,7 +53,7 @@ Actions; messages that a filter leaves out stay in the topic:
     .option('--dry-run', 'replay, discard: show the selected messages, and write nothing')
     .option('--to <topic>', 'replay: to a retry topic of the group; default: the original topic')
     .option('--for-group <id>', 'replay: for this group, as after a rename; default: the one that failed')
-    .option('--force', 'replay: despite the risks that it names; discard: every message, without a filter')
+    .option('--force', 'replay: even if it is refused; discard: every message, without a filter')
     .option('--compression <name>', 'gzip, snappy, lz4 or zstd, for messages that only fit compressed')
     .option(
       '--replay-group <id>',
@@ -107,7 +106,7 @@ function readArguments(command: Command, given: readonly GivenOption[]): Argumen
     topic,
     to: optional(text)(flags.to, '--to'),
     forGroup: optional(text)(flags.forGroup, '--for-group'),
-    refuses: flags.force ? 'nothing' : 'any risk',
+    force: flags.force ?? false,
     isDryRun: flags.dryRun ?? false,
     isJson: flags.json ?? false,
     isAll: flags.all ?? false,

@@ -10,11 +10,12 @@ import { settingOf } from './resolutions-topic.ts';
 import { type Addressee, type Risk, risksOfCompaction, risksOfOrder, risksOfRoute } from './risks.ts';
 import type { Choice } from './selector.ts';
 
-// A dead letter is replayed only once, so all that a run has selected are reviewed before it resolves the first. The command refuses any
-// risk, since its operator can decide. A program cannot be asked, so `replayDeadLetters` refuses only evident harm, and logs the rest.
+// A dead letter is replayed only once, so all that a run has selected are reviewed before it resolves the first. Only evident harm is
+// refused. The other risks are reported, since a script that replays to a stopped group or behind later events may mean to do so.
 
 export interface ReviewOptions extends KafkaAccess {
-  readonly refuses: 'any risk' | 'harm' | 'nothing';
+  /** Replays despite evident harm. */
+  readonly force: boolean;
   /** Awaited at the first dead letter of each group and destination. */
   readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
 }
@@ -54,15 +55,14 @@ export class Review {
 
   /** @throws {ConfigError} if the replay is refused. Otherwise it reports each risk. */
   async settle(report: (risk: string) => void): Promise<void> {
-    const { refuses } = this.#options;
     const risks = [...(await this.#risksOfRoutes()), ...(await this.#risksOfKeys())];
     const texts = [...new Set(risks.toSorted((a, b) => Number(b.isHarm) - Number(a.isHarm)).map(({ text }) => text))];
-    if (!risks.some(({ isHarm }) => refuses === 'any risk' || (refuses === 'harm' && isHarm))) {
+    if (this.#options.force || !risks.some(({ isHarm }) => isHarm)) {
       for (const text of texts) report(text);
       return;
     }
     const more = texts.length > risksNamed ? [`There are ${texts.length - risksNamed} more risks.`] : [];
-    const override = `To replay anyway, ${refuses === 'harm' ? 'set force: true' : 'add --force'}.`;
+    const override = 'To replay anyway, add --force, or set force: true in code.';
     throw new ConfigError(['Nothing was replayed.', ...texts.slice(0, risksNamed), ...more, override].join(' '), [
       'force',
     ]);

@@ -1,6 +1,5 @@
 import type { Members } from '../topic-groups.ts';
 import type { KeyEffects } from './later-events.ts';
-import { isRetryTopicOf } from './selector.ts';
 
 /** A reason not to replay. */
 export interface Risk {
@@ -31,18 +30,18 @@ export function risksOfRoute(group: string, topic: string, addressee: Addressee 
       `It is unknown whether group "${group}" reads "${topic}". This user needs DESCRIBE on the group and its topics.`,
     );
   const { members, hasOffsets, runningReader } = addressee;
-  const missed = 'so it would miss its dead letters there.';
   if (members.count > 0 && members.topics !== null)
-    return members.topics.has(topic) ? [] : harm(`No member of group "${group}" reads "${topic}", ${missed}`);
-  // A retry topic has no offsets before its first message.
-  const mayRead = hasOffsets || isRetryTopicOf(group, topic);
+    return members.topics.has(topic)
+      ? []
+      : harm(`No member of group "${group}" reads "${topic}", so it would miss its dead letters there.`);
   if (members.count > 0)
     return hasOffsets ? [] : doubt(`Group "${group}" is rebalancing, and has no offsets in "${topic}". Try again.`);
-  if (!mayRead) return harm(`Group "${group}" has no member and no offsets in "${topic}", ${missed} ${ifRenamed}`);
-  if (runningReader === null)
-    return doubt(
-      `Group "${group}" has no member, so nothing shows that it will read "${topic}". Start the group first. ${ifRenamed}`,
+  if (!hasOffsets)
+    return harm(
+      `Group "${group}" has no member and no offsets in "${topic}", so it may never read its dead letters there. Start the group first. ${ifRenamed}`,
     );
+  if (runningReader === null)
+    return doubt(`Group "${group}" has no member, so nothing shows that it will read "${topic}". ${ifRenamed}`);
   return harm(
     `Group "${group}" has no member, while "${runningReader}" reads the same events. Start the group first. ${ifRenamed}`,
   );
