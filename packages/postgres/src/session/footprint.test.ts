@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { footprintOf } from './footprint.ts';
 
-const of = (sql, values = []) => footprintOf([sql], values);
+const of = (sql: string, values: unknown[] = []) => footprintOf([sql], values);
 
 it.each([
   [
