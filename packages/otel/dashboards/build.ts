@@ -273,10 +273,12 @@ const rows: readonly Row[] = [
   {
     title: 'Consumers',
     panels: [
-      curve('Lag', 'short', 'Offsets left to handle. A gap means that no member knows its lag.', [
-        `sendonce:consumer_lag{${chosen}}`,
-        `{{${group}}} {{${topic}}}`,
-      ]),
+      curve(
+        'Lag',
+        'short',
+        'Offsets left to handle, apart from waiting keys. A gap means that no member knows its lag.',
+        [`sendonce:consumer_lag{${chosen}}`, `{{${group}}} {{${topic}}}`],
+      ),
       curve(
         'Partitions',
         'short',
@@ -285,6 +287,14 @@ const rows: readonly Row[] = [
         [`sum by (${group}) (sendonce_consumer_partitions_blocked{${chosen}})`, `blocked {{${group}}}`],
         [`sum by (${group}) (sendonce_consumer_partitions_lag_unknown{${chosen}})`, `lag unknown {{${group}}}`],
       ),
+      curve('Waiting keys', 'short', 'With holdKeys: keys whose first message has failed and waits for a retry.', [
+        `sum by (${group}, error_type) (sendonce_consumer_keys_waiting{${chosen}})`,
+        `{{${group}}} {{error_type}}`,
+      ]),
+      curve('Oldest waiting message', 's', 'It is lost once its age exceeds the topic’s retention.', [
+        `max by (${group}, ${topic}) (sendonce_consumer_keys_oldest_age{${chosen}})`,
+        `{{${group}}} {{${topic}}}`,
+      ]),
       curve(
         'Members',
         'short',

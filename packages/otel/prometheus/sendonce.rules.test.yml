@@ -337,6 +337,33 @@ tests:
               summary: 'ledger: 2% of the messages are duplicates'
               description: They were skipped, but something produces or consumes messages twice. See docs/reference/runbook.md, "Duplicates".
 
+  - name: waiting keys warn when they last, also with a new error, and page after 12 hours
+    interval: 1m
+    input_series:
+      - series: 'sendonce_consumer_keys_waiting{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments", error_type="ETIMEDOUT"}'
+        values: '1 1 0 0 0 2x7 0x20'
+      - series: 'sendonce_consumer_keys_waiting{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments", error_type="ECONNREFUSED"}'
+        values: '0x12 2x20'
+      - series: 'sendonce_consumer_keys_oldest_age{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments"}'
+        values: '42000+60x30'
+    alert_rule_test:
+      - { alertname: SendonceKeysWaiting, eval_time: 17m, exp_alerts: [] }
+      - alertname: SendonceKeysWaiting
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments }
+            exp_annotations:
+              summary: 'ledger: keys of payments wait for a retry'
+              description: Their later messages are held back. See docs/reference/runbook.md, "Keys are waiting".
+      - { alertname: SendonceWaitingMessageOld, eval_time: 21m, exp_alerts: [] }
+      - alertname: SendonceWaitingMessageOld
+        eval_time: 27m
+        exp_alerts:
+          - exp_labels: { severity: page, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments }
+            exp_annotations:
+              summary: 'ledger: a waiting message of payments is over 12 hours old'
+              description: It is lost once the topic's retention ends. Keep the threshold below half of that. See docs/reference/runbook.md, "Keys are waiting".
+
   - name: blocked partitions, consumers that are not ready and unknown lag alert only when they last
     interval: 1m
     input_series:

@@ -263,6 +263,21 @@ groups:
         annotations:
           summary: '{{ $labels.messaging_consumer_group_name }}: the lag of partitions of {{ $labels.messaging_destination_name }} is unknown'
           description: The reported lag leaves them out. See docs/reference/runbook.md, "Consumer lag".
+      - alert: SendonceKeysWaiting
+        expr: sum by (job, messaging_consumer_group_name, messaging_destination_name) (sendonce_consumer_keys_waiting) > 0
+        for: 15m
+        labels: { severity: warn }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: keys of {{ $labels.messaging_destination_name }} wait for a retry'
+          description: Their later messages are held back. See docs/reference/runbook.md, "Keys are waiting".
+      # Half of the shortest retention that "sendonce doctor" accepts. A consumer does not know its topic's.
+      - alert: SendonceWaitingMessageOld
+        expr: max by (job, messaging_consumer_group_name, messaging_destination_name) (sendonce_consumer_keys_oldest_age) > 12 * 3600
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: a waiting message of {{ $labels.messaging_destination_name }} is over 12 hours old'
+          description: It is lost once the topic's retention ends. Keep the threshold below half of that. See docs/reference/runbook.md, "Keys are waiting".
       - alert: SendonceDeadLetters
         expr: >-
           sum by (job, messaging_consumer_group_name, messaging_destination_name, error_type) (

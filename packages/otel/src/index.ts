@@ -4,6 +4,7 @@ export type {
   ObservedAttempt,
   ObservedConsumer,
   ObservedMessage,
+  ObservedWaitingKey,
 } from './consumer/consumer-contract.ts';
 export type { AttemptSpans, KeyAttribute, TelemetryOptions } from './options.ts';
 export type { ObservedRelay, OutboxTelemetry } from './outbox-hooks.ts';

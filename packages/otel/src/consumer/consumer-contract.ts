@@ -23,8 +23,19 @@ export interface ObservedConsumer {
   health(): {
     readonly state: string;
     readonly canHandle: boolean;
-    readonly partitions: readonly { readonly topic: string; readonly state: string; readonly lag: number | null }[];
+    readonly partitions: readonly {
+      readonly topic: string;
+      readonly state: string;
+      readonly lag: number | null;
+      readonly waitingKeys?: readonly ObservedWaitingKey[];
+    }[];
   };
+}
+
+/** The part of a `WaitingKey` that telemetry reads. The key itself may be personal data, and is never a label. */
+export interface ObservedWaitingKey {
+  readonly since: string;
+  readonly code: string;
 }
 
 /** The part of a consumer's `AttemptInfo` that telemetry reads. */

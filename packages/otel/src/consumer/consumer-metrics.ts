@@ -9,8 +9,11 @@ import { seriesMax } from '../metrics/tally.ts';
 import { Pacer } from '../pacer.ts';
 import { conventional, kafka, own } from '../semconv.ts';
 import type { ObservedConsumer } from './consumer-contract.ts';
+import { WaitingKeyGauges } from './waiting-key-gauges.ts';
 
 const groupsMax = 100;
+/** Over all groups and topics. */
+const codeSeriesMax = 1_000;
 
 const failureCounters: ReadonlyMap<string, CounterName> = new Map([
   ['message-failed', 'consumerRetries'],
@@ -40,6 +43,8 @@ interface Share {
   blocked: number;
   unknown: number;
   lag: number;
+  /** Only with `holdKeys`. */
+  waitingKeys?: WaitingKeyGauges;
 }
 
 const noPartitions = { assigned: 0, blocked: 0, unknown: 0, lag: 0 };
@@ -55,6 +60,7 @@ export class ConsumerMetrics {
   // A cumulative SDK reader repeats the last value of a series that is no longer observed, so groups and shares are kept and overwritten.
   readonly #knownGroups = new Set<string>();
   readonly #shares = new Map<string, Share>();
+  #codeSeries = 0;
 
   constructor(metrics: Metrics, topics: BoundedLabel, named: NameAttributes) {
     this.#metrics = metrics;
@@ -99,30 +105,37 @@ export class ConsumerMetrics {
 
   readGauges(observe: Parameters<GaugeReading>[0]): void {
     const members = new Map([...this.#knownGroups].map((group) => [group, { active: 0, ready: 0 }]));
-    for (const share of this.#shares.values()) Object.assign(share, noPartitions);
+    for (const share of this.#shares.values()) {
+      Object.assign(share, noPartitions);
+      share.waitingKeys?.reset();
+    }
     for (const consumer of this.#active) {
       const group = this.#groups.of(consumer.groupId);
       const { canHandle, partitions } = consumer.health();
       members.get(group)!.active++;
       if (canHandle) members.get(group)!.ready++;
-      for (const { topic, state, lag } of partitions) {
+      for (const { topic, state, lag, waitingKeys } of partitions) {
         const share = this.#shareOf(group, this.#topics.of(topic));
         share.assigned++;
         if (state === 'blocked') share.blocked++;
         if (lag === null) share.unknown++;
         else share.lag += lag;
+        if (waitingKeys === undefined) continue;
+        share.waitingKeys ??= new WaitingKeyGauges(share.attributes, () => ++this.#codeSeries <= codeSeriesMax);
+        share.waitingKeys.add(waitingKeys, Date.now());
       }
     }
     for (const [group, { active, ready }] of members) {
       observe('consumersActive', active, { [conventional.groupName]: group });
       observe('consumersReady', ready, { [conventional.groupName]: group });
     }
-    for (const { attributes, assigned, blocked, unknown, lag } of this.#shares.values()) {
+    for (const { attributes, assigned, blocked, unknown, lag, waitingKeys } of this.#shares.values()) {
       // 0 would claim that the group has caught up.
       observe('consumerLag', lag === 0 && (assigned === 0 || unknown > 0) ? unknownValue : lag, attributes);
       observe('partitionsAssigned', assigned, attributes);
       observe('partitionsBlocked', blocked, attributes);
       observe('partitionsLagUnknown', unknown, attributes);
+      waitingKeys?.read(observe);
     }
   }
 

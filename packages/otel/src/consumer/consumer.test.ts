@@ -230,6 +230,47 @@ describe('metrics', () => {
     ]);
   });
 
+  test('waiting keys are counted by error code, apart from the lag, until they go on', async () => {
+    const all = observed();
+    const readings: unknown[] = [];
+    const read = async () => {
+      const { points, sum } = await all.collect();
+      const waiting = points('sendonce.consumer.keys.waiting').map(({ attributes, value }) => [attributes, value]);
+      const hasAge = sum('sendonce.consumer.keys.oldest.age', ledger) > 0;
+      readings.push([waiting, hasAge, await lagOf(all), sum('sendonce.consumer.partitions.blocked', ledger)]);
+    };
+    await inGroup(all.telemetry, async ({ producer, consume, wait }) => {
+      for (const key of ['ann', 'bob', 'ann', 'eve']) await producer.send({ topic: 'payments', key, value: '1' });
+      let isFixed = false;
+      await consume({ holdKeys: true, handle: ({ key }) => isFixed || String(key) === 'eve' || fail() });
+      await wait(30_000);
+      await read();
+      isFixed = true;
+      await wait(60_000);
+      await read();
+    });
+    const labels = { ...ledger, 'messaging.destination.name': 'payments', 'error.type': 'RangeError' };
+    expect(readings).toEqual([
+      [[[labels, 2]], true, [0], 0],
+      [[[labels, 0]], false, [0], 0],
+    ]);
+  });
+
+  test('the oldest waiting message gives the age, and many error codes stay within a limit', async () => {
+    const all = observed();
+    const waitingKeys = Array.from({ length: 50 }, (_, index) => ({
+      code: `E${index}`,
+      since: new Date(Date.now() - (index === 7 ? 7_200_000 : 1_000)).toISOString(),
+    }));
+    const partitions = [{ topic: 'payments', state: 'running', lag: 0, waitingKeys }];
+    const health = () => ({ state: 'ready', canHandle: true, partitions });
+    all.telemetry.consumerHooks.onConsumerStarted({ groupId: 'ledger', health });
+    const { points, sum } = await all.collect();
+    expect(points('sendonce.consumer.keys.waiting')).toHaveLength(21);
+    expect(sum('sendonce.consumer.keys.waiting')).toBe(50);
+    expect(Math.floor(sum('sendonce.consumer.keys.oldest.age') / 3_600)).toBe(2);
+  });
+
   test.each([
     [[0, 0], 0],
     [[0, null], -1],

@@ -374,7 +374,7 @@ export const gauges = {
     name: 'sendonce.consumer.lag',
     unit: '{message}',
     description:
-      'Offsets left to handle in the assigned partitions whose lag is known. -1 instead of 0 if none is assigned or any lag is unknown.',
+      'Offsets left to handle in the assigned partitions whose lag is known, apart from those of waiting keys. -1 instead of 0 if none is assigned or any lag is unknown.',
   },
   partitionsAssigned: {
     name: 'sendonce.consumer.partitions.assigned',
@@ -390,6 +390,16 @@ export const gauges = {
     name: 'sendonce.consumer.partitions.lag_unknown',
     unit: '{partition}',
     description: 'Assigned partitions whose lag is unknown, and so missing from sendonce.consumer.lag.',
+  },
+  keysWaiting: {
+    name: 'sendonce.consumer.keys.waiting',
+    unit: '{key}',
+    description: 'With holdKeys: keys whose first message has failed and waits for a retry, by error.type.',
+  },
+  keysOldestAge: {
+    name: 'sendonce.consumer.keys.oldest.age',
+    unit: 's',
+    description: 'With holdKeys: the age of the oldest waiting message, by its timestamp, or 0 if none waits.',
   },
   consumersActive: {
     name: 'sendonce.consumer.active',

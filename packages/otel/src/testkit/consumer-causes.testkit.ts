@@ -60,6 +60,7 @@ export const consumersAreWell = consuming(() => ({ handle: () => {} }));
 
 export const consumerCauses: Readonly<Record<string, (hooks: Hooks) => Promise<void>>> = {
   'Message keeps failing': consuming(() => ({ handle: fail })),
+  'Key keeps failing': consuming(() => ({ handle: fail, holdKeys: true })),
   'Slow handler': consuming(({ wait }) => ({ handle: () => wait(20_000) })),
   'Dead letters': consuming(({ producer }) => ({
     handle: fail,
