@@ -23,7 +23,11 @@ async function follow(heading: string, environment: Record<string, string>): Pro
   const tool = [...(await kafkaToolArgs()), 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand'];
   const cwd = await mkdtemp(join(tmpdir(), 'runbook-'));
   onTestFinished(() => rm(cwd, { recursive: true }));
-  const args = ['-ec', script.replaceAll('kafka-consumer-groups.sh', 'java "$@"'), 'bash', ...tool];
+  const main = join(import.meta.dirname, '../src/program/main.ts');
+  const local = script
+    .replaceAll('kafka-consumer-groups.sh', 'java "$@"')
+    .replaceAll('npx sendonce', `'${process.execPath}' --conditions=@sendonce/source '${main}'`);
+  const args = ['-ec', local, 'bash', ...tool];
   await promisify(execFile)('bash', args, { cwd, env: { ...process.env, ...environment } });
 }
 
@@ -57,17 +61,18 @@ test('the runbook gets past a poison message, and handles the last hour again wi
   const taxes = async () => (await pool.query('SELECT tax FROM invoices ORDER BY id')).rows.map(({ tax }) => tax);
 
   for (let id = 0; id < 20; id++) await send(id, 0);
-  const blocked = await deploy(0);
+  const buggy = await deploy(0);
   await expect
     .poll(async () => (await sendonce('status', environment)).out, { timeout: 120_000, interval: 1_000 })
     .toMatch(/blocked by SyntaxError for .*orders:0:17 \(key order-17\).*\n.*\n +-> sendonce find orders:0:17/);
   expect((await sendonce('find orders:0:17', environment)).out).toContain('blocked by SyntaxError, at this event');
-  await blocked.close();
   await follow('Skip a poison message', environment);
-  const buggy = await deploy(0);
   await client.idle();
   expect(await taxes()).toHaveLength(19);
-  expect(await sendonce('find order-17', environment)).toMatchObject({ code: 3 });
+  expect(await sendonce('find order-17', environment)).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('skipped at'),
+  });
 
   await pool.query(`UPDATE sendonce.sendonce_dedup_keys_0 SET processed_at = now() - interval '2 hours'`);
   for (let id = 20; id < 26; id++) await send(id, Number(id > 22));

@@ -1,5 +1,5 @@
 import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
-import { callLine, shellWord, textOf } from '../model/key-text.ts';
+import { callLine, shellWord, skipCommand, textOf } from '../model/key-text.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
@@ -76,10 +76,9 @@ function eventLines(event: FoundEvent, hasSeveralDatabases: boolean): string[] {
           ],
         ]),
     ...groups.flatMap((outcome) =>
-      [...outcomeLines(outcome, event), ...(outcome.calls ?? []).map(callLine)].map((line, index) => [
-        index === 0 ? `group ${textOf(outcome.group)}` : '',
-        line,
-      ]),
+      [...outcomeLines(outcome, event), ...skipLines(outcome, event), ...(outcome.calls ?? []).map(callLine)].map(
+        (line, index) => [index === 0 ? `group ${textOf(outcome.group)}` : '', line],
+      ),
     ),
     ...(position !== null && groups.length === 0 ? [['group', 'none was found']] : []),
   ];
@@ -95,10 +94,17 @@ function whereText({ state, topic, row, position, replayOf, scheduledIn }: Found
   return `in the outbox of ${row.database} as row ${row.id} for ${topic}: ${what}`;
 }
 
+function skipLines({ group, state, skippedAt, isSkippable }: Outcome, { position }: FoundEvent): string[] {
+  if (state !== 'waiting') return [];
+  if (skippedAt !== undefined) return [`A skip was recorded at ${skippedAt}, and no consumer has acted on it yet.`];
+  return isSkippable ? [`-> or give it up: ${skipCommand(group!, position!)}`] : [];
+}
+
 function outcomeLines(outcome: Outcome, event: FoundEvent): string[] {
   const { group, state, time, position, attempts, code, reason, remedy, resolvedAt, replayedTo } = outcome;
   const at = position === null ? 'an unknown position' : positionText(position);
   if (state === 'handled') return [`handled at ${time}`];
+  if (state === 'skipped') return [`skipped at ${time} with sendonce skip`];
   if (state === 'duplicate') return [`suppressed as a duplicate of ${at}, handled at ${time}`];
   if (state === 'waiting' || state === 'unknown') return [`${state}. ${reason}`, ...(remedy ? [`-> ${remedy}`] : [])];
   const tries = attempts === null ? '' : ` after ${counted(attempts, 'attempt')}`;

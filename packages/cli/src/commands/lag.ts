@@ -3,9 +3,11 @@ import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Cluster } from '../kafka/cluster.ts';
 import { oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
 import { boundsOf, commitsOf } from '../kafka/offsets.ts';
+import { byAge } from '../kafka/waiting-keys.ts';
 import { partitionsOf, Unknown } from '../model/facts.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { ageText, counted } from '../model/text.ts';
+import { waitingKeyHeads, waitingKeyRow } from './waiting-key-rows.ts';
 
 export async function lag(group: string, flags: ConnectionFlags, session: Session): Promise<Report> {
   const { createTransport } = await connectionOf(flags, session.environment, 'sendonce-lag');
@@ -17,7 +19,8 @@ export async function lag(group: string, flags: ConnectionFlags, session: Sessio
   for (const { name, partitions } of topics)
     if (partitions instanceof Unknown) throw new Error(`Cannot describe topic ${name}: ${partitions.reason}.`);
   const layout = topics.flatMap(partitionsOf);
-  const offsets = await readLag(cluster, layout, commits.offsets, await boundsOf(cluster, layout));
+  const committed = { id: group, commits: commits.offsets, metadata: commits.metadata };
+  const offsets = await readLag(cluster, layout, committed, await boundsOf(cluster, layout));
   if (offsets.length > 0) return lagReport(group, offsets);
   throw new SendonceError(
     `Group "${group}" has no committed offsets. Check its name, that it has handled a message, and that this user may describe its topics.`,
@@ -25,14 +28,14 @@ export async function lag(group: string, flags: ConnectionFlags, session: Sessio
   );
 }
 
-function lagOf({ committed, start, end }: PartitionOffsets): { lag: number | null; note: string | null } {
+function lagOf({ committed, unreadFrom, start, end }: PartitionOffsets): { lag: number | null; note: string | null } {
   if (start === null || end === null) return { lag: null, note: 'no leader' };
   if (committed === null)
     return start === end ? { lag: 0, note: null } : { lag: null, note: `no commit; up to ${end - start} to read` };
   if (committed > end) return { lag: null, note: 'the commit is beyond the end: the log was truncated or recreated' };
-  if (committed < start)
-    return { lag: Number(end - start), note: `${start - committed} deleted before they were read` };
-  return { lag: Number(end - committed), note: null };
+  const from = unreadFrom ?? committed;
+  if (from < start) return { lag: Number(end - start), note: `${start - from} deleted before they were read` };
+  return { lag: Number(end - from), note: committed < start ? 'the event of a waiting key was deleted' : null };
 }
 
 export function lagReport(group: string, offsets: readonly PartitionOffsets[]): Report {
@@ -44,6 +47,8 @@ export function lagReport(group: string, offsets: readonly PartitionOffsets[]): 
     ...lagOf(each),
     ageMs: lagOf(each).lag === null ? null : each.ageMs,
   }));
+  const waitingKeys = offsets.flatMap((each) => each.waitingKeys ?? []).sort(byAge);
+  const waiting = waitingKeys.length === 0 ? '' : `, apart from ${counted(waitingKeys.length, 'waiting key')}`;
   const known = partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0);
   const unknown = partitions.filter(({ lag }) => lag === null).length;
   const rows = partitions.map(({ topic, partition, committed, end, lag, ageMs, note }) =>
@@ -55,13 +60,17 @@ export function lagReport(group: string, offsets: readonly PartitionOffsets[]): 
       lag: unknown === 0 ? known : null,
       ageMs: oldestOf(partitions.map(({ ageMs }) => ageMs)),
       partitions,
+      waitingKeys,
     },
     lines: [
       ...alignedRows([['TOPIC', 'PARTITION', 'COMMITTED', 'END', 'LAG', 'AGE'], ...rows]),
       '',
+      ...(waitingKeys.length === 0
+        ? []
+        : [...alignedRows([[...waitingKeyHeads], ...waitingKeys.map(waitingKeyRow)]), '']),
       unknown === 0
-        ? `Total lag: ${known}`
-        : `Total lag: at least ${known}; unknown on ${counted(unknown, 'partition')}`,
+        ? `Total lag: ${known}${waiting}`
+        : `Total lag: at least ${known}${waiting}; unknown on ${counted(unknown, 'partition')}`,
     ],
     exitCode: unknown === 0 ? exitCodes.done : exitCodes.unknown,
   };

@@ -1,9 +1,14 @@
 import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
+import { shellWord } from '../model/key-text.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText } from '../model/sightings.ts';
 import { ageText, listed } from '../model/text.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
 import { type Status, statusOf } from '../reports/status.ts';
+import { waitingKeyHeads, waitingKeyRow } from './waiting-key-rows.ts';
+
+/** For each group. */
+const waitingKeysShown = 10;
 
 export interface StatusFlags extends SourceFlags {
   readonly deadLetterTopic?: readonly string[];
@@ -42,6 +47,18 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status): 
         listed(topics.filter(({ role }) => role !== 'retry').map(({ topic }) => topic)),
       ]),
     ),
+    ...table(
+      [...waitingKeyHeads, 'GROUP'].join(),
+      groups.flatMap(({ group, waitingKeys }) =>
+        waitingKeys.slice(0, waitingKeysShown).map((each) => [...waitingKeyRow(each), group]),
+      ),
+    ),
+    ...groups
+      .filter(({ waitingKeys }) => waitingKeys.length > waitingKeysShown)
+      .flatMap(({ group, waitingKeys }) => [
+        `"sendonce lag ${shellWord(group)}" lists all ${waitingKeys.length} waiting keys.`,
+        '',
+      ]),
     ...table(
       'DEAD LETTERS,COUNT,OLDEST',
       deadLetters.map(({ topic, count, isExact, oldestAgeMs }) => [topic, upTo(count, isExact), ageText(oldestAgeMs)]),

@@ -2,8 +2,10 @@ import { type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
 import { mapConcurrently } from '../model/concurrency.ts';
 import type { PartitionLayout } from '../model/facts.ts';
 import { type Cluster, nameOf } from './cluster.ts';
-import type { LogBounds, Offsets } from './offsets.ts';
+import { type GroupCommits, progressOf } from './group-progress.ts';
+import type { LogBounds } from './offsets.ts';
 import { concurrentReads, firstMessageOf } from './records.ts';
+import { readWaitingKeys, type WaitingKey } from './waiting-keys.ts';
 
 /** `null` where the group has no commit, or the partition no leader. */
 export interface PartitionOffsets {
@@ -12,7 +14,10 @@ export interface PartitionOffsets {
   readonly committed: bigint | null;
   readonly start: bigint | null;
   readonly end: bigint | null;
-  /** The age of the first record after the commit, or without one, of the first record. 0 if there is none; `null` if it cannot be read. */
+  /** With `holdKeys`, where the lag begins: the messages from the commit to here have finished, or are of waiting keys. */
+  readonly unreadFrom?: bigint;
+  readonly waitingKeys?: readonly WaitingKey[];
+  /** The age of the first record of the lag, which without a commit is the log's first. 0 if there is none; `null` if it cannot be read. */
   readonly ageMs: number | null;
   /** That record. */
   readonly next?: { readonly offset: string; readonly key: JsonBytes };
@@ -21,16 +26,21 @@ export interface PartitionOffsets {
 export function readLag(
   cluster: Cluster,
   layout: readonly PartitionLayout[],
-  commits: Offsets,
+  group: GroupCommits & { readonly id: string },
   { starts, ends }: LogBounds,
 ): Promise<PartitionOffsets[]> {
   return mapConcurrently(layout, concurrentReads, async (each) => {
-    const [committed = null, start = null, end = null] = [commits, starts, ends].map((offsets) =>
+    const [committed = null, start = null, end = null] = [group.commits, starts, ends].map((offsets) =>
       offsets.get(nameOf(each)),
     );
-    const offsets = { topic: each.topic, partition: each.partition, committed, start, end };
+    const progress = progressOf(group, nameOf(each), end ?? undefined);
+    const offsets = {
+      ...{ topic: each.topic, partition: each.partition, committed, start, end },
+      ...(progress?.held && { unreadFrom: BigInt(progress.unreadFrom) }),
+      waitingKeys: await readWaitingKeys(cluster, group.id, each, progress?.waiting ?? []),
+    };
     if (start === null || end === null || (committed ?? 0n) > end) return { ...offsets, ageMs: null };
-    const range = { ...each, from: Math.max(Number(committed), Number(start)), to: Number(end) };
+    const range = { ...each, from: Math.max(progress?.unreadFrom ?? 0, Number(start)), to: Number(end) };
     // Reading a record needs READ on the topic, and the offsets only DESCRIBE.
     const first = await firstMessageOf(cluster, range).catch(() => undefined);
     if (!first) return { ...offsets, ageMs: first === null ? 0 : null };

@@ -1,7 +1,7 @@
 import type { JsonBytes } from '@sendonce/consumer/program';
 import { inOneLine } from '@sendonce/kafka-protocol/common';
 import { callText } from './call-text.ts';
-import type { RecordedCall } from './sightings.ts';
+import { type Position, positionText, type RecordedCall } from './sightings.ts';
 
 /** For a terminal, in a form that `find` accepts. */
 export function textOf(bytes: JsonBytes, max = 250): string {
@@ -12,6 +12,9 @@ export function textOf(bytes: JsonBytes, max = 250): string {
 /** For a command that the operator may paste. */
 export const shellWord = (text: string): string =>
   /^[\w.-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
+export const skipCommand = (group: string, position: Position): string =>
+  `sendonce skip ${shellWord(group)} ${positionText(position)}`;
 
 export function callLine(call: RecordedCall): string {
   const { name, time, result, storedKey, providerKey } = call;

@@ -12,6 +12,7 @@ import { Problems } from './problems.tsx';
 import { live, type Pace, type Report, useReport } from './requests.ts';
 import { Search, SearchBox } from './search.tsx';
 import { timeZone, visible } from './text.tsx';
+import { WaitingKeys } from './waiting-keys.tsx';
 
 const once: Pace = () => null;
 
@@ -75,6 +76,7 @@ export function App(): VNode {
                 <Problems status={status} onShowTopic={setDeadLetterTopic} />
                 <Path status={status} history={history} />
                 <FailedRows outboxes={status.outboxes} />
+                <WaitingKeys groups={status.groups} />
                 <DeadLetters
                   topics={status.deadLetters}
                   chosen={deadLetterTopic}

@@ -179,7 +179,7 @@ function Group({
   readonly history: LagHistory;
   readonly hasTrouble: boolean;
 }): VNode {
-  const { members, lag, isExact, ageMs, topics } = group;
+  const { members, lag, isExact, ageMs, topics, waitingKeys } = group;
   const read = topics.filter(({ role }) => role !== 'retry').map(({ topic }) => topic);
   return (
     <Card node={groupNode(group.group)} name={group.group} hasTrouble={hasTrouble}>
@@ -191,6 +191,11 @@ function Group({
         {members === null ? 'Members unknown' : counted(members, 'member')}
         {read.length > 0 && ` · reads ${listed(read)}`}
       </p>
+      {waitingKeys.length > 0 && (
+        <p>
+          <b>{figure(waitingKeys.length)}</b> waiting {waitingKeys.length === 1 ? 'key' : 'keys'}
+        </p>
+      )}
     </Card>
   );
 }

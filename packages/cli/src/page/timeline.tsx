@@ -1,9 +1,9 @@
 import type { VNode } from 'preact';
-import { isSamePosition, positionText } from '../model/sightings.ts';
+import { isSamePosition, type Position, positionText } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
 import type { FoundEvent } from '../timeline/events.ts';
 import type { Outcome } from '../timeline/outcome.ts';
-import { DeadLetterButtons, RowButtons } from './changes.tsx';
+import { DeadLetterButtons, RowButtons, SkipButton } from './changes.tsx';
 import { Badge, type Tone } from './notices.tsx';
 import { Calls, errorText, Key, Time, timelineLink, Value, visible } from './text.tsx';
 
@@ -20,6 +20,7 @@ const looks: Record<FoundEvent['state'] | Outcome['state'], readonly [label: str
   'dead-lettered': ['Dead-lettered', 'bad'],
   replayed: ['Replayed', 'plain'],
   discarded: ['Discarded', 'plain'],
+  skipped: ['Skipped', 'plain'],
   unknown: ['Unknown', 'warn'],
 };
 
@@ -79,10 +80,9 @@ function Entry({ event }: { readonly event: FoundEvent }): VNode {
             <State state={outcome.state} />
             <div>
               <Details outcome={outcome} />
-              {outcome.blockedAt && !isSamePosition(position, outcome.blockedAt) && (
-                <a href={timelineLink(positionText(outcome.blockedAt))}>Show the event that it waits for</a>
-              )}
+              <Obstacle own={position} other={outcome.blockedAt ?? outcome.heldAt} />
               <Calls calls={outcome.calls} />
+              {outcome.isSkippable && <SkipButton group={outcome.group!} position={position!} recordKey={key} />}
               {outcome.state === 'dead-lettered' && (
                 <DeadLetterButtons
                   topic={outcome.position!.topic}
@@ -97,10 +97,21 @@ function Entry({ event }: { readonly event: FoundEvent }): VNode {
   );
 }
 
+function Obstacle({
+  own,
+  other,
+}: {
+  readonly own: Position | null;
+  readonly other: Position | undefined;
+}): VNode | null {
+  if (other === undefined || isSamePosition(own, other)) return null;
+  return <a href={timelineLink(positionText(other))}>Show the event that it waits for</a>;
+}
+
 function Details({ outcome }: { readonly outcome: Outcome }): VNode {
   const { state, time, position, attempts, code, reason, remedy } = outcome;
   const at = position === null ? 'an unknown position' : visible(positionText(position), 300);
-  if (state === 'handled' || state === 'duplicate')
+  if (state === 'handled' || state === 'duplicate' || state === 'skipped')
     return (
       <p class="muted">
         {state === 'duplicate' && `Suppressed, since ${at} was handled at `}
@@ -112,6 +123,11 @@ function Details({ outcome }: { readonly outcome: Outcome }): VNode {
       <>
         <p>{visible(reason, 2_000)}</p>
         {remedy && <p class="muted">{visible(remedy, 2_000)}</p>}
+        {state === 'waiting' && outcome.skippedAt && (
+          <p>
+            A skip was recorded at <Time iso={outcome.skippedAt} />, and no consumer has acted on it yet.
+          </p>
+        )}
       </>
     );
   return (

@@ -16,6 +16,7 @@ import { lag } from '../commands/lag.ts';
 import { migrate } from '../commands/migrate.ts';
 import { discardRows, outboxStatus, retryRows } from '../commands/outbox.ts';
 import type { Log } from '../commands/relay.ts';
+import { readPosition, skip } from '../commands/skip.ts';
 import { status } from '../commands/status.ts';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import type { Report, Session } from '../model/session.ts';
@@ -75,15 +76,21 @@ function withKeys(command: Command): Command {
   );
 }
 
+function withDatabases(command: Command): Command {
+  return withTables(command).option(
+    '--postgres <url>',
+    'may be repeated; default: DATABASE_URL, or the PG* variables',
+    (url, earlier: readonly string[] = []) => [...earlier, url],
+  );
+}
+
 /** For the commands that read the whole path. */
 function withSources(command: Command, json?: string, timeoutSeconds?: number): Command {
-  return withTables(withKafka(command, json, timeoutSeconds))
-    .option(
-      '--postgres <url>',
-      'may be repeated; default: DATABASE_URL, or the PG* variables',
-      (url, earlier: readonly string[] = []) => [...earlier, url],
-    )
-    .option('--dead-letter-topic <names>', 'dead-letter topics that are not recognised by themselves', readList);
+  return withDatabases(withKafka(command, json, timeoutSeconds)).option(
+    '--dead-letter-topic <names>',
+    'dead-letter topics that are not recognised by themselves',
+    readList,
+  );
 }
 
 /** Adds `relay`, which runs until it is interrupted. */
@@ -112,7 +119,7 @@ export function addUi(program: Command, surroundings: Surroundings): void {
   // A page should say soon that a server is down.
   withKeys(withSources(program.command('ui'), 'print the URL as a JSON object', 5))
     .description('serve a local page with the status, a search, failed rows and dead letters')
-    .option('--allow-changes', 'let the page retry, replay and discard')
+    .option('--allow-changes', 'let the page retry, replay, discard and skip')
     .option('--port <number>', 'on 127.0.0.1; default: a free one', readCount('--port', 65_535))
     .action(async (flags, command) => {
       const { ui } = await import('../commands/ui.ts');
@@ -158,6 +165,15 @@ export function addCommands(program: Command, execute: Execute): void {
     .description('show how far a consumer group is behind, per partition')
     .argument('<group>', 'the group ID', (given) => text(given, 'The group ID'))
     .action((group, _flags, command) => execute(command, (session) => lag(group, kafkaFlagsOf(command), session)));
+
+  withKeys(withDatabases(withKafka(program.command('skip'))))
+    .description('give up one event that waits, blocks its partition or crashes, while its service runs')
+    .argument('<group>', 'the group ID', (given) => text(given, 'The group ID'))
+    .argument('<position>', 'TOPIC:PARTITION:OFFSET', readPosition)
+    .option('--force', 'also if its handler has made calls, or these cannot be read')
+    .action((group, position, flags, command) =>
+      execute(command, (session) => skip(group, position, flags, kafkaFlagsOf(command), session)),
+    );
 
   withOutput(withPostgres(program.command('migrate')))
     .description('create or upgrade the tables of the outbox and the keys')

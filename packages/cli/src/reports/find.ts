@@ -2,9 +2,12 @@ import { storedKeysOf } from '@sendonce/consumer-dedup/internal';
 import { callsWithKeys } from '../databases/calls.ts';
 import { rowsAt, rowsWithKeys } from '../databases/keys.ts';
 import { searchDelayed, searchOutbox } from '../databases/outbox.ts';
-import { nameOf } from '../kafka/cluster.ts';
+import { type Cluster, nameOf } from '../kafka/cluster.ts';
+import { concurrentReads } from '../kafka/records.ts';
 import { Search, type SearchResult } from '../kafka/search.ts';
-import { survey as surveyOf } from '../kafka/survey.ts';
+import { readSkips, type Skips } from '../kafka/skips.ts';
+import { type Survey, survey as surveyOf } from '../kafka/survey.ts';
+import { mapConcurrently } from '../model/concurrency.ts';
 import { byTime, type CallRow, positionText, type SeenRecord } from '../model/sightings.ts';
 import { type WantedKey, wantedKeyOf } from '../model/wanted-key.ts';
 import { defaultKeysOf, possibleKeysOf } from '../timeline/calls.ts';
@@ -109,10 +112,13 @@ async function searchKafka(
   const keys = shown.flatMap(defaultKeysOf);
   const rows = [...keyRows, ...(await gaps.readEach(databases, (database) => rowsWithKeys(database, keys)))];
   const calls: CallRow[] = [];
+  const skips = await skipsOfReaders(cluster, survey, shown);
   const eventsSoFar = (): FoundEvent[] =>
-    shown.map((each) => eventOfRecord(each, { survey, records, moves, rows, calls }));
+    shown.map((each) => eventOfRecord(each, { survey, records, moves, rows, calls, skips }));
 
-  const unexplained = eventsSoFar().filter(({ groups }) => groups.some(({ state }) => state === 'unknown'));
+  const unexplained = eventsSoFar().filter(({ groups }) =>
+    groups.some(({ state }) => state === 'unknown' || state === 'skipped'),
+  );
   if (unexplained.length > 0) {
     const positions = unexplained.map(({ position }) => position!);
     const origins = new Set(positions.map(positionText));
@@ -132,4 +138,18 @@ async function searchKafka(
     searched,
     matchedBy,
   };
+}
+
+/** By group. A user needs no right to the skips: without them, a skipped event is unknown, or shows by its dead letter. */
+async function skipsOfReaders(
+  cluster: Cluster,
+  { groups }: Survey,
+  records: readonly SeenRecord[],
+): Promise<Map<string, Skips>> {
+  const readers = groups.filter(({ topics }) => records.some(({ position }) => topics.includes(position.topic)));
+  const read = async ({ id }: Survey['groups'][number]): Promise<[string, Skips]> => [
+    id,
+    await readSkips(cluster, id).catch(() => new Map()),
+  ];
+  return new Map(await mapConcurrently(readers, concurrentReads, read));
 }

@@ -1,4 +1,5 @@
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
+import { progressOf } from '../kafka/group-progress.ts';
 import { concurrentReads, pagesOf } from '../kafka/records.ts';
 import type { Survey } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
@@ -13,8 +14,11 @@ export function withNextEvents(cluster: Cluster, survey: Survey, events: readonl
   const explain = async (outcome: Outcome, own: Position): Promise<Outcome> => {
     const group = survey.groups.find(({ id }) => id === outcome.group);
     if (outcome.state !== 'waiting' || !group?.members) return outcome;
+    // A code without a blocking record is that of a crash, or of waiting keys. The group then stands at no event.
+    if (outcome.code !== null && outcome.blockedAt === undefined) return outcome;
+    const progress = progressOf(group, nameOf(own), survey.ends.get(nameOf(own)));
     const from = Math.max(
-      Number(outcome.blockedAt?.offset ?? group.commits.get(nameOf(own)) ?? 0),
+      Number(outcome.blockedAt?.offset ?? progress?.unreadFrom ?? 0),
       Number(survey.starts.get(nameOf(own)) ?? 0),
     );
     const name = `${nameOf(own)}:${from}`;

@@ -9,9 +9,19 @@ import { concurrentReads, type LedRange } from '../kafka/records.ts';
 import { resolutionsOf } from '../kafka/resolutions.ts';
 import type { Survey, SurveyedTopic } from '../kafka/survey.ts';
 import type { TopicRole } from '../kafka/topic-roles.ts';
+import { byAge } from '../kafka/waiting-keys.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
+import type { Session } from '../model/session.ts';
 import type { CallRow, RecordedCall } from '../model/sightings.ts';
 import { type ListedDeadLetter, openRangesOf, rangesAfter, readDeadLetters } from './dead-letters.ts';
+import {
+  type CrashingEvent,
+  crashingIn,
+  type ExpiringKey,
+  type RepeatedStart,
+  repeatedStartsIn,
+  withExpiry,
+} from './failing-events.ts';
 import {
   type BlockedPartition,
   blockedIn,
@@ -43,13 +53,17 @@ interface Lag {
   readonly ageMs: number | null;
 }
 
-/** Its own lag leaves out the retry topics. */
+/** Its own lag leaves out the retry topics, and the messages of waiting keys. */
 export interface GroupStatus extends Lag {
   readonly group: string;
   readonly members: number | null;
   readonly retrying: number | null;
   readonly topics: readonly (Lag & { readonly topic: string; readonly role: TopicRole })[];
   readonly blocked: readonly BlockedPartition[];
+  /** Oldest first. */
+  readonly waitingKeys: readonly ExpiringKey[];
+  readonly crashing: readonly CrashingEvent[];
+  readonly repeatedStarts: readonly RepeatedStart[];
   readonly missed: readonly MissedRange[];
   /** The record whose age is `ageMs`. */
   readonly oldest: Head | null;
@@ -85,10 +99,10 @@ export function topicStatusOf({ name, role, partitions }: SurveyedTopic, survey:
   return { topic: name, role, partitions: partitions.length, records };
 }
 
-function lagOf({ committed, start, end, ageMs }: PartitionOffsets): Lag {
+function lagOf({ committed, unreadFrom, start, end, ageMs }: PartitionOffsets): Lag {
   if (start === null || end === null || (committed ?? 0n) > end) return { lag: null, isExact: false, ageMs };
   // Without an age, only transaction markers are left.
-  const lag = ageMs === 0 ? 0 : Number(end) - Math.max(Number(committed), Number(start));
+  const lag = ageMs === 0 ? 0 : Number(end) - Math.max(Number(unreadFrom ?? committed), Number(start));
   return { lag, isExact: committed !== null || lag === 0, ageMs };
 }
 
@@ -106,11 +120,24 @@ async function countIn(
   return { count: sumOf(counts), isExact: true };
 }
 
-export async function groupStatusOf(cluster: Cluster, group: Group, survey: Survey, gaps: Gaps): Promise<GroupStatus> {
+export async function groupStatusOf(
+  cluster: Cluster,
+  group: Group,
+  survey: Survey,
+  session: Session,
+  gaps: Gaps,
+): Promise<GroupStatus> {
   const own = group.topics.map((name) => survey.topics.get(name)!);
   const read = await mapConcurrently(own, concurrentReads, async (topic) => {
-    const offsets = await readLag(cluster, topic.partitions, group.commits, survey);
-    return { topic, offsets, blocked: await blockedIn(cluster, group, topic, offsets) };
+    const offsets = await readLag(cluster, topic.partitions, group, survey);
+    const keys = offsets.flatMap(({ waitingKeys = [] }) => waitingKeys);
+    return {
+      topic,
+      offsets,
+      blocked: await blockedIn(cluster, group, topic, offsets),
+      waitingKeys: await withExpiry(cluster, topic, keys, session, gaps),
+      crashing: await crashingIn(cluster, group, topic, survey.ends),
+    };
   });
   const topics = await mapConcurrently(read, concurrentReads, async ({ topic, offsets }) => {
     const { name, role } = topic;
@@ -131,6 +158,9 @@ export async function groupStatusOf(cluster: Cluster, group: Group, survey: Surv
     retrying: totalOf(topics.filter(({ role }) => role === 'retry')).lag,
     topics,
     blocked: read.flatMap(({ blocked }) => blocked),
+    waitingKeys: read.flatMap(({ waitingKeys }) => waitingKeys).sort(byAge),
+    crashing: read.flatMap(({ crashing }) => crashing),
+    repeatedStarts: read.flatMap(({ offsets }) => repeatedStartsIn(group, offsets)),
     missed: read.flatMap(({ offsets }) => missedIn(offsets)),
     oldest: oldestIn(read.flatMap(({ topic, offsets }) => (topic.role === 'retry' ? [] : offsets))),
   };

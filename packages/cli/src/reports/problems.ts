@@ -1,6 +1,6 @@
 import { nameOf } from '../kafka/cluster.ts';
-import { blockageRemedy, blockageText } from '../model/blockage-text.ts';
-import { textOf } from '../model/key-text.ts';
+import { blockageRemedy, blockageText, heldKeysFull } from '../model/blockage-text.ts';
+import { skipCommand, textOf } from '../model/key-text.ts';
 import { type Position, positionText } from '../model/sightings.ts';
 import { counted, durationText, listed } from '../model/text.ts';
 import type { Head } from './held-partitions.ts';
@@ -45,9 +45,9 @@ type Finding = Omit<Problem, 'part' | 'name'>;
 const headText = ({ position, key }: Head): string =>
   `${positionText(position)}${key === null ? '' : ` (key ${textOf(key, 60)})`}`;
 
-/** Blockages first: the page shows only a few problems, and a shared cluster has many abandoned groups. */
+/** Crashes and blockages first: the page shows only a few problems, and a shared cluster has many abandoned groups. */
 export function groupProblems(groups: readonly GroupStatus[]): Problem[] {
-  return [blockages, losses, delays].flatMap((findingsOf) =>
+  return [crashes, blockages, expiries, losses, waits, delays].flatMap((findingsOf) =>
     groups.flatMap((each) =>
       findingsOf(each).map((finding): Problem => ({ part: 'group', name: each.group, ...finding })),
     ),
@@ -58,8 +58,15 @@ export function groupProblems(groups: readonly GroupStatus[]): Problem[] {
 function blockages({ blocked }: GroupStatus): Finding[] {
   return Array.from(Map.groupBy(blocked, blockageText), ([what, all]) => {
     const first = all[0]!;
-    const others = all.length > 1 ? ` Also at ${listed(all.slice(1).map(headText))}.` : '';
     const duration = durationText(Math.max(0, Date.now() - Date.parse(first.since)));
+    if (first.code === heldKeysFull) {
+      const names = listed(all.map(({ position }) => nameOf(position)));
+      return {
+        reason: `It has been ${what} for ${duration}, and reads no further in ${names}.`,
+        remedy: blockageRemedy(first),
+      };
+    }
+    const others = all.length > 1 ? ` Also at ${listed(all.slice(1).map(headText))}.` : '';
     return {
       reason: `Partition ${first.position.partition} has been ${what} for ${duration}, at ${headText(first)}.${others}`,
       remedy: blockageRemedy(first),
@@ -68,8 +75,66 @@ function blockages({ blocked }: GroupStatus): Finding[] {
   });
 }
 
-function delays({ members, lag, ageMs, retrying, oldest, blocked }: GroupStatus): Finding[] {
-  const waiting = (lag ?? 0) + (retrying ?? 0);
+/** A crash also ends the owners of the process's other partitions, so repeated starts are reported only until a culprit is known. */
+function crashes({ group, crashing, repeatedStarts }: GroupStatus): Finding[] {
+  const [first] = repeatedStarts;
+  if (crashing.length > 0 || first === undefined)
+    return crashing.map((each) => ({
+      reason: `Its process has ended at least ${counted(each.crashes, 'time')} while it handled only ${headText(each)}.`,
+      remedy: `Look for a lack of memory or a process.exit in the handler, or give the event up with "${skipCommand(group, each.position)}".`,
+      position: each.position,
+    }));
+  return [
+    {
+      reason: `Its consumer has started ${first.starts} times without advancing or closing, at ${listed(repeatedStarts.map(headText))}.`,
+      remedy: 'Find out why its process ends. If an event is the cause, it is named here after a few more restarts.',
+    },
+  ];
+}
+
+/** One for each error code, since an outage fails many keys. Nothing retries in a group without members, which `delays` reports. */
+function waits({ group, members, waitingKeys }: GroupStatus): Finding[] {
+  if (members === 0) return [];
+  return Array.from(
+    Map.groupBy(waitingKeys, ({ code }) => code),
+    ([code, all]) => {
+      const oldest = all[0]!;
+      const age =
+        oldest.since === null
+          ? 'of unknown age'
+          : `${durationText(Math.max(0, Date.now() - Date.parse(oldest.since)))} old`;
+      return {
+        reason: `${all.length === 1 ? '1 key waits' : `${all.length} keys wait`} for a retry after ${code}. The oldest event is ${headText(oldest)}, ${age}.`,
+        remedy: `Remove the cause, and each key goes on by itself. Or give the event up with "${skipCommand(group, oldest.position)}".`,
+        position: oldest.position,
+      };
+    },
+  );
+}
+
+/** Waiting events that have spent half of their topic's retention. */
+function expiries({ waitingKeys }: GroupStatus): Finding[] {
+  const nowMs = Date.now();
+  const endangered = waitingKeys
+    .map((each) => ({ ...each, leftMs: Date.parse(each.expiresAt ?? '') - nowMs }))
+    .filter(({ leftMs, since }) => leftMs < nowMs - Date.parse(since ?? ''))
+    .sort((one, other) => one.leftMs - other.leftMs);
+  const [first] = endangered;
+  if (first === undefined) return [];
+  const when = first.leftMs > 0 ? `in ${durationText(first.leftMs)}` : 'at any time';
+  const others =
+    endangered.length > 1 ? ` Over half of the retention has passed for ${endangered.length} waiting keys.` : '';
+  return [
+    {
+      reason: `Kafka may delete the waiting event ${headText(first)} ${when}. It is then lost at the next restart or rebalance.${others}`,
+      remedy: `Raise retention.ms of ${first.position.topic} until the cause is removed.`,
+      position: first.position,
+    },
+  ];
+}
+
+function delays({ members, lag, ageMs, retrying, oldest, blocked, waitingKeys }: GroupStatus): Finding[] {
+  const waiting = (lag ?? 0) + (retrying ?? 0) + waitingKeys.length;
   if (members === 0 && waiting > 0) {
     const reason = `It has no member, and ${counted(waiting, 'message')} to handle.`;
     return [{ reason, remedy: 'Start its consumer, or delete the group if it is no longer used.' }];

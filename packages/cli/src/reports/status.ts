@@ -81,7 +81,7 @@ async function readKafka(
   const topics = [...survey.topics.values()];
   session.onProgress('Reading lag');
   const groups = await mapConcurrently(survey.groups, concurrentReads, (group) =>
-    groupStatusOf(cluster, group, survey, gaps),
+    groupStatusOf(cluster, group, survey, session, gaps),
   );
   session.onProgress('Counting dead letters');
   const deadLetters = await mapConcurrently(

@@ -1,6 +1,7 @@
-import { type JsonBytes, jsonBytes } from '@sendonce/consumer/program';
+import { type JsonBytes, jsonBytes, timeOf } from '@sendonce/consumer/program';
 import { nameOf } from '../kafka/cluster.ts';
-import type { Offsets } from '../kafka/offsets.ts';
+import { progressOf } from '../kafka/group-progress.ts';
+import type { Skips } from '../kafka/skips.ts';
 import type { Survey } from '../kafka/survey.ts';
 import {
   byTime,
@@ -83,6 +84,8 @@ export interface Sightings {
   readonly moves: readonly SeenMove[];
   readonly rows: readonly KeyRow[];
   readonly calls: readonly CallRow[];
+  /** By group. */
+  readonly skips: ReadonlyMap<string, Skips>;
 }
 
 export function eventOfRecord(record: SeenRecord, sightings: Sightings): FoundEvent {
@@ -110,7 +113,7 @@ function groupsOf({ namespace, groups }: KeyRow | CallRow, position: Position, s
 
 const isFor = ({ replayFor }: SeenRecord, group: string | null): boolean => (replayFor ?? group) === group;
 
-function outcomesOf(record: SeenRecord, { survey, records, moves, rows: allRows, calls }: Sightings): Outcome[] {
+function outcomesOf(record: SeenRecord, { survey, records, moves, rows: allRows, calls, skips }: Sightings): Outcome[] {
   const { position } = record;
   const rows = allRows.map((row) => ({ ...row, groups: groupsOf(row, position, survey) }));
   const ownMoves = moves.filter((move) => isMoveOf(move, record)).sort(byTime);
@@ -128,6 +131,7 @@ function outcomesOf(record: SeenRecord, { survey, records, moves, rows: allRows,
     const outcome = outcomeOf({
       ...{
         record,
+        records,
         keys,
         replays: replays.filter((replay) => isFor(replay, id)),
         group: id,
@@ -136,16 +140,14 @@ function outcomesOf(record: SeenRecord, { survey, records, moves, rows: allRows,
       moves: ownMoves.filter(({ move }) => move.group === id),
       rows: rows.filter(({ groups }) => id !== null && groups.includes(id)),
       blockage: group?.blockages.get(nameOf(position)),
-      committedAt: (each) => withinLog(group?.commits, each, survey),
+      skip: skips
+        .get(id ?? '')
+        ?.get(nameOf(position))
+        ?.find(({ offset, timestamp }) => String(offset) === position.offset && timeOf(timestamp) === record.time),
+      progressAt: (each) => (group ? progressOf(group, nameOf(each), survey.ends.get(nameOf(each))) : null),
     });
     const ofGroup = calls.filter((call) => id !== null && groupsOf(call, position, survey).includes(id));
     const own = callsFor(record, ofGroup, hasCommitted(outcome));
     return own.length > 0 ? { ...outcome, calls: own } : outcome;
   });
-}
-
-/** An offset past the end is from a deleted topic of the same name. */
-function withinLog(commits: Offsets | undefined, position: Position, { ends }: Survey): bigint | undefined {
-  const committed = commits?.get(nameOf(position));
-  return committed !== undefined && committed <= (ends.get(nameOf(position)) ?? committed) ? committed : undefined;
 }

@@ -1,5 +1,6 @@
-import type { Blockage } from '@sendonce/consumer/program';
-import { blockageRemedy, blockageText } from '../model/blockage-text.ts';
+import type { Blockage, Skip } from '@sendonce/consumer/program';
+import { crashesAt, type GroupProgress, hasFinished, heldKeyOf } from '../kafka/group-progress.ts';
+import { blockageRemedy, blockageText, heldKeysFull } from '../model/blockage-text.ts';
 import {
   isOlderThan,
   isSamePosition,
@@ -10,6 +11,8 @@ import {
   type SeenMove,
   type SeenRecord,
 } from '../model/sightings.ts';
+import { counted, durationText } from '../model/text.ts';
+import { skipRefusalOf } from './skippable.ts';
 
 /** The first event that a group has not committed in a partition. */
 export interface NextEvent {
@@ -31,6 +34,7 @@ export interface Outcome {
     | 'dead-lettered'
     | 'replayed'
     | 'discarded'
+    | 'skipped'
     | 'unknown';
   /** When it was handled or moved. For a duplicate, when the first was handled. */
   readonly time: string | null;
@@ -43,6 +47,12 @@ export interface Outcome {
   /** Only while its partition is blocked or paused: the record at which it stands, and the standstill's cause. */
   readonly blockedAt?: Position;
   readonly cause?: string;
+  /** Only while its key waits for a retry: the key's failed event, which may be this one. `code` is that event's. */
+  readonly heldAt?: Position;
+  /** Only while `sendonce skip` would accept it. */
+  readonly isSkippable?: true;
+  /** When `sendonce skip` was run for it. While it is `waiting`, no consumer has acted on that. */
+  readonly skippedAt?: string;
   /** Only while it is waiting in a group that has members and stands at an event with a type. */
   readonly next?: NextEvent;
   readonly remedy?: string;
@@ -69,12 +79,16 @@ export interface Evidence {
   readonly replays: readonly SeenRecord[];
   /** What the group reports about the record's partition. */
   readonly blockage: Blockage | undefined;
+  readonly skip: Skip | undefined;
+  /** All records that the search has found. */
+  readonly records: readonly SeenRecord[];
   /** The group's commit in the partition of a position. */
-  committedAt(position: Position): bigint | undefined;
+  progressAt(position: Position): GroupProgress | null;
 }
 
 export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled' || state === 'duplicate';
 
+const crashCode = 'HANDLER_CRASHED';
 const noKey =
   'The group has passed it, but no key was found. If its keys are in another database, add that with --postgres. Otherwise they are in Redis, have expired, or it keeps none, or it skipped the record.';
 const noResolution = 'It was dead-lettered, and then replayed or discarded. Nothing records which.';
@@ -85,14 +99,16 @@ const sharedText = ({ namespace, groups, time }: KeyRow): string =>
   `Only one of the groups ${groups.join(', ')} handled it, at ${time}: they share the namespace "${namespace}".`;
 
 export function outcomeOf(evidence: Evidence): Outcome {
-  const { record, group, moves, rows, keys, committedAt } = evidence;
+  const { record, group, moves, rows, keys, skip, progressAt } = evidence;
   const outcome = (state: Outcome['state'], details: Partial<Outcome>): Outcome => ({
     ...{ group, state, time: null, position: null, attempts: null, code: null, reason: null },
+    ...(skip && state !== 'handled' && { skippedAt: new Date(skip.skippedAtMs).toISOString() }),
     ...details,
   });
   const moved = (state: Outcome['state'], { time, position, move }: SeenMove): Outcome =>
     outcome(state, { time, position, attempts: move.attempts, code: move.code, reason: move.error });
-  const isPassed = (position: Position): boolean => (committedAt(position) ?? 0n) > BigInt(position.offset);
+  const isPassed = ({ position, key }: SeenRecord): boolean =>
+    hasFinished(progressAt(position), { key, offset: BigInt(position.offset) });
   const hasKey = (row: KeyRow): boolean => keys.some((key) => key.equals(row.key));
 
   const retries = moves.filter(({ kind }) => kind === 'retry');
@@ -100,7 +116,7 @@ export function outcomeOf(evidence: Evidence): Outcome {
   const atOwn = rows.filter((row) => row.position !== null && own.has(positionText(row.position)));
   // A row with another key may be about an earlier record at this position, so it counts only if nothing contradicts it.
   const mayHaveOwnKey =
-    moves.length === retries.length && (record.impliedBy ? record.impliedBy === 'row' : isPassed(record.position));
+    moves.length === retries.length && (record.impliedBy ? record.impliedBy === 'row' : isPassed(record));
   const handled =
     atOwn.find(hasKey) ?? atOwn.find((row) => mayHaveOwnKey && !isOlderThan(row, Date.parse(record.time ?? '')));
   if (handled?.groups.length === 1) return outcome('handled', { time: handled.time });
@@ -117,12 +133,13 @@ export function outcomeOf(evidence: Evidence): Outcome {
     if (evidence.replays.length > 0 || moves.at(-1)!.replayFor) return moved('replayed', last);
     return outcome('unknown', { reason: noResolution });
   }
-  const retry = retries.findLast(({ position }) => !isPassed(position));
+  const retry = retries.findLast((each) => !isPassed(each));
   if (retry) return moved('retrying', retry);
 
   if (handled) return outcome('unknown', { reason: sharedText(handled) });
   if (record.impliedBy) return outcome('unknown', { reason: gone });
-  if (retries.length === 0 && !isPassed(record.position)) return outcome('waiting', waitingDetails(evidence));
+  if (retries.length === 0 && !isPassed(record)) return outcome('waiting', waitingDetails(evidence));
+  if (skip) return outcome('skipped', { time: new Date(skip.skippedAtMs).toISOString() });
   const isLater = ({ position }: KeyRow): boolean =>
     (retries.length === 0 && isAfter(position, record.position)) ||
     evidence.replays.some((replay) => isSamePosition(position, replay.position));
@@ -137,19 +154,58 @@ function isAfter(one: Position | null, other: Position): boolean {
 }
 
 function waitingDetails(evidence: Evidence): Partial<Outcome> {
+  const { record, blockage, progressAt } = evidence;
+  const isSkippable = skipRefusalOf(record, progressAt(record.position), blockage) === null;
+  const details = crashDetails(evidence) ?? heldDetails(evidence) ?? partitionDetails(evidence);
+  return isSkippable ? { ...details, isSkippable } : details;
+}
+
+function crashDetails({ record: { position }, progressAt }: Evidence): Partial<Outcome> | null {
+  const crashes = crashesAt(progressAt(position), Number(position.offset));
+  if (crashes <= 0) return null;
+  return {
+    code: crashCode,
+    reason: `The consumer’s process has ended at least ${counted(crashes, 'time')} while it handled only this event.`,
+    remedy: 'Look for a lack of memory or a process.exit in the handler.',
+  };
+}
+
+function heldDetails({ record: { position, key }, records, members, progressAt }: Evidence): Partial<Outcome> | null {
+  const held = heldKeyOf(progressAt(position), { key, offset: BigInt(position.offset) });
+  if (!held?.code) return null;
+  const heldAt = { ...position, offset: String(held.offset) };
+  const time = records.find((each) => isSamePosition(each.position, heldAt))?.time;
+  const age = time ? `is ${durationText(Math.max(0, Date.now() - Date.parse(time)))} old and ` : '';
+  const subject = isSamePosition(heldAt, position) ? 'this event' : `${positionText(heldAt)}, an earlier event`;
+  return {
+    heldAt,
+    code: held.code,
+    reason: `Its key waits for a retry of ${subject}, which ${age}has failed with ${held.code}.`,
+    remedy:
+      members === 0
+        ? 'The group has no member. Start its consumer.'
+        : 'The consumer’s log has the details. Remove the cause, and the key goes on by itself.',
+  };
+}
+
+function partitionDetails(evidence: Evidence): Partial<Outcome> {
   const { record, blockage } = evidence;
   if (blockage === undefined) return { reason: whyWaiting(evidence) };
+  if (blockage.code === heldKeysFull) {
+    const reason = `Its partition is ${blockageText(blockage)}.`;
+    return { cause: blockage.cause, code: blockage.code, reason, remedy: blockageRemedy(blockage) };
+  }
   const blockedAt = { ...record.position, offset: String(blockage.offset) };
   const where = isSamePosition(blockedAt, record.position) ? 'this event' : positionText(blockedAt);
   const reason = `Its partition is ${blockageText(blockage)}, at ${where}.`;
   return { blockedAt, cause: blockage.cause, code: blockage.code, reason, remedy: blockageRemedy(blockage) };
 }
 
-function whyWaiting({ record, members, committedAt }: Evidence): string {
+function whyWaiting({ record, members, progressAt }: Evidence): string {
   if (members === 0) return 'The group has no member.';
-  const committed = committedAt(record.position);
+  const offset = progressAt(record.position)?.unreadFrom;
   const stuck = 'If that lasts, the consumer’s health() gives the reason.';
-  if (committed === undefined) return `The group has committed nothing in this partition. ${stuck}`;
-  if (committed === BigInt(record.position.offset)) return `It is next in its partition. ${stuck}`;
-  return `The group is at offset ${committed}.`;
+  if (offset === undefined) return `The group has committed nothing in this partition. ${stuck}`;
+  if (offset === Number(record.position.offset)) return `It is next in its partition. ${stuck}`;
+  return `The group is at offset ${offset}.`;
 }

@@ -28,10 +28,18 @@ export interface DeadLetterSelector {
   readonly to: string | undefined;
 }
 
-/** What a change of dead letters would do. */
+/** An event to skip. */
+export interface SkipSelector {
+  readonly group: string;
+  readonly position: string;
+  /** From a {@link Preview}. */
+  readonly before?: string;
+}
+
+/** What a change of dead letters, or a skip, would do. */
 export interface Preview {
   readonly count: number;
-  /** Leaves out the dead letters that arrive later. */
+  /** Limits the change to what was previewed: it leaves out later dead letters, and refuses a skip after further calls. */
   readonly before: string;
   /** Who would see a replay. */
   readonly notes: readonly string[];
@@ -45,6 +53,8 @@ export interface Changes {
     selector: DeadLetterSelector,
     onProgress: (step: string) => void,
   ): Promise<Change>;
+  previewSkip(selector: SkipSelector): Promise<Preview>;
+  skip(selector: SkipSelector, onProgress: (step: string) => void): Promise<Change>;
 }
 
 const deadLettersPerPage = 20;
@@ -122,6 +132,11 @@ export function routesOf(
     ({ query, signal }: RouteRequest): Promise<Preview> =>
       change((allowed) => allowed.preview(action, selectorOf(query), signal));
 
+  const previewSkip = ({ query }: RouteRequest): Promise<Preview> =>
+    change((allowed) => allowed.previewSkip(eventOf(query)));
+  const skip = ({ query, onProgress }: RouteRequest): Promise<Change> =>
+    change((allowed) => allowed.skip({ ...eventOf(query), before: required(query, 'before') }, onProgress));
+
   return new Map(
     Object.entries({
       'GET api/settings': async (): Promise<Settings> => ({ allowsChanges: changes !== null }),
@@ -130,6 +145,8 @@ export function routesOf(
       'GET api/dead-letters': deadLetters,
       'GET api/dead-letters/replay/preview': preview('replay'),
       'GET api/dead-letters/discard/preview': preview('discard'),
+      'GET api/events/skip/preview': previewSkip,
+      'POST api/events/skip': skip,
       'POST api/outbox/retry': changeRow('retry'),
       'POST api/outbox/discard': changeRow('discard'),
       'POST api/dead-letters/replay': changeDeadLetters('replay'),
@@ -142,6 +159,10 @@ function required(query: URLSearchParams, name: string): string {
   const given = query.get(name);
   if (!given) throw new ConfigError(`The ${name} is missing.`, [name]);
   return given;
+}
+
+function eventOf(query: URLSearchParams): SkipSelector {
+  return { group: required(query, 'group'), position: required(query, 'position') };
 }
 
 /** A lost parameter must not select a whole topic. */

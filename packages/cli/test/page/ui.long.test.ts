@@ -1,3 +1,4 @@
+import { createClient } from '@sendonce/client';
 import { createProducer } from '@sendonce/producer-core';
 import { createTopics, type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
@@ -220,5 +221,37 @@ test('with 1,000 topics and 100,000 dead letters, it shows a few of each and rea
   await page.getByRole('button', { name: 'Show more (995 hidden)' }).waitFor();
   await page.getByLabel('Filter topics and groups').fill('topic-987');
   await expect.poll(() => page.locator('.card h4').allTextContents(), pollOptions).toEqual(['topic-987']);
+  expect(faults).toEqual([]);
+});
+
+test('a waiting key is listed, and its event is skipped after its call is shown', async () => {
+  const memory = createMemoryCluster({ profile: 'kafka-4', topics: { orders: {} } });
+  const address = await memory.listen();
+  onTestFinished(() => address.close());
+  const { url, pool } = await createDatabase(postgres, 'waiting_keys');
+  await using client = await createClient({ kafka: memory, postgres: pool, logger });
+  for (const value of ['placed', 'shipped']) await client.producer.send({ topic: 'orders', key, value });
+  await client.consume({
+    ...{ groupId: 'billing', topics: ['orders'], holdKeys: true },
+    async handle({ value }, { call }) {
+      if (String(value) === 'shipped') return;
+      await call('charge', async () => 'paid');
+      throw new RangeError('No tax rate');
+    },
+  });
+  const environment = { KAFKA_BROKERS: address.brokers.join(), DATABASE_URL: url };
+  await using ui = await startUi(['--allow-changes', '--timeout', '30'], environment);
+  const { page, faults } = await open(ui.url, phone);
+  const waiting = page.getByRole('region', { name: 'Waiting keys' });
+  await waiting.getByText('RangeError').waitFor();
+  expect(await overflowOf(page)).toBe(0);
+  await waiting.getByRole('button', { name: 'Skip orders:0:0 in billing' }).click();
+  const dialog = page.getByRole('dialog');
+  await dialog.getByText('Skipping does not undo its call "charge"').waitFor();
+  await dialog.getByRole('button', { name: 'Skip' }).click();
+  await dialog.getByText('Skipped orders:0:0.').waitFor();
+  await page.keyboard.press('Escape');
+  await page.goto(`${ui.url}#${new URLSearchParams({ key })}`);
+  await expectStates(page, ['Skipped', 'Handled']);
   expect(faults).toEqual([]);
 });

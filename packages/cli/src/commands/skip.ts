@@ -1,0 +1,71 @@
+import { type ConnectionFlags, jsonBytes, skipGroupOf } from '@sendonce/consumer/program';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { callLine } from '../model/key-text.ts';
+import { exitCodes, type Report, type Session } from '../model/session.ts';
+import { type Position, positionText } from '../model/sightings.ts';
+import { wantedKeyOf } from '../model/wanted-key.ts';
+import { type FailingEvent, failingEventAt, type SkipResult, skipEvent } from '../reports/skip.ts';
+import { openSources, type SourceFlags, type Sources } from '../reports/sources.ts';
+
+export interface SkipFlags extends SourceFlags {
+  readonly force?: boolean;
+}
+
+const exitCodesByState = {
+  skipped: exitCodes.done,
+  'dead-lettered': exitCodes.done,
+  handled: exitCodes.done,
+  pending: exitCodes.unknown,
+} as const;
+
+/** @throws {ConfigError} */
+export function readPosition(given: string): Position {
+  const { position } = wantedKeyOf(given);
+  if (position !== null) return position;
+  throw new ConfigError('The position must be TOPIC:PARTITION:OFFSET, as "sendonce status" prints it.', ['position']);
+}
+
+export async function skip(
+  group: string,
+  position: Position,
+  flags: SkipFlags,
+  kafkaFlags: ConnectionFlags,
+  session: Session,
+): Promise<Report> {
+  await using sources = await openSources(flags, kafkaFlags, session);
+  const event = await failingEventAt(sources, group, position);
+  const { calls, unknown } = event;
+  const json = { group, position, key: jsonBytes(event.message.key), calls, unknown };
+  const notes = callNotesOf(event, sources);
+  if (calls.length + unknown.length > 0 && !flags.force)
+    return {
+      json: { ...json, state: 'unconfirmed', deadLetter: null },
+      lines: [...notes, `Nothing was skipped. To give up ${positionText(position)} anyway, confirm with --force.`],
+      exitCode: exitCodes.invalid,
+    };
+  const result = await skipEvent(sources, event, session.timeoutMs);
+  return {
+    json: { ...json, ...result },
+    lines: [...notes, resultText(event, result)],
+    exitCode: exitCodesByState[result.state],
+  };
+}
+
+/** What an operator must know before a skip. */
+export function callNotesOf({ calls, unknown }: FailingEvent, { databases }: Sources): string[] {
+  return [
+    ...calls.map((call) => `Skipping does not undo its ${callLine(call)}.`),
+    ...unknown.map(({ subject, reason }) => `Recorded calls are unknown: ${subject}: ${reason}.`),
+    ...(databases.length > 0 ? [] : ['No database was searched for recorded calls. Set --postgres or DATABASE_URL.']),
+  ];
+}
+
+export function resultText({ group, position }: FailingEvent, { state, deadLetter }: SkipResult): string {
+  const event = positionText(position);
+  if (state === 'handled') return `Nothing was skipped: a retry of ${event} succeeded first.`;
+  if (state === 'dead-lettered') return `Skipped ${event}. It was dead-lettered to ${positionText(deadLetter!)}.`;
+  if (state === 'skipped') return `Skipped ${event}. No dead letter of it was found.`;
+  const recorded = `The skip of ${event} is recorded`;
+  if (group.members === 0) return `${recorded}. The group has no member, so it takes effect when a consumer starts.`;
+  return `${recorded} and stays in force, but the consumer has not acted on it. The consumer may be restarting, run an earlier release, lack DESCRIBE on the group "${skipGroupOf(group.id)}", or be unable to write to its dead-letter topic. Check its log, then "sendonce find ${event}".`;
+}

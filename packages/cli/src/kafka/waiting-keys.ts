@@ -1,0 +1,75 @@
+import { type JsonBytes, jsonBytes, timeOf } from '@sendonce/consumer/program';
+import type { PartitionLayout } from '../model/facts.ts';
+import type { Position } from '../model/sightings.ts';
+import { type Cluster, nameOf } from './cluster.ts';
+import type { GroupProgress } from './group-progress.ts';
+import { pagesOf } from './records.ts';
+
+/** A key whose first message has failed and waits for a retry, in a group with `holdKeys`. */
+export interface WaitingKey {
+  /** That message's. */
+  readonly position: Position;
+  /** `null` also if the record cannot be read. */
+  readonly key: JsonBytes;
+  /** The code or class of its error. */
+  readonly code: string;
+  /** The record's timestamp, from which the topic's retention counts; `null` if the record cannot be read. */
+  readonly since: string | null;
+}
+
+type RecordFacts = Pick<WaitingKey, 'key' | 'since'>;
+
+const unread: RecordFacts = { key: null, since: null };
+const pageBytes = 65_536;
+
+/** By group and partition, and then by offset and key hash, so that a repeated report fetches only the records of new keys. */
+const lastRecords = new WeakMap<Cluster, Map<string, ReadonlyMap<string, RecordFacts>>>();
+
+/** A commit has only the hash of each key, so the keys are read from their records. */
+export async function readWaitingKeys(
+  cluster: Cluster,
+  group: string,
+  layout: PartitionLayout,
+  waiting: GroupProgress['waiting'],
+): Promise<WaitingKey[]> {
+  const byPartition = lastRecords.get(cluster) ?? new Map<string, ReadonlyMap<string, RecordFacts>>();
+  lastRecords.set(cluster, byPartition);
+  const name = `${nameOf(layout)} ${group}`;
+  const ids = new Map(waiting.map(({ offset, hash }) => [offset, `${offset} ${hash}`]));
+  const wanted = new Set(ids.values());
+  const known = new Map([...(byPartition.get(name) ?? [])].filter(([id]) => wanted.has(id)));
+  const missing = [...ids].filter(([, id]) => !known.has(id)).map(([offset]) => offset);
+  const readMissing = async (): Promise<void> => {
+    let readTo = 0;
+    for (const from of missing) {
+      if (from < readTo) continue;
+      // One fetch often has the records of several keys, and what lies between two fetches is left out.
+      for await (const page of pagesOf(
+        cluster,
+        { ...layout, from, to: missing.at(-1)! + 1 },
+        { maxBytes: pageBytes },
+      )) {
+        for (const { offset, key, timestamp } of page.messages) {
+          const id = ids.get(Number(offset));
+          if (id !== undefined) known.set(id, { key: jsonBytes(key), since: timeOf(timestamp) });
+        }
+        readTo = page.next;
+        break;
+      }
+    }
+  };
+  // Reading a record needs READ on the topic, and the commit only DESCRIBE.
+  await readMissing().catch(() => {});
+  if (known.size > 0) byPartition.set(name, known);
+  else byPartition.delete(name);
+  const { topic, partition } = layout;
+  return waiting.map(({ offset, code }) => ({
+    position: { topic, partition, offset: String(offset) },
+    code,
+    ...(known.get(ids.get(offset)!) ?? unread),
+  }));
+}
+
+/** Oldest first. A record that cannot be read may have expired, and so comes first. */
+export const byAge = (one: WaitingKey, other: WaitingKey): number =>
+  (one.since ?? '').localeCompare(other.since ?? '', 'en');

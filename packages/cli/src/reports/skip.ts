@@ -1,0 +1,143 @@
+/** Gives up one failing event of a running group: finds it, records the skip, and waits until the consumer has acted. */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { ConsumerMessage } from '@sendonce/consumer';
+import { type Skip, skipGroupOf } from '@sendonce/consumer/program';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { callsWithKeys } from '../databases/calls.ts';
+import { type Cluster, nameOf } from '../kafka/cluster.ts';
+import { hasFinished, progressOf } from '../kafka/group-progress.ts';
+import type { Group } from '../kafka/groups.ts';
+import { fieldsOf, sightingOf } from '../kafka/matching.ts';
+import { commitsOf } from '../kafka/offsets.ts';
+import { firstMessageOf } from '../kafka/records.ts';
+import { readSkips, writeSkips } from '../kafka/skips.ts';
+import { type SurveyedTopic, survey as surveyOf } from '../kafka/survey.ts';
+import type { PartitionLayout } from '../model/facts.ts';
+import { isSamePosition, originOf, type Position, positionText, type RecordedCall } from '../model/sightings.ts';
+import { reasonOf } from '../model/text.ts';
+import { callsFor, possibleKeysOf } from '../timeline/calls.ts';
+import { skipRefusalOf } from '../timeline/skippable.ts';
+import { timelineOf } from './find.ts';
+import { Gaps, type Sources, type UnknownPart } from './sources.ts';
+
+/** An event that may be skipped. */
+export interface FailingEvent {
+  readonly group: Group;
+  readonly position: Position;
+  readonly message: ConsumerMessage;
+  readonly layout: PartitionLayout;
+  readonly end: bigint;
+  /** The external calls that its handler has made, which a skip does not undo. */
+  readonly calls: readonly RecordedCall[];
+  /** The databases whose calls could not be read. */
+  readonly unknown: readonly UnknownPart[];
+}
+
+export interface SkipResult {
+  /** `handled`: a retry succeeded first. `pending`: the skip is recorded, and no consumer has acted on it. */
+  readonly state: 'skipped' | 'dead-lettered' | 'handled' | 'pending';
+  readonly deadLetter: Position | null;
+}
+
+const pollMs = 250;
+
+export class SkipRefusal extends SendonceError {
+  constructor(position: Position, reason: string, cause?: unknown) {
+    super(`Cannot skip ${positionText(position)}. ${reason}`, { code: 'SKIP_REFUSED', cause });
+  }
+}
+
+/** @throws {SkipRefusal} unless the group reports that the event waits, blocks its partition or crashes. */
+export async function failingEventAt(sources: Sources, groupId: string, position: Position): Promise<FailingEvent> {
+  const cluster = await sources.kafka();
+  const gaps = new Gaps();
+  const survey = await surveyOf(cluster, { topics: [position.topic] }, sources.session, gaps.add);
+  const group = survey.groups.find(({ id }) => id === groupId);
+  const topic = survey.topics.get(position.topic);
+  const layout = topic?.partitions.find(({ partition }) => partition === position.partition);
+  const refusal = (reason: string): SkipRefusal => new SkipRefusal(position, reason);
+  if (group === undefined) {
+    const gap = gaps.parts.find(({ subject }) => subject === `group ${groupId}` || subject.startsWith('the groups'));
+    throw refusal(
+      gap
+        ? `Cannot read ${gap.subject}: ${gap.reason}.`
+        : `Group "${groupId}" does not exist, or this user may not describe it.`,
+    );
+  }
+  if (layout === undefined) throw refusal('Its partition does not exist, or this user may not describe it.');
+  if (!group.topics.includes(position.topic)) throw refusal(`Group "${groupId}" does not read this topic.`);
+  const name = nameOf(position);
+  const [from, end] = [Number(position.offset), survey.ends.get(name)];
+  if (end === undefined) throw refusal('Its partition has no leader.');
+  const message = from < end ? await firstMessageOf(cluster, { ...layout, from, to: from + 1 }) : null;
+  if (message === null)
+    throw refusal('There is no record at this offset. If Kafka has deleted it, a consumer that restarts goes on.');
+  const progress = progressOf(group, name, end);
+  const reason = skipRefusalOf({ position, key: message.key }, progress, group.blockages.get(name));
+  if (reason !== null)
+    throw refusal(group.members === 0 ? `${reason} The group has no member; start its consumer.` : reason);
+  return { group, position, message, layout, end, ...(await callsOf(sources, groupId, message, topic!)) };
+}
+
+async function callsOf(
+  { databases, session }: Sources,
+  group: string,
+  message: ConsumerMessage,
+  topic: SurveyedTopic,
+): Promise<Pick<FailingEvent, 'calls' | 'unknown'>> {
+  session.onProgress('Reading recorded calls');
+  const seen = sightingOf(message, topic);
+  const record = { ...('move' in seen ? originOf(seen) : seen), fields: fieldsOf(message) };
+  const gaps = new Gaps();
+  const all = await gaps.readEach(databases, (database) => callsWithKeys(database, possibleKeysOf(record)));
+  const own = all.filter(({ namespace, groups }) => namespace === group || groups.includes(group));
+  return { calls: callsFor(record, own, false), unknown: gaps.parts };
+}
+
+/** Waits for the consumer for up to `waitMs`. A skip that is recorded already is kept, so it is safe to repeat this. */
+export async function skipEvent(sources: Sources, event: FailingEvent, waitMs: number): Promise<SkipResult> {
+  const { group, position, message } = event;
+  const cluster = await sources.kafka();
+  const skip = { offset: Number(message.offset), timestamp: message.timestamp, skippedAtMs: Date.now() };
+  const deadlineMs = performance.now() + waitMs;
+  for (;;) {
+    // Commits are not conditional, so a simultaneous skip in this partition may have overwritten this one.
+    await setRecorded(cluster, event, skip, true);
+    sources.session.onProgress('Waiting for the consumer');
+    await delay(pollMs);
+    const { offsets: commits, metadata } = await commitsOf(cluster, group.id);
+    if (hasFinished(progressOf({ commits, metadata }, nameOf(position), undefined), message)) break;
+    if (group.members === 0 || performance.now() > deadlineMs) {
+      await setRecorded(cluster, event, skip, true);
+      return { state: 'pending', deadLetter: null };
+    }
+  }
+  const result = await resultOf(sources, event);
+  // Otherwise the skip would apply if the event is read again.
+  if (result.state === 'handled') await setRecorded(cluster, event, skip, false);
+  return result;
+}
+
+async function setRecorded(cluster: Cluster, event: FailingEvent, skip: Skip, isWanted: boolean): Promise<void> {
+  const { group, position, layout, end } = event;
+  try {
+    const all = (await readSkips(cluster, group.id)).get(nameOf(position)) ?? [];
+    const others = all.filter(({ offset, timestamp }) => offset !== skip.offset || timestamp !== skip.timestamp);
+    const isRecorded = others.length < all.length;
+    if (isRecorded !== isWanted)
+      await writeSkips(cluster, group.id, layout, end, isWanted ? [...others, skip] : others);
+  } catch (error) {
+    if (!(error instanceof SendonceError && error.code.endsWith('AUTHORIZATION_FAILED'))) throw error;
+    const advice = `This user needs READ on the topic, and on the group "${skipGroupOf(group.id)}".`;
+    throw new SkipRefusal(position, `${reasonOf(error)}. ${advice}`, error);
+  }
+}
+
+async function resultOf(sources: Sources, { group, position }: FailingEvent): Promise<SkipResult> {
+  const { events } = await timelineOf(sources, { key: positionText(position) });
+  // A position in a retry topic stands for its origin.
+  const event = events.find((each) => isSamePosition(each.position, position)) ?? events.at(-1);
+  const outcome = event?.groups.find((each) => each.group === group.id);
+  if (outcome?.state === 'dead-lettered') return { state: 'dead-lettered', deadLetter: outcome.position };
+  return { state: outcome?.state === 'handled' ? 'handled' : 'skipped', deadLetter: null };
+}
