@@ -26,6 +26,9 @@ export interface DeadLetterSelector {
   /** From a {@link Preview}. */
   readonly before: string | undefined;
   readonly to: string | undefined;
+  readonly 'for-group': string | undefined;
+  /** Replays despite the risks that the preview has named. */
+  readonly force: boolean;
 }
 
 /** An event to skip. */
@@ -41,7 +44,7 @@ export interface Preview {
   readonly count: number;
   /** Limits the change to what was previewed: it leaves out later dead letters, and refuses a skip after further calls. */
   readonly before: string;
-  /** Who would see a replay. */
+  /** Who would see a replay, and its risks. */
   readonly notes: readonly string[];
 }
 
@@ -169,5 +172,6 @@ function eventOf(query: URLSearchParams): SkipSelector {
 function selectorOf(query: URLSearchParams): DeadLetterSelector {
   const origin = query.has('all') && !query.has('origin') ? undefined : required(query, 'origin');
   const [group, code, before, to] = ['group', 'code', 'before', 'to'].map((name) => query.get(name) ?? undefined);
-  return { topic: required(query, 'topic'), origin, group, code, before, to };
+  const replay = { to, 'for-group': query.get('for-group') ?? undefined, force: query.has('force') };
+  return { topic: required(query, 'topic'), origin, group, code, before, ...replay };
 }
