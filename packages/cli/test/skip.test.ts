@@ -4,7 +4,6 @@ import { offsetCommit } from '@sendonce/kafka-protocol';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { withExtension } from '../../consumer/src/partition/metadata-extension.ts';
 import { readSkips } from '../src/kafka/skips.ts';
 import type { Timeline } from '../src/reports/find.ts';
 import { failingEventAt, skipEvent } from '../src/reports/skip.ts';
@@ -161,10 +160,14 @@ test('repeated starts and a crashing event are named, unlike the counts of a hea
   const transport = kafka.transport();
   await transport.connect();
   onTestFinished(() => transport.close());
-  /** As a process that was killed leaves it. */
+  /** Commits as a process that is then killed: the starts, and each suspect's offset and count. */
   const reasonsAfter = async (crashes: number[]): Promise<string[]> => {
     const partitions = [
-      { partitionIndex: 0, committedOffset: 0n, committedMetadata: withExtension('', 0, { crashes }) },
+      {
+        partitionIndex: 0,
+        committedOffset: 0n,
+        committedMetadata: `sendonce zzextzz${[0, 2, crashes.length, ...crashes].join('z')}`,
+      },
     ];
     const request = { groupId: 'billing', generationIdOrMemberEpoch: -1, topics: [{ name: 'orders', partitions }] };
     const options = { timeoutMs: 60_000, connection: 'admin', versions: { min: 2, max: 9 } };

@@ -8,8 +8,9 @@ import { counted } from '../model/text.ts';
 import { callLookupOf } from '../reports/dead-letter-calls.ts';
 import type { SourceFlags, Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
-import type { Change, Changes, DeadLetterSelector, Preview } from '../ui/routes.ts';
+import type { Change, Changes, DeadLetterSelector, Preview, SkipSelector } from '../ui/routes.ts';
 import { discardRows, retryRows } from './outbox.ts';
+import { previewSkip, skipFromPage } from './ui-skips.ts';
 
 /** After a crashed replay, the next one waits for that member's session to expire. */
 const leastReplayTimeoutSeconds = 30;
@@ -68,6 +69,14 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
         ...calls.slice(0, callsShown).map(callLine),
       );
     return { count, before: Array.from(ends, (end) => end.join(':')).join(), notes };
+  }
+
+  previewSkip(selector: SkipSelector): Promise<Preview> {
+    return previewSkip(this.#sources, selector);
+  }
+
+  skip(selector: SkipSelector, onProgress: (step: string) => void): Promise<Change> {
+    return skipFromPage(this.#sources, selector, onProgress);
   }
 
   async deadLetters(

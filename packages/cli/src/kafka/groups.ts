@@ -5,6 +5,7 @@ import { type Fact, factOf, Unknown } from '../model/facts.ts';
 import { type Cluster, checkResponse } from './cluster.ts';
 import { commitsOf, type Offsets } from './offsets.ts';
 import { concurrentReads } from './records.ts';
+import { isSkipGroup } from './skips.ts';
 
 export interface Group {
   readonly id: string;
@@ -49,6 +50,7 @@ async function groupsOf(cluster: Cluster, coordinator: number): Promise<Listed[]
   // A group that has only committed offsets has no protocol. Kafka Connect and others have their own.
   return groups
     .filter(({ protocolType }) => protocolType === 'consumer' || protocolType === '')
+    .filter(({ groupId }) => !isSkipGroup(groupId))
     .map(({ groupId, groupType }) => ({ id: groupId, coordinator, isClassic: groupType.toLowerCase() !== 'consumer' }));
 }
 

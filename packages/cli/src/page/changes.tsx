@@ -1,6 +1,7 @@
 import type { JsonBytes } from '@sendonce/consumer/program';
 import { createContext, type VNode } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
+import { type Position, positionText } from '../model/sightings.ts';
 import { counted, reasonOf } from '../model/text.ts';
 import type { Change, Preview } from '../ui/routes.ts';
 import { request } from './requests.ts';
@@ -8,12 +9,12 @@ import { visible } from './text.tsx';
 
 /** A change that waits for its confirmation. */
 export interface Proposal {
-  readonly verb: 'Retry' | 'Replay' | 'Discard';
+  readonly verb: 'Retry' | 'Replay' | 'Discard' | 'Skip';
   readonly subject: string;
   /** The record key of a single event. */
   readonly recordKey?: JsonBytes | undefined;
   readonly consequence: string;
-  readonly target: 'outbox' | 'dead-letters';
+  readonly target: 'outbox' | 'dead-letters' | 'events';
   readonly query: Record<string, string>;
 }
 
@@ -77,6 +78,25 @@ export function RowButtons({ database, id, recordKey }: FailedRow): VNode {
       ]}
     />
   );
+}
+
+interface FailingEvent {
+  readonly group: string;
+  readonly position: Position;
+  readonly recordKey: JsonBytes;
+}
+
+export function SkipButton({ group, position, recordKey }: FailingEvent): VNode {
+  const proposal: Proposal = {
+    verb: 'Skip',
+    subject: `${positionText(position)} in ${visible(group)}`,
+    recordKey,
+    consequence:
+      'The group gives it up, and the later events of its key run without it. It goes to the dead-letter topic if there is one. Otherwise this cannot be undone.',
+    target: 'events',
+    query: { group, position: positionText(position) },
+  };
+  return <Buttons proposals={[proposal]} />;
 }
 
 interface DeadLetters {
@@ -145,14 +165,21 @@ function usePreview(path: string | null): Preview | string | null {
 /** `dead-letters` prints the risks of a replay with this prefix. */
 const isRisk = (note: string): boolean => note.startsWith('Warning: ');
 
-function Previewed({ preview }: { readonly preview: Preview | string | null }): VNode {
-  if (preview === null) return <p class="muted">Counting…</p>;
+interface PreviewedProps {
+  readonly preview: Preview | string | null;
+  readonly isCounted: boolean;
+}
+
+function Previewed({ preview, isCounted }: PreviewedProps): VNode {
+  if (preview === null) return <p class="muted">{isCounted ? 'Counting…' : 'Reading its calls…'}</p>;
   if (typeof preview === 'string') return <p class="notice bad">{visible(preview, 2_000)}</p>;
   return (
     <>
-      <p>
-        <strong>{counted(preview.count, 'dead letter')}.</strong> Any that arrive from now on stay.
-      </p>
+      {isCounted && (
+        <p>
+          <strong>{counted(preview.count, 'dead letter')}.</strong> Any that arrive from now on stay.
+        </p>
+      )}
       {preview.notes.map((note) => (
         <p key={note} class={isRisk(note) ? 'notice bad' : 'muted'}>
           {visible(note, 2_000)}
@@ -168,7 +195,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
   const [routing, setRouting] = useState({ to: '', 'for-group': '' });
   const route = `${target}/${verb.toLowerCase()}`;
   const query = { ...proposal.query, ...Object.fromEntries(Object.entries(routing).filter(([, value]) => value)) };
-  const hasPreview = target === 'dead-letters';
+  const hasPreview = target !== 'outbox';
   const preview = usePreview(hasPreview ? `${route}/preview?${new URLSearchParams(query)}` : null);
   const before = typeof preview === 'string' ? undefined : preview?.before;
   const hasRisks = typeof preview === 'object' && preview?.notes.some(isRisk) === true;
@@ -223,7 +250,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
         ))}
       {state === 'asking' && hasPreview && (
         <div aria-live="polite">
-          <Previewed preview={preview} />
+          <Previewed preview={preview} isCounted={target === 'dead-letters'} />
         </div>
       )}
       {state === 'asking' && hasRisks && (
@@ -241,7 +268,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
         {state === 'asking' && (
           <button
             type="button"
-            class={verb === 'Discard' ? 'danger' : 'primary'}
+            class={verb === 'Discard' || verb === 'Skip' ? 'danger' : 'primary'}
             disabled={(hasPreview && !before) || (hasRisks && !isForced)}
             onClick={confirm}
           >
