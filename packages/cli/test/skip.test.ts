@@ -139,6 +139,14 @@ test('the page skips a blocking event only with changes allowed, and after its p
   expect(await run('find ann')).toMatchObject({ code: 0, out: expect.stringContaining('with sendonce skip') });
 });
 
+test('with concurrency, the first of several failing events is the one to skip', async () => {
+  const { json, send, consume, group } = await start();
+  for (const key of ['ann', 'bob', 'eve', 'joe']) await send(key, 'bad');
+  await consume({ concurrency: 4 });
+  await expect.poll(group, pollOptions).toMatchObject({ blocked: [{ key: 'ann' }] });
+  expect(await json('skip billing orders:0:0')).toMatchObject({ state: 'skipped' });
+});
+
 test('the skip of a stopped group is pending until its consumer starts', async () => {
   const { run, json, send, consume, group, outcomes, handled } = await start();
   await send('ann', 'bad');

@@ -148,7 +148,8 @@ export class CommitState {
   /** Returns whether that has changed what is to be committed. */
   noteBlockage(blockage: Blockage | null): boolean {
     const known = this.blockage;
-    if (blockage !== null && known?.cause === blockage.cause && known.code === blockage.code) return false;
+    const isSame = known?.cause === blockage?.cause && known?.code === blockage?.code;
+    if (blockage !== null && isSame && known?.offset === blockage.offset) return false;
     this.#blockage = blockage;
     this.#blockedAt = this.#partition.handling.handledTo;
     return this.blockage !== known;

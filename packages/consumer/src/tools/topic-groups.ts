@@ -9,6 +9,7 @@ import {
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Coordinator } from '../group/coordinator.ts';
 import { GroupError } from '../group/group-errors.ts';
+import { skipGroupOf } from '../partition/skips.ts';
 import { committedOffsets } from '../partition/start-offsets.ts';
 import type { KafkaAccess } from './topic-reader.ts';
 
@@ -71,7 +72,9 @@ export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Prom
     if (body.errorCode === protocolErrorCodes.NONE) return body.groups.map(({ groupId }) => groupId);
     throw new SendonceError(`Broker ${id} returned ${protocolErrorName(body.errorCode)}.`, { code: 'OFFSETS_UNKNOWN' });
   });
-  const queue = (await Promise.all(listing)).flat().values();
+  const ids = (await Promise.all(listing)).flat();
+  // A group that stores skips reads nothing.
+  const queue = ids.filter((id) => !id.endsWith(skipGroupOf(''))).values();
   const topics = new Map<string, Set<string>>();
   const work = async (): Promise<void> => {
     for (const groupId of queue) topics.set(groupId, await topicsOfGroup(access, groupId));

@@ -231,6 +231,8 @@ export class FailureHandler {
 
   #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
     if (offset !== undefined) this.#blocking.add(offset);
+    // Of several failing messages, the first holds the commit. Only its skip shows as progress, so it is the one to report.
+    if (offset !== undefined && [...this.#blocking].some((each) => each < offset)) return;
     this.#deps.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
   }
 
