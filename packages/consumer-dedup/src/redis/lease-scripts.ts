@@ -112,6 +112,11 @@ return change(lease, HELD, DONE)
 `),
   /** The lease stays, so that the next claim's fence and attempt continue from it. */
   release: sharedScript('return change(lease_of(KEYS[1], ARGV[1]), HELD, FREE)'),
+  /** Releases all keys that the lease holds, for a caller that never learned its fence. No ARGV. */
+  releaseAll: sharedScript(`
+local lease = lease_of(KEYS[1], nil)
+if lease then redis.call('SETRANGE', KEYS[1], STATES_AT, (string.gsub(lease.states, 'H', 'F'))) end
+`),
   /**
    * KEYS: also all keys of the lease. ARGV: the fence, lease ms, how long the keys are kept from
    * now, and the lease's ID. A key that is missing is given up, even if another claim has it by

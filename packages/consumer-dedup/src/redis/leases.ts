@@ -3,9 +3,10 @@ import { allEnded } from '@sendonce/kafka-protocol/common';
 import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer } from '../model/store.ts';
 import { keyHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
 import { keyScripts } from './key-scripts.ts';
+import { OrphanedLeases } from './orphaned-leases.ts';
 import { keysPerCallMax, lengthDigits, type Script } from './script.ts';
 import { ServerClock } from './server-clock.ts';
-import { type Abandoned, newLeaseId, SharedKey, SharedLeases } from './shared-leases.ts';
+import { type Abandoned, newClaimId, SharedKey, SharedLeases } from './shared-leases.ts';
 import { decodeClaim, decodeFlags, decodeResponse, encodeMessage, encodeResult, type SharedResponse } from './value.ts';
 
 // A vanished Redis claim is claimed again and marked (D4). That one rule covers takeover, expiry and flush. Leases
@@ -16,12 +17,19 @@ type Times = { readonly leaseMs: number; readonly retentionMs: number };
 type Completed = Lease & { readonly result: string | null };
 type Flags = Promise<readonly boolean[]>;
 
+/** One script call that may have taken leases. */
+interface SentClaim {
+  readonly id: string;
+  readonly keys: readonly { readonly key: Buffer }[];
+}
+
 /** The claims and leases under one prefix. */
 export class RedisLeases {
   readonly #client: RedisClient;
   readonly #prefix: string;
   readonly #shared: SharedLeases;
   readonly #clock = new ServerClock();
+  readonly #orphans = new OrphanedLeases();
 
   constructor(client: RedisClient, prefix: string) {
     this.#client = client;
@@ -30,9 +38,20 @@ export class RedisLeases {
   }
 
   async claim(namespace: string, requests: readonly ClaimRequest[], times: Times): Promise<readonly ClaimResponse[]> {
-    const responses = await inGroups(requests, this.#callOf, (part) => this.#claimTogether(namespace, part, times));
-    // Most keys are new, and need no further request.
-    return responses.every(isFinal) ? responses : this.#resolveShared(namespace, requests, responses, times);
+    if (!this.#orphans.isEmpty) await this.#orphans.release(namespace, requests);
+    const sent: SentClaim[] = [];
+    try {
+      const responses = await inGroups(requests, this.#callOf, (part) =>
+        this.#claimTogether(namespace, part, times, sent),
+      );
+      // Most keys are new, and need no further request.
+      return responses.every(isFinal)
+        ? responses
+        : await this.#resolveShared(namespace, requests, responses, times, sent);
+    } catch (error) {
+      for (const claim of sent) this.#orphans.add(namespace, claim.keys, () => this.#releaseClaim(namespace, claim));
+      throw error;
+    }
   }
 
   renew(namespace: string, leases: readonly Lease[], leaseMs: number): Flags {
@@ -55,8 +74,18 @@ export class RedisLeases {
   release(namespace: string, leases: readonly Lease[]): Flags {
     return inGroups(leases, this.#leaseOf, (part) => {
       const fences = part.map(({ fence }) => fence);
-      return areShared(part) ? this.#shared.release(part) : this.#change(keyScripts.release, namespace, part, fences);
+      const release = (): Flags =>
+        areShared(part) ? this.#shared.release(part) : this.#change(keyScripts.release, namespace, part, fences);
+      return release().catch((error: unknown) => {
+        this.#orphans.add(namespace, part, release);
+        throw error;
+      });
     });
+  }
+
+  async #releaseClaim(namespace: string, { id, keys }: SentClaim): Promise<void> {
+    await runScript(this.#client, keyScripts.releaseClaim, this.#namesOf(namespace, keys), [id]);
+    if (keys.length > 1) await this.#shared.releaseAll(id);
   }
 
   /** In a Cluster a script's keys must share a hash slot, which different keys almost never do. */
@@ -75,22 +104,25 @@ export class RedisLeases {
     namespace: string,
     requests: readonly ClaimRequest[],
     { leaseMs, retentionMs }: Times,
+    sent: SentClaim[],
   ): Promise<(ClaimResponse | SharedResponse)[]> {
     const keyNames = this.#namesOf(namespace, requests);
-    const id = keyNames.length === 1 ? null : newLeaseId();
+    const isAlone = keyNames.length === 1;
+    const id = newClaimId();
+    sent.push({ id, keys: requests });
     let messages = '';
     for (const request of requests) messages += encodeMessage(request);
     const sentMs = performance.now();
-    const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), messages];
-    const reply = (await (id === null
+    const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), id, messages];
+    const reply = (await (isAlone
       ? runScript(this.#client, keyScripts.claimAlone, keyNames, args)
-      : runScript(this.#client, keyScripts.claimTogether, [...keyNames, this.#shared.nameOf(id)], [...args, id]))) as
+      : runScript(this.#client, keyScripts.claimTogether, [...keyNames, this.#shared.nameOf(id)], args))) as
       | Buffer
       | Buffer[];
     const fresh = decodeClaim(Array.isArray(reply) ? reply[0]! : reply);
     const { state, fence, attempt, claimedAtMs, takeover } = fresh;
     this.#clock.observe(claimedAtMs, sentMs, leaseMs);
-    const lease = id === null ? null : { id, fence, keyNames, keptMs: leaseMs + retentionMs };
+    const lease = isAlone ? null : { id, fence, keyNames, keptMs: leaseMs + retentionMs };
     const responses: (ClaimResponse | SharedResponse)[] = keyNames.map((_, index) =>
       lease === null ? fresh : { state, fence, attempt, claimedAtMs, takeover, handle: new SharedKey(lease, index) },
     );
@@ -105,6 +137,7 @@ export class RedisLeases {
     requests: readonly ClaimRequest[],
     claimed: readonly (ClaimResponse | SharedResponse)[],
     { leaseMs, retentionMs }: Times,
+    sent: SentClaim[],
   ): Promise<readonly ClaimResponse[]> {
     const latestMs = (): number => this.#clock.latestMs(performance.now());
     const inspected = await inGroups<ClaimResponse | SharedResponse, ClaimResponse | Abandoned>(
@@ -118,7 +151,9 @@ export class RedisLeases {
       ({ response }, index) => (response.state === 'abandoned' ? this.#callOf(response, index) : null),
       async (part) => {
         if (part[0]!.response.state !== 'abandoned') return part.map(({ response }) => response as ClaimResponse);
-        const args: RedisArgument[] = [lengthDigits(leaseMs), retentionMs, latestMs()];
+        const id = newClaimId();
+        sent.push({ id, keys: part });
+        const args: RedisArgument[] = [lengthDigits(leaseMs), retentionMs, latestMs(), id];
         for (const { request, response } of part) {
           const { value, fence, takeover } = response as Abandoned;
           args.push(value, fence, takeover ? 'T' : 'F', encodeMessage(request));

@@ -12,7 +12,7 @@ export interface Script {
 }
 
 /** A fixed width that fits the longest lease, so that it can be overwritten in place. */
-const digitsOfLength = 10;
+export const digitsOfLength = 10;
 
 /** The length of a lease as scripts take it. */
 export function lengthDigits(leaseMs: number): string {

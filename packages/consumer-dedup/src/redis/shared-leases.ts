@@ -52,7 +52,7 @@ const idsPerDraw = 64;
 let drawn = Buffer.alloc(0);
 
 /** Drawing random bytes takes as long as claiming a key, so one draw serves many IDs. */
-export function newLeaseId(): string {
+export function newClaimId(): string {
   if (drawn.length === 0) drawn = randomBytes(randomBytesPerId * idsPerDraw);
   const id = drawn.toString('base64url', 0, randomBytesPerId);
   drawn = drawn.subarray(randomBytesPerId);
@@ -115,6 +115,11 @@ export class SharedLeases {
 
   async release(keys: Members): Promise<boolean[]> {
     return (await this.#change(sharedLease.release, keys))!;
+  }
+
+  /** Does nothing if no lease has this ID. */
+  async releaseAll(id: string): Promise<void> {
+    await runScript(this.#client, sharedLease.releaseAll, [this.nameOf(id)], []);
   }
 
   #change(script: Script, keys: Members): Promise<boolean[] | null> {

@@ -9,7 +9,7 @@ const headerBytes = 33;
 const takeoverMark = 'T'.charCodeAt(0);
 const withResult = 'R'.charCodeAt(0);
 
-/** Characters of a shared lease's id. */
+/** Characters of a claim's ID, which is also that of its shared lease. */
 export const idBytes = 22;
 
 /**

@@ -39,7 +39,27 @@ export class LeaseCalls {
 
   claim(requests: readonly ClaimRequest[]): ReturnType<LeaseStore['claim']> {
     const { namespace, leaseMs, retentionMs } = this.#settings;
-    return this.#call('claim', requests.length, () => this.#store.claim(namespace, requests, { leaseMs, retentionMs }));
+    let claiming: ReturnType<LeaseStore['claim']> | undefined;
+    const request = () => {
+      claiming = this.#store.claim(namespace, requests, { leaseMs, retentionMs });
+      return claiming;
+    };
+    return this.#call('claim', requests.length, request).catch((error: unknown) => {
+      // If this fails too, any leases simply expire.
+      void this.#releaseLate(requests, claiming).catch(() => {});
+      throw error;
+    });
+  }
+
+  /** A claim that timed out may still succeed, and the next attempt would then wait for leases that no handler uses. */
+  async #releaseLate(requests: readonly ClaimRequest[], claiming?: ReturnType<LeaseStore['claim']>): Promise<void> {
+    const leases = ((await claiming) ?? []).flatMap((response, index) =>
+      response.state === 'leased'
+        ? [{ key: requests[index]!.key, fence: response.fence, handle: response.handle }]
+        : [],
+    );
+    if (leases.length > 0)
+      await this.#call('release', leases.length, () => this.#store.release(this.#settings.namespace, leases));
   }
 
   renew(leases: readonly Lease[]): Promise<readonly boolean[]> {
