@@ -79,6 +79,13 @@ describe('when Redis is unavailable', () => {
     own.disconnect();
   });
 
+  it('a client of another library is refused, with the remedy', () => {
+    const nodeRedis = { isOpen: false, sendCommand() {} };
+    expect(() => redisStore({ client: nodeRedis as never })).toThrow(
+      /node-redis .* not supported.*npm install ioredis/,
+    );
+  });
+
   it('a server that has forgotten the scripts is sent them again', async () => {
     const dedup = createDeduplicator({ store: redisStore({ client }), namespace: uniqueName('scripts') });
     await dedup.process(messageOf('a'), () => client.script('FLUSH'));

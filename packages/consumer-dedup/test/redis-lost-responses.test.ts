@@ -168,6 +168,12 @@ it.each([[['a']], [['a', 'b']]])('D4: a failed claim of %j releases no lease of 
   await expectToHold(rival, namespace, rivals);
 });
 
+it.each(histories)('D4: a claim that names a key twice gets one lease (%s)', async (_, __, prepare) => {
+  const namespace = uniqueName('twice');
+  await prepare(namespace, ['a']);
+  expect(await statesOf(rival, namespace, ['a', 'a'])).toEqual(['leased', 'held']);
+});
+
 it('D4: a key that Redis refuses to read does not block the keys that were claimed with it', async () => {
   const namespace = uniqueName('wrong-type');
   const store = redisStore({ client: direct });

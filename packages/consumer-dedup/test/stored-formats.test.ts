@@ -4,7 +4,7 @@ import { startPostgres, startRedis, startRedisCluster } from '@sendonce/test-ser
 import { Cluster, Redis } from 'ioredis';
 import { Cluster as OldestCluster, default as OldestRedis } from 'ioredis-oldest';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createDeduplicator, type DeduplicatorOptions, type DedupStore, type Outcome } from '../src/index.ts';
 import { postgresStore } from '../src/postgres/index.ts';
 import { type RedisClient, redisStore } from '../src/redis/index.ts';
@@ -225,18 +225,57 @@ it('Postgres: writes format 1 as soon as that release has set the tables up', as
   expect(await run(store, messageOf('a'), { scope: 'namespace' })).toBe('duplicate');
 });
 
-it('Redis: writes format 1 in an empty namespace for the first thousand messages only', async () => {
-  const prefix = await restore(redis, null);
-  const store = redisStore({ client: redis, prefix });
-  await using dedup = ledger(store);
-  await dedup.processBatch(
-    Array.from({ length: 1000 }, (_, index) => messageOf(`k${index}`)),
-    nothing,
-  );
-  expect(await run(store, messageOf('k0'), { scope: 'namespace' })).toBe('duplicate');
-  await expect.poll(() => redis.get(`${prefix}\0format1:ledger`), { timeout: 20_000 }).toBe('absent');
-  await dedup.process(messageOf('later'), nothing);
-  expect(await redis.exists(`${prefix}ledger\0later`)).toBe(0);
+describe.each<[string, () => Redis | Cluster]>([
+  ['Redis', () => redis],
+  ['a Redis Cluster', () => cluster],
+])('an empty namespace in %s', (_, clientOf) => {
+  /** The release of format 1 leaves its script on the one server that it has claimed a key on. */
+  async function useWithFormat1(): Promise<void> {
+    const client = clientOf();
+    const server = client instanceof Cluster ? client.nodes('master').at(-1)! : client;
+    await server.script('LOAD', JSON.parse(await read('fixtures', 'format-1-claim.json')));
+    onTestFinished(async () => void (await server.script('FLUSH')));
+  }
+
+  it('gets each key once', async () => {
+    const { store, count } = await inRedis(clientOf)(null);
+    await using dedup = ledger(store);
+    await dedup.process(messageOf('a'), nothing);
+    await dedup.processBatch([messageOf('b'), messageOf('c')], nothing);
+    expect(await count()).toBe(3);
+  });
+
+  it('is searched again once the release of format 1 has used the server', async () => {
+    const { store } = await inRedis(clientOf)(null);
+    await run(store, messageOf('a'));
+    await useWithFormat1();
+    await run(store, messageOf('b'), { scope: 'namespace' });
+    expect(await run(store, messageOf('b'))).toBe('duplicate');
+  });
+
+  it('gets format 1 too if that release has used the server, for the first thousand messages only', async () => {
+    const client = clientOf();
+    const prefix = await restore(client, null);
+    await useWithFormat1();
+    const store = redisStore({ client, prefix });
+    await using dedup = ledger(store);
+    await dedup.processBatch(
+      Array.from({ length: 1000 }, (_, index) => messageOf(`k${index}`)),
+      nothing,
+    );
+    expect(await run(store, messageOf('k0'), { scope: 'namespace' })).toBe('duplicate');
+    await expect.poll(() => client.get(`${prefix}\0format1:ledger`), { timeout: 20_000 }).toBe('absent');
+    await dedup.process(messageOf('later'), nothing);
+    expect(await client.exists(`${prefix}ledger\0later`)).toBe(0);
+  });
+});
+
+it('Redis: writes format 1 in an empty namespace if the user may not ask which scripts the server has', async () => {
+  await redis.call('ACL', 'SETUSER', 'no-script', 'on', 'nopass', '~*', '+@all', '-script');
+  const restricted = closing(new Redis(redisUrl, { username: 'no-script', password: 'any' }));
+  const { store, count } = await inRedis(() => restricted)(null);
+  await run(store, messageOf('a'));
+  expect(await count()).toBe(2);
 });
 
 describe.each<[string, () => Redis | Cluster, (options: object) => RedisClient]>([

@@ -138,7 +138,8 @@ describe('ensureTopics', () => {
 
 it.each([
   [{ postgres: 'postgres://user:hunter2@db/app' }, "must be pg's Pool"],
-  [{ redis: 'redis://:hunter2@cache' }, 'callBuffer'],
+  [{ redis: 'redis://:hunter2@cache' }, 'pass `new Redis(url)`'],
+  [{ redis: { sendCommand() {}, options: { password: 'hunter2' } } }, "redis must be ioredis's"],
   [{ kafka: 'user:hunter2@broker' }, 'must be an object'],
   [{ store: 'redis://:hunter2@cache' }, 'must be an object'],
   [{ telemetry: true }, 'createTelemetry'],

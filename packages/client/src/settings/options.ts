@@ -13,7 +13,6 @@ import {
   optional,
   readOptions,
   withDefault,
-  withMethods,
 } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { OutboxHooks, OutboxOptions, RelayOptions } from '@sendonce/outbox';
@@ -163,6 +162,15 @@ const readKafka: FieldReader<TransportSource> = (given = {}, field) => {
   return { transport: () => createKafkaTransport(options) };
 };
 
+/** The error does not describe the value, which may be a URL with a password. */
+const readRedis: FieldReader<RedisClient> = (given, field) => {
+  if (typeof (given as Partial<RedisClient> | null)?.callBuffer === 'function') return given as RedisClient;
+  throw new ConfigError(
+    `${field} must be ioredis's Redis or Cluster; node-redis (the package redis) is not supported. Run \`npm install ioredis\`, and pass \`new Redis(url)\`.`,
+    [field],
+  );
+};
+
 /** @throws {ConfigError} naming the invalid option. */
 export function resolveOptions(options: ClientOptions<Postgres | DataSource | undefined>): Settings {
   // Otherwise the service would start, and fail later with a TypeError.
@@ -170,9 +178,7 @@ export function resolveOptions(options: ClientOptions<Postgres | DataSource | un
     throw new ConfigError(`sendonce needs Node 22.12 or newer, and this is ${process.version}. Upgrade Node.`, []);
   const settings = readOptions<Settings>('createClient', options, {
     postgres: optional(readPostgres),
-    redis: optional((given, field) =>
-      withMethods<RedisClient>('callBuffer')(typeof given === 'string' ? {} : given, field),
-    ),
+    redis: optional(readRedis),
     kafka: readKafka,
     schema: optional(readSchema),
     migrate: withDefault(true, flag),

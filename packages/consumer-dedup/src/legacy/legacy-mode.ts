@@ -7,7 +7,7 @@ import { scopedKeyPattern } from './alias-reader.ts';
 
 // The store searches for keys without a topic once per retention period, and stops when none is left. Both formats are
 // also written for one retention period after a format 1 release set up the tables, and for a consumer's first 1,000
-// messages in an empty Redis namespace.
+// messages in an empty namespace of a Redis that such a release has used.
 //
 // An old key counts for the topic it was read from. If either side has no topic, the payload must match. With `tenant`,
 // only the same topic, partition and offset count.

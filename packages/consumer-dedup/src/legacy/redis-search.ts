@@ -16,6 +16,8 @@ interface Heads {
 
 /** Each SCAN keeps the server busy for about a millisecond. */
 const scanCount = 1_000;
+/** The hash of the claim script of the only release that wrote format 1. */
+const format1ClaimSha = '9d1a5efdc6dbcecc349d5e9d806a1c5ede213cac';
 
 /** Searches a server for keys of earlier releases. Results are kept in Redis for one retention, for all consumers. */
 export class LegacyKeys {
@@ -34,14 +36,35 @@ export class LegacyKeys {
     await this.#client.callBuffer('set', this.#marker('owner', namespace), '', 'PX', 2 * retentionMs + 60_000);
   }
 
-  /** Keys without a scope. A consumer that writes them leaves no trace before its first message, so an empty namespace is `undecided`. */
-  format1(query: LegacyKeysQuery, scopedKey: string): Promise<Presence> {
+  /**
+   * Keys without a scope. An empty namespace is `undecided` on a server that the format 1 release has used, since a consumer of that
+   * release may be waiting for its first message. Other servers keep their result under another name, so that it is void as soon as
+   * such a consumer claims a key.
+   */
+  async format1(query: LegacyKeysQuery, scopedKey: string): Promise<Presence> {
     const scoped = new RegExp(scopedKey);
-    return this.#remembered('format1', query, async () => {
+    const isSuspect =
+      (await this.#client.callBuffer('get', this.#marker('format1', query.namespace))) !== null ||
+      (await this.#mayHaveRunFormat1());
+    return this.#remembered(isSuspect ? 'format1' : 'format1-unused', query, async () => {
       const found = await this.#search(this.#prefix, query, (key) => !scoped.test(key));
       if (found === 'found') return 'present';
-      return found === 'empty' && !query.decide ? 'undecided' : 'absent';
+      return found === 'empty' && isSuspect && !query.decide ? 'undecided' : 'absent';
     });
+  }
+
+  /** A server caches a script from its first call until it restarts. One that does not say, as with a restricted user, may have it. */
+  async #mayHaveRunFormat1(): Promise<boolean> {
+    const mayHaveScript = (node: RedisClient): Promise<boolean> =>
+      node.callBuffer('script', 'EXISTS', format1ClaimSha).then(
+        (reply) => String(reply) !== '0',
+        () => true,
+      );
+    return (await Promise.all(this.#nodes.map(mayHaveScript))).includes(true);
+  }
+
+  get #nodes(): readonly RedisClient[] {
+    return (this.#client.nodes?.('master') as readonly RedisClient[] | undefined) ?? [this.#client];
   }
 
   /** Keys under `bare`, the prefix without ioredis's `keyPrefix`. */
@@ -82,11 +105,11 @@ export class LegacyKeys {
     const headBytes = Buffer.byteLength(head);
     const pattern = `${head.replace(/[\\*?[\]]/g, '\\$&')}*`;
     let seen: 'others' | 'empty' = 'empty';
-    for (const node of this.#client.nodes?.('master') ?? [this.#client]) {
+    for (const node of this.#nodes) {
       let cursor = '0';
       do {
         signal.throwIfAborted();
-        const reply = await (node as RedisClient).callBuffer('scan', cursor, 'MATCH', pattern, 'COUNT', scanCount);
+        const reply = await node.callBuffer('scan', cursor, 'MATCH', pattern, 'COUNT', scanCount);
         const [next, names] = reply as [Buffer, Buffer[]];
         cursor = next.toString();
         if (names.length > 0) seen = 'others';

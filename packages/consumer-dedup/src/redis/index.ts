@@ -53,7 +53,10 @@ export function redisStore(options: RedisStoreOptions): LeaseStore {
   checkOptions(options, ['client', 'prefix', 'allowEviction', 'unprefixedKeys']);
   const { client, prefix = defaultPrefix } = options;
   if (typeof client?.callBuffer !== 'function') {
-    throw new DedupConfigError("client: must be ioredis's Redis or Cluster", ['client']);
+    throw new DedupConfigError(
+      "client: must be ioredis's Redis or Cluster; node-redis (the package redis) is not supported. Run `npm install ioredis`, and pass `new Redis(url)`",
+      ['client'],
+    );
   }
   if (client.options?.enableAutoPipelining === true) {
     // ioredis then omits the name of a command sent with `call`.

@@ -43,18 +43,24 @@ end
  */
 const claimAgain = `${helpers}${ownMark}
 local believed_ms = math.min(now_ms, tonumber(ARGV[3]))
+-- A key that the call names twice is leased only once.
+local leased = {}
 local function hold(key, fence, attempt, message, takeover)
   local claim = struct.pack('>dddd', math.max(fence + 1, micros), attempt + 1, lease_ends_ms, claimed_ms)
   local mark = takeover and 'T' or '-'
   redis.call('SET', key, 'H' .. claim .. message .. ARGV[4] .. mark .. '\\n' .. ARGV[1], 'PX', ARGV[2])
+  leased[key] = true
   return 'L' .. claim .. mark
 end
 local function claim_again(key, message)
   local state, fence, attempt, held_until_ms = header(key)
   if state == 'D' or state == 'R' or state == 'S' then return redis.call('GET', key) end
   if state == 'H' and held_until_ms > believed_ms then
-    local mark = own_mark(key, ARGV[4])
-    if mark then return 'L' .. redis.call('GETRANGE', key, 1, HEADER_BYTES - 1) .. mark end
+    local mark = not leased[key] and own_mark(key, ARGV[4])
+    if mark then
+      leased[key] = true
+      return 'L' .. redis.call('GETRANGE', key, 1, HEADER_BYTES - 1) .. mark
+    end
     local left_ms, is_wrong = left_of_lease(key, held_until_ms - believed_ms, ARGV[1])
     if is_wrong then redis.call('SETRANGE', key, 17, struct.pack('>d', believed_ms + left_ms)) end
     return 'H' .. struct.pack('>d', left_ms)
