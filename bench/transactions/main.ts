@@ -49,7 +49,7 @@ const commands: Readonly<Record<string, () => Promise<readonly [program: string,
     await run(await provideGo(), ['build', '-mod=mod', '-o', binary, './transactions'], { cwd });
     return [binary];
   },
-  java: async () => ['java', '-cp', join(await kafkaJars('4.1.1'), '*'), join(source, 'Transactions.java')],
+  java: async () => ['java', '-cp', join(await kafkaJars(), '*'), join(source, 'Transactions.java')],
 };
 
 const prepared: [name: string, command: readonly [string, ...string[]]][] = [];

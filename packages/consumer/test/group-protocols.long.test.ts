@@ -1,5 +1,5 @@
 import { createProducer } from '@sendonce/producer-core';
-import { startKafka } from '@sendonce/test-services';
+import { defaultKafkaVersion, startKafka } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { Kafka, logLevel } from 'kafkajs';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -10,7 +10,7 @@ const pollOptions = { timeout: 60_000, interval: 20 };
 
 test.each([
   ['3.9.1', 'classic'],
-  ['4.1.1', 'consumer'],
+  [defaultKafkaVersion, 'consumer'],
 ] as const)(
   'H5: on Kafka %s a consumer chooses the %s protocol, and kafkajs can take its group back',
   async (version, expected) => {

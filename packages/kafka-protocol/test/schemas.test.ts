@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inflateRawSync } from 'node:zlib';
-import { kafkaJars } from '@sendonce/test-services';
+import { kafkaJars, modelledKafkaVersion } from '@sendonce/test-services';
 import { beforeAll, describe, expect, it } from 'vitest';
 import { consumerAssignment, consumerSubscription } from '../src/messages/consumer-protocol.ts';
 import * as groupLog from '../src/messages/group-log.ts';
@@ -51,10 +51,10 @@ let jar: Buffer;
 let coordinatorJar: Buffer;
 let groupsJar: Buffer;
 beforeAll(async () => {
-  const jars = await kafkaJars('4.1.1');
-  jar = readFileSync(join(jars, 'kafka-clients-4.1.1.jar'));
-  groupsJar = readFileSync(join(jars, 'kafka-group-coordinator-4.1.1.jar'));
-  coordinatorJar = readFileSync(join(jars, 'kafka-transaction-coordinator-4.1.1.jar'));
+  const jars = await kafkaJars(modelledKafkaVersion);
+  jar = readFileSync(join(jars, `kafka-clients-${modelledKafkaVersion}.jar`));
+  groupsJar = readFileSync(join(jars, `kafka-group-coordinator-${modelledKafkaVersion}.jar`));
+  coordinatorJar = readFileSync(join(jars, `kafka-transaction-coordinator-${modelledKafkaVersion}.jar`));
 });
 
 /** A file of a jar, by the directory at the jar's end. */

@@ -63,7 +63,7 @@ export async function startFranzGo(setup: TransactionalSetup): Promise<Transacti
 
 /** Needs a JDK: Java compiles the one file when it starts. */
 export async function startJava(setup: TransactionalSetup): Promise<TransactionalClient> {
-  const classPath = join(await kafkaJars('4.1.1'), '*');
+  const classPath = join(await kafkaJars(), '*');
   const program = join(import.meta.dirname, 'Transactions.java');
   const args = ['-Xmx256m', '-cp', classPath, program, ...argumentsOf(setup)];
   return new TransactionalProgram(spawn('java', args, { stdio: ['pipe', 'pipe', 'ignore'] }));

@@ -82,7 +82,7 @@ describe('Kafka for tests, where Java and Maven are missing', () => {
 
   test('a Docker engine is available: the official image runs everything, and no container outlives the process that asked', async () => {
     onlyHas('sh', 'cat', 'rm', 'sleep');
-    addDocker(engine(await kafkaJars('4.1.1')));
+    addDocker(engine(await kafkaJars()));
     const script = `const { startKafka } = await import(${JSON.stringify(join(import.meta.dirname, '../src/index.ts'))});
       const kafka = await startKafka({ config: { 'broker.session.timeout.ms': 2_000 } });
       await kafka.createTopic({ topic: 'payments' });
@@ -110,7 +110,7 @@ describe('Kafka for tests, where Java and Maven are missing', () => {
 
     const clusterFolder = dirname(dirname(data));
     const user = `${process.getuid!()}:${process.getgid!()}`;
-    const options = `--network host --user ${user} --volume ${clusterFolder}:${clusterFolder} --entrypoint java apache/kafka:4.1.1`;
+    const options = `--network host --user ${user} --volume ${clusterFolder}:${clusterFolder} --entrypoint java apache/kafka:4.4.0`;
     const name = `${clusterFolder.split('/').at(-1)!}-broker-1`;
     const calls = dockerCalls();
     expect(calls[0]).toBe('info');

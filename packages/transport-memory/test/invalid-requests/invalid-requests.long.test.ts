@@ -1,4 +1,4 @@
-import { startKafka } from '@sendonce/test-services';
+import { modelledKafkaVersion, startKafka } from '@sendonce/test-services';
 import { beforeAll, expect, it } from 'vitest';
 import type { InvalidRequest } from './invalid-request.testkit.ts';
 import { invalidRequests, type Responses, responsesOf, responsesOfMemory } from './responses.testkit.ts';
@@ -22,7 +22,7 @@ beforeAll(async () => {
     'group.consumer.session.timeout.ms': sessionTimeoutMs,
     'group.consumer.max.session.timeout.ms': sessionTimeoutMs,
   };
-  await using kafka = await startKafka({ version: '4.1.1', config });
+  await using kafka = await startKafka({ version: modelledKafkaVersion, config });
   [ofKafka, ofMemory] = await Promise.all([responsesOf(kafka.bootstrap[0]!), responsesOfMemory()]);
 }, 600_000);
 

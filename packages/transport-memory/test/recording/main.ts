@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { findCoordinator } from '@sendonce/kafka-protocol';
-import { seededRandom, startKafka } from '@sendonce/test-services';
+import { modelledKafkaVersion, seededRandom, startKafka } from '@sendonce/test-services';
 import { GroupScriptPlayer } from '../../src/group/group-scripts.testkit.ts';
 import { BrokerClient } from './broker-client.ts';
 import { RandomScript, themes } from './random-script.ts';
@@ -18,7 +18,7 @@ const runs = 4;
 const scriptMs = 10_000;
 const file = new URL('../../vectors/consumer-groups-kafka-4.1.json', import.meta.url);
 
-await using kafka = await startKafka();
+await using kafka = await startKafka({ version: modelledKafkaVersion });
 using client = new BrokerClient(kafka.brokerPort(1));
 // The first FindCoordinator request creates the offsets topic.
 const isThere = async () =>

@@ -4,11 +4,12 @@ import { join } from 'node:path';
 import { fetchOnce, run } from '../downloads.ts';
 import { startGuardian } from '../guardian.ts';
 import { pickPorts } from '../ports.ts';
-import type { KafkaVersion } from './jars.ts';
+import { defaultKafkaVersion, type KafkaVersion } from './jars.ts';
 import { waitUntilReady } from './readiness.ts';
 
 const readyTimeoutMs = 90_000;
 const archiveName = 'kafka.jsa';
+const checkpointName = join('__cluster_metadata-0', '00000000000000000000-0000000000.checkpoint');
 
 const properties = (folder: string, port: number, controllerPort: number) => `node.id=1
 process.roles=broker,controller
@@ -22,14 +23,14 @@ log.dirs=${join(folder, 'data')}
 export interface ClassArchive {
   /** Let a JVM take Kafka's classes from an archive (class data sharing), which nearly halves the CPU time of a start. */
   readonly jvmArgs: readonly string[];
-  /** The `bootstrap.checkpoint` that `StorageTool format` writes for a cluster without SCRAM users. */
-  readonly bootstrapCheckpoint: string;
+  /** The snapshot of initial metadata that `StorageTool format` writes for a cluster without SCRAM users, and its name in a log directory. */
+  readonly bootstrapCheckpoint: { readonly file: string; readonly name: string };
 }
 
 /** The first call makes the archive. A JVM writes it when it ends, so a broker is started for that, and ended in order. */
 export async function classArchive(version: KafkaVersion, classPath: string): Promise<ClassArchive | null> {
-  // Brokers of the older version are started too rarely to win it back.
-  if (version !== '4.1.1') return null;
+  // Brokers of older versions are started too rarely to win it back.
+  if (version !== defaultKafkaVersion) return null;
   const folder = await fetchOnce(join('kafka', `${version}-classes`), async (unfinished) => {
     const [port, controllerPort] = await pickPorts(2);
     const file = join(unfinished, 'server.properties');
@@ -56,5 +57,5 @@ export async function classArchive(version: KafkaVersion, classPath: string): Pr
   });
   // One that another Java made is not used, and nothing is said about it where tests read what a tool prints.
   const jvmArgs = [`-XX:SharedArchiveFile=${join(folder, archiveName)}`, '-Xlog:cds*=off'];
-  return { jvmArgs, bootstrapCheckpoint: join(folder, 'data', 'bootstrap.checkpoint') };
+  return { jvmArgs, bootstrapCheckpoint: { file: join(folder, 'data', checkpointName), name: checkpointName } };
 }

@@ -10,7 +10,7 @@ import { servicesFolder } from '../repository.ts';
 import { BrokerProcess, type BrokerState } from './broker-process.ts';
 import { type BrokerPorts, brokerProperties, type SecuredListeners } from './broker-properties.ts';
 import { type Certificates, makeCertificates } from './certificates.ts';
-import type { KafkaVersion } from './jars.ts';
+import { defaultKafkaVersion, type KafkaVersion } from './jars.ts';
 import { type KafkaPrograms, kafkaPrograms } from './programs.ts';
 import { waitUntilReady } from './readiness.ts';
 import { formatStorage, newKafkaUuid } from './storage.ts';
@@ -19,7 +19,7 @@ import { createTopics, type NewTopic, readAllRecords, type StoredRecord } from '
 export interface KafkaOptions {
   /** Broker ids are 1 to this number. Default 1. */
   readonly brokers?: 1 | 3;
-  /** Default 4.1.1. */
+  /** Default: `defaultKafkaVersion`. */
   readonly version?: KafkaVersion;
   /** More lines of `server.properties`, for every broker. */
   readonly config?: Readonly<Record<string, string | number | boolean>>;
@@ -102,7 +102,7 @@ async function pickBrokerPorts(count: number): Promise<BrokerPorts[]> {
 
 /** Starts brokers on loopback ports that it picks; resolves when every broker responds. */
 export async function startOwnKafka(options: KafkaOptions = {}): Promise<KafkaCluster> {
-  const { brokers: count = 1, version = '4.1.1', advertise, racks, secured } = options;
+  const { brokers: count = 1, version = defaultKafkaVersion, advertise, racks, secured } = options;
   const name = `kafka-${process.pid}-${randomBytes(4).toString('hex')}`;
   const folder = join(servicesFolder, name);
   const programs = await kafkaPrograms(version, folder);

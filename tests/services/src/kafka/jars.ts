@@ -2,14 +2,16 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fetchOnce, run } from '../downloads.ts';
 
-/** Versions the tests run on: brokers' rules differ between 3.9 and 4.x. */
-export type KafkaVersion = '4.1.1' | '3.9.1';
+/** The suites run on this version. Some also run on 3.9, because brokers' rules differ before 4.0. */
+export const defaultKafkaVersion = '4.4.0';
+/** The version that our protocol tables and the test broker model. Only the tests that compare them with Kafka use it. */
+export const modelledKafkaVersion = '4.1.1';
+
+export type KafkaVersion = typeof defaultKafkaVersion | typeof modelledKafkaVersion | '3.9.1';
 
 // The jars come without a logging back end; without one a broker that can't start says nothing.
-const loggingBackEnd: Record<KafkaVersion, string> = {
-  '4.1.1': 'org.apache.logging.log4j:log4j-slf4j-impl:2.24.3',
-  '3.9.1': 'org.slf4j:slf4j-reload4j:1.7.36',
-};
+const loggingBackEnd = (version: KafkaVersion): string =>
+  version === '3.9.1' ? 'org.slf4j:slf4j-reload4j:1.7.36' : 'org.apache.logging.log4j:log4j-slf4j-impl:2.24.3';
 
 function projectFile(dependencies: readonly string[]): string {
   const elements = dependencies.map((coordinates) => {
@@ -32,10 +34,10 @@ export function mavenJars(name: string, artifacts: readonly string[]): Promise<s
   });
 }
 
-export function kafkaJars(version: KafkaVersion): Promise<string> {
+export function kafkaJars(version: KafkaVersion = defaultKafkaVersion): Promise<string> {
   return mavenJars(join('kafka', version), [
     `org.apache.kafka:kafka_2.13:${version}`,
     `org.apache.kafka:kafka-tools:${version}`,
-    loggingBackEnd[version],
+    loggingBackEnd(version),
   ]);
 }

@@ -2,8 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { quickJvmArgs } from '../jvm.ts';
 import { dockerIsAvailable, findProgram, programs, providePrograms } from '../programs.ts';
-import { classArchive } from './class-archive.ts';
-import { type KafkaVersion, kafkaJars } from './jars.ts';
+import { type ClassArchive, classArchive } from './class-archive.ts';
+import { defaultKafkaVersion, type KafkaVersion, kafkaJars } from './jars.ts';
 
 export interface Command {
   readonly program: string;
@@ -22,7 +22,7 @@ export interface LastingCommand extends Command {
 /** Where Kafka's Java programs come from, and how they are run. Arguments are those of `java`, without a class path. */
 export interface KafkaPrograms {
   /** Where there is one, storage can be formatted without a JVM. */
-  readonly bootstrapCheckpoint?: string | undefined;
+  readonly bootstrapCheckpoint?: ClassArchive['bootstrapCheckpoint'] | undefined;
   /** One that ends by itself. */
   tool(jvmArgs: readonly string[], mainClass: string, args: readonly string[]): Command;
   /** A broker. `name` is unique on this machine. */
@@ -52,8 +52,8 @@ export async function kafkaPrograms(version: KafkaVersion, folder: string): Prom
 
 /** Arguments of `java`, up to the main class, that start one of Kafka's tools with little CPU. */
 export async function kafkaToolArgs(): Promise<string[]> {
-  const classPath = join(await kafkaJars('4.1.1'), '*');
-  const archive = await classArchive('4.1.1', classPath);
+  const classPath = join(await kafkaJars(), '*');
+  const archive = await classArchive(defaultKafkaVersion, classPath);
   return [...quickJvmArgs, ...(archive?.jvmArgs ?? []), '-cp', classPath];
 }
 

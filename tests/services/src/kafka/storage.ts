@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
-import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { cpSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import type { KafkaPrograms } from './programs.ts';
@@ -32,8 +32,7 @@ export async function formatStorage(
   );
   if (programs.bootstrapCheckpoint !== undefined && scram.length === 0) {
     // The same two files as the tool writes, without the second of CPU that its JVM takes.
-    mkdirSync(logDir);
-    copyFileSync(programs.bootstrapCheckpoint, join(logDir, 'bootstrap.checkpoint'));
+    cpSync(programs.bootstrapCheckpoint.file, join(logDir, programs.bootstrapCheckpoint.name));
     const meta = `version=1\ncluster.id=${clusterId}\nnode.id=${brokerId}\ndirectory.id=${newKafkaUuid()}\n`;
     writeFileSync(join(logDir, 'meta.properties'), meta);
     return;
