@@ -23,8 +23,9 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   // Optional peers, which only `record-batch` loads.
   '@sendonce/kafka-protocol': { imports: ['@node-rs/crc32', 'snappy', 'lz4-napi'] },
   // Its clients compress as they like, and must find it ready. The checksum is for the program, which has `kafka-protocol` in it.
+  // The producer is an optional peer, which only `conformance` loads.
   '@sendonce/transport-memory': {
-    imports: [...foundation, 'snappy', 'lz4-napi', '@node-rs/crc32', 'commander'],
+    imports: [...foundation, 'snappy', 'lz4-napi', '@node-rs/crc32', 'commander', '@sendonce/producer-core/testing'],
   },
   '@sendonce/transport-kafka': { imports: [...foundation, 'dot-properties'] },
   // The producer, the Kafka transport and commander are for its program alone.

@@ -16,6 +16,7 @@ export {
   type TransportErrorKind,
 } from '@sendonce/kafka-protocol/common';
 export type { CompressionCodec, CompressionName } from '@sendonce/kafka-protocol/record-batch';
+export type { ProtocolTransport, Transport } from '@sendonce/kafka-protocol/transport';
 export { Producer } from './api/abstract-producer.ts';
 export type { CloseOptions, CreateProducerOptions, SendOptions } from './api/call-options.ts';
 export { SendBatchError, type SendBatchResult } from './api/send-batch.ts';

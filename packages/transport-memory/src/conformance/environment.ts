@@ -1,4 +1,4 @@
-import { decodeRecordBatch } from '@sendonce/producer-core/record-batch';
+import { decodeRecordBatch } from '@sendonce/kafka-protocol/record-batch';
 import type { ConformanceCapability, ConformanceEnvironment, RequestMatch } from '@sendonce/producer-core/testing';
 import type { MemoryCluster } from '../cluster.ts';
 
@@ -17,10 +17,10 @@ export const capabilities: readonly ConformanceCapability[] = [
   'abort-old-transactions',
 ];
 
-/** The memory broker as the suite sees it, whatever transport leads there. */
+/** The suite's environment on an in-memory cluster, for any transport that leads to it. */
 export function environmentOf(
   cluster: MemoryCluster,
-  way: Pick<ConformanceEnvironment, 'runtime' | 'slackMs' | 'createTransport' | 'createUnreachableTransport'>,
+  access: Pick<ConformanceEnvironment, 'runtime' | 'slackMs' | 'createTransport' | 'createUnreachableTransport'>,
 ): ConformanceEnvironment {
   const requests = new Map<string, number>();
   let connections = 0;
@@ -32,7 +32,7 @@ export function environmentOf(
   const { faults } = cluster;
   return {
     capabilities: new Set(capabilities),
-    ...way,
+    ...access,
     createTopic: async ({ partitions, replicationFactor = 1, maxMessageBytes }) => {
       const topic = `topic-${++topics}`;
       cluster.createTopic(topic, {
@@ -53,9 +53,6 @@ export function environmentOf(
       holdReplies: (match) => faults.holdReplies(match),
       resetOnRequest: (match) => void faults.resetConnection(match, 'before'),
       resetOnReply: (match) => void faults.resetConnection(match, 'after'),
-      stallConnections: () => {
-        throw new Error('Nothing lies between the client and this broker that could.');
-      },
       answer: (match, { errorCode, carriedOut, logStartOffset = -1n }) =>
         void faults.injectError(errorCode, match, { when: carriedOut ? 'after' : 'before', logStartOffset }),
       requestsSeen: (api) => requests.get(api) ?? 0,

@@ -1,0 +1,39 @@
+import type { ProtocolTransport, Transport } from '@sendonce/producer-core';
+import { selectConformanceCases } from '@sendonce/producer-core/testing';
+import { describe, expect, it } from 'vitest';
+import { capabilities } from './environment.ts';
+import { conformanceTestsInProcess } from './index.ts';
+
+const producerOnly = (transport: ProtocolTransport): Transport => ({
+  connect: (signal) => transport.connect(signal),
+  close: () => transport.close(),
+  metadata: (topics) => transport.metadata(topics),
+  initProducerId: () => transport.initProducerId(),
+  produce: (brokerId, request) => transport.produce(brokerId, request),
+});
+
+it('T5: every case of the suite applies to the memory broker but those about what a real system holds back', () => {
+  const { notApplicable } = selectConformanceCases(capabilities);
+  expect(new Set(notApplicable.flatMap(({ lacks }) => lacks))).toEqual(new Set(['stall-connections']));
+});
+
+it('a transport without `request` passes the suite', async () => {
+  for (const { run } of conformanceTestsInProcess(producerOnly)) await expect(run()).resolves.toBeUndefined();
+});
+
+it('a wrapper that retries fails the suite', async () => {
+  const retrying = (inner: ProtocolTransport): Transport => ({
+    ...producerOnly(inner),
+    produce: (brokerId, request) => inner.produce(brokerId, request).catch(() => inner.produce(brokerId, request)),
+  });
+  const tests = conformanceTestsInProcess(retrying).filter(({ name }) => name.startsWith('T1'));
+  const outcomes = await Promise.allSettled(tests.map(({ run }) => run()));
+  expect(outcomes).toContainEqual({ status: 'rejected', reason: expect.objectContaining({ name: 'AssertionError' }) });
+});
+
+describe.each([
+  { profile: 'tutorial', transactionVersion: 1 },
+  { profile: 'kafka-4', transactionVersion: 2 },
+] as const)('profile $profile, transaction version $transactionVersion', (behaviour) => {
+  it.each(conformanceTestsInProcess((transport) => transport, behaviour))('$name', ({ run }) => run());
+});
