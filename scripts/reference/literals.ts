@@ -7,7 +7,7 @@ import type { Cells, Inventory } from './tables.ts';
 const notCodes = new Set([
   ...['ABORT', 'BEGIN', 'COMMIT', 'ERROR', 'NULL', 'ROLLBACK', 'SDUP1', 'SDUP2', 'SELECT', 'SET'],
   ...['DELETE', 'EXECUTE', 'FUNCTION', 'INSERT', 'SCHEMA', 'SEQUENCE', 'TABLE', 'TRUNCATE', 'UPDATE', 'USAGE'],
-  ...['COUNT', 'EVAL', 'INFO', 'MATCH', 'PING'],
+  ...['COUNT', 'EVAL', 'EXISTS', 'INFO', 'MATCH', 'PING'],
   ...['AAAAAAAAAAAAAAAAAAAAAA', 'JSON', 'OFF', 'PLAIN', 'SASL', 'SIGHUP', 'SIGINT', 'SIGTERM', 'TLS'],
 ]);
 

@@ -27,7 +27,7 @@ test('H5: a group of Java’s client is taken over with its offsets, while both 
 
   const tool = [...(await kafkaToolArgs()), 'org.apache.kafka.tools.consumer.ConsoleConsumer'];
   const group = ['--topic', topic, '--group', 'ledger', '--from-beginning'];
-  const shortTimeouts = ['--consumer-property', 'heartbeat.interval.ms=100'];
+  const shortTimeouts = ['--command-property', 'heartbeat.interval.ms=100'];
   const java = spawn('java', [...tool, '--bootstrap-server', address.brokers.join(','), ...group, ...shortTimeouts]);
   createInterface(java.stdout).on('line', (line) => handled.push(`java ${line}`));
   await sendToEach('alone');

@@ -33,8 +33,14 @@ export const shortTimeouts = {
   'transaction.abort.timed.out.transaction.cleanup.interval.ms': transactionTimeoutCheckMs,
 };
 
+/** Kafka 4.4 batches KIP-848 assignments in the background. With these settings a member is assigned as it joins, as on the test broker. */
+const immediateAssignments = {
+  'group.consumer.assignment.interval.ms': 0,
+  'group.consumer.assignor.offload.enable': false,
+};
+
 export const startRealKafka: StartCluster = async ({ brokers }) =>
-  behindProxy(await startKafkaBehindProxy({ brokers, config: shortTimeouts }));
+  behindProxy(await startKafkaBehindProxy({ brokers, config: { ...shortTimeouts, ...immediateAssignments } }));
 
 export const behindProxy = (cluster: KafkaBehindProxy): ClusterUnderTest => ({
   kafka: cluster.kafka,

@@ -87,7 +87,7 @@ describe('a client quota', () => {
     const topic = 'throttled';
     const bytesPerSecond = 120_000;
     await cluster.kafka.createTopic({ topic });
-    await cluster.kafka.runTool('kafka.admin.ConfigCommand', [
+    await cluster.kafka.runTool('org.apache.kafka.tools.ConfigCommand', [
       '--bootstrap-server',
       cluster.kafka.bootstrap[0]!,
       '--alter',

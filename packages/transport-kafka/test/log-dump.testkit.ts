@@ -28,7 +28,7 @@ export async function dumpBatches(
       .sort()
       .map((name) => join(folder, name));
   });
-  const printed = await kafka.runTool('kafka.tools.DumpLogSegments', ['--files', files.join(',')]);
+  const printed = await kafka.runTool('org.apache.kafka.tools.DumpLogSegments', ['--files', files.join(',')]);
   const found = new Map<string, DumpedBatch[]>(partitions.map((partition) => [partition, []]));
   let current: DumpedBatch[] | undefined;
   for (const line of printed.split('\n')) {

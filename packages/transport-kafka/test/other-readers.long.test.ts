@@ -38,7 +38,7 @@ function storedBatches(): { hooks: ProducerHooks; batches: DumpedBatch[]; events
   return { hooks, batches, events };
 }
 
-describe('the log, as kafka.tools.DumpLogSegments shows it', () => {
+describe('the log, as org.apache.kafka.tools.DumpLogSegments shows it', () => {
   test('C2, C3: every stored batch has the sequence numbers that the producer reported, once, also after lost replies and an epoch bump', async () => {
     const topic = 'numbered';
     await cluster.kafka.createTopic({ topic, config: { 'max.message.bytes': 20_000 } });
@@ -94,9 +94,9 @@ describe('Java’s clients', () => {
         cluster.kafka.bootstrap[0]!,
         '--topic',
         'from-java',
-        '--property',
+        '--reader-property',
         'parse.key=true',
-        '--property',
+        '--reader-property',
         'key.separator=|',
       ],
       keys.map((key) => `${key}|v\n`).join(''),
@@ -142,7 +142,7 @@ describe('Java’s clients', () => {
         String(expected.length),
         '--timeout-ms',
         '30000',
-        '--property',
+        '--formatter-property',
         'print.key=true',
       ]),
       dumpBatches(cluster.kafka, partitions),

@@ -177,7 +177,7 @@ describe('TLS and SASL on a real broker', () => {
   test('credentials that are revoked end a session at its end: typed errors, no flood of connections, no secret anywhere; and it resumes when they are back', async () => {
     const topic = 'payments';
     const alterCredentials = (...change: string[]) =>
-      kafka.runTool('kafka.admin.ConfigCommand', [
+      kafka.runTool('org.apache.kafka.tools.ConfigCommand', [
         ...['--bootstrap-server', kafka.bootstrap[0]!, '--alter', '--entity-type', 'users', '--entity-name', 'bob'],
         ...change,
       ]);

@@ -404,6 +404,14 @@ export function testThreeBrokers(start: StartCluster): void {
       expect(await heartbeat({ memberEpoch: 3 })).toEqual([69, 'Consumer group g not found.']);
       expect(await heartbeat({ memberEpoch: -1 })).toEqual([69, 'Group g not found.']);
       expect(await heartbeat({ ...complete, instanceId: 'one' })).toEqual([0, null]);
+      // A group's first epoch is 1 on the test broker and Kafka 4.1, and 2 on Kafka 4.4.
+      const described = await transport.request(
+        await coordinator(),
+        consumerGroupDescribe,
+        { groupIds: ['g'] },
+        options,
+      );
+      const { memberEpoch } = described.body.groups[0]!.members[0]!;
       for (const [wrong, errorCode, errorMessage] of [
         [{ ...complete, memberId: '' }, 42, "MemberId can't be empty."],
         [{ ...complete, instanceId: ' ' }, 42, "InstanceId can't be empty."],
@@ -437,7 +445,7 @@ export function testThreeBrokers(start: StartCluster): void {
         [
           { memberEpoch: 9 },
           110,
-          'The consumer group member has a greater member epoch (9) than the one known by the group coordinator (1). The member must abandon all its partitions and rejoin.',
+          `The consumer group member has a greater member epoch (9) than the one known by the group coordinator (${memberEpoch}). The member must abandon all its partitions and rejoin.`,
         ],
       ] as const)
         expect(await heartbeat(wrong)).toEqual([errorCode, errorMessage]);

@@ -41,7 +41,7 @@ it("kafkajs, Java's consumer with the new protocol, and one in this process shar
     'payments',
     '--group',
     'ledger',
-    '--consumer-property',
+    '--command-property',
     'group.protocol=consumer',
     '--from-beginning',
   ];

@@ -52,7 +52,7 @@ export interface KafkaCluster extends AsyncDisposable {
   brokerPort(brokerId: number): number;
   pid(brokerId: number): number;
   state(brokerId: number): BrokerState;
-  /** The folder with a folder for each partition, as `kafka.tools.DumpLogSegments` reads it. */
+  /** The folder with a folder for each partition, as `org.apache.kafka.tools.DumpLogSegments` reads it. */
   logDir(brokerId: number): string;
   /** Stops a broker where it stands (SIGSTOP): connections stay open, it sends no responses. */
   freeze(brokerId: number): void;
