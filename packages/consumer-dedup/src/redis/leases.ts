@@ -49,7 +49,7 @@ export class RedisLeases {
         ? responses
         : await this.#resolveShared(namespace, requests, responses, times, sent);
     } catch (error) {
-      for (const claim of sent) this.#orphans.add(namespace, claim.keys, () => this.#releaseClaim(namespace, claim));
+      for (const claim of sent) this.#orphanClaim(namespace, claim);
       throw error;
     }
   }
@@ -72,20 +72,33 @@ export class RedisLeases {
   }
 
   release(namespace: string, leases: readonly Lease[]): Flags {
-    return inGroups(leases, this.#leaseOf, (part) => {
-      const fences = part.map(({ fence }) => fence);
-      const release = (): Flags =>
-        areShared(part) ? this.#shared.release(part) : this.#change(keyScripts.release, namespace, part, fences);
-      return release().catch((error: unknown) => {
-        this.#orphans.add(namespace, part, release);
+    return inGroups(leases, this.#leaseOf, (part) =>
+      this.#release(namespace, part).catch((error: unknown) => {
+        this.#orphanLeases(namespace, part);
         throw error;
-      });
-    });
+      }),
+    );
   }
 
-  async #releaseClaim(namespace: string, { id, keys }: SentClaim): Promise<void> {
-    await runScript(this.#client, keyScripts.releaseClaim, this.#namesOf(namespace, keys), [id]);
-    if (keys.length > 1) await this.#shared.releaseAll(id);
+  #release(namespace: string, leases: readonly Lease[]): Flags {
+    const fences = leases.map(({ fence }) => fence);
+    return areShared(leases)
+      ? this.#shared.release(leases)
+      : this.#change(keyScripts.release, namespace, leases, fences);
+  }
+
+  /** Keeps copies, because the caller's objects refer to whole messages. */
+  #orphanLeases(namespace: string, leases: readonly Lease[]): void {
+    const copies = leases.map(({ key, fence, handle }) => ({ key, fence, handle }));
+    this.#orphans.add(namespace, copies, () => this.#release(namespace, copies));
+  }
+
+  #orphanClaim(namespace: string, { id, keys }: SentClaim): void {
+    const names = this.#namesOf(namespace, keys);
+    this.#orphans.add(namespace, keys, async () => {
+      await runScript(this.#client, keyScripts.releaseClaim, names, [id]);
+      if (names.length > 1) await this.#shared.releaseAll(id);
+    });
   }
 
   /** In a Cluster a script's keys must share a hash slot, which different keys almost never do. */
