@@ -90,8 +90,16 @@ export class MemoryCluster {
 
   /** Creates a transport for one client, with its own connections. */
   transport(options: MemoryTransportOptions = {}): ProtocolTransport {
-    return new MemoryTransport({ ...this.#network, brokers: this.#brokers, context: this.#wireContext }, options);
+    const connect = { ...this.#network, brokers: this.#brokers, context: this.#wireContext };
+    return new MemoryTransport(connect, options, this.dropsSilentConnections);
   }
+
+  /**
+   * If false, later transports wait for a request's whole timeout, and set no timers to watch for silence. For simulations with
+   * pinned seeds, whose schedules any further timer changes.
+   * @internal
+   */
+  dropsSilentConnections = true;
 
   /**
    * Serves the Kafka protocol on a caller-provided socket, for in-process simulations.

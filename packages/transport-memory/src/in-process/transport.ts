@@ -69,7 +69,7 @@ export class MemoryTransport implements ProtocolTransport {
   #contact: number;
   #isClosed = false;
 
-  constructor(connect: Connect, options: MemoryTransportOptions) {
+  constructor(connect: Connect, options: MemoryTransportOptions, dropsSilentConnections: boolean) {
     this.#connect = connect;
     const { connectTimeoutMs, requestTimeoutMs } = readOptions<Resolved<MemoryTransportOptions>>('transport', options, {
       connectTimeoutMs: wholeNumber(10_000, { min: 1 }),
@@ -77,7 +77,7 @@ export class MemoryTransport implements ProtocolTransport {
     });
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#requestTimeoutMs = requestTimeoutMs;
-    for (const [brokerId, broker] of connect.brokers) {
+    for (const [brokerId, broker] of dropsSilentConnections ? connect.brokers : []) {
       const watched = (): WatchedRequests => new WatchedRequests(broker, connect.runtime, connectTimeoutMs);
       this.#watched.set(brokerId, { produce: watched(), control: watched() });
     }
@@ -128,15 +128,13 @@ export class MemoryTransport implements ProtocolTransport {
       const { clusterId } = this.#connect.context.controller;
       if ((request.clusterId ?? clusterId) !== clusterId)
         throw new TransportError(`Broker ${brokerId} is in another cluster.`, { sent: 'no', code: 'CLUSTER_CHANGED' });
-      this.#watched
-        .get(brokerId)!
-        .produce.send(
-          connection,
-          { api: 'produce', produce: request },
-          request.timeoutMs,
-          (reply) => (reply.api === 'produce' ? resolve(reply.results) : reject(protocolError('produce', reply))),
-          reject,
-        );
+      this.#send(
+        connection,
+        { api: 'produce', produce: request },
+        request.timeoutMs,
+        (reply) => (reply.api === 'produce' ? resolve(reply.results) : reject(protocolError('produce', reply))),
+        reject,
+      );
     });
   }
 
@@ -188,15 +186,20 @@ export class MemoryTransport implements ProtocolTransport {
 
   async #sendToAnyBroker(request: ClusterRequest): Promise<ClusterReply> {
     const connection = await this.#anyConnection();
-    const { control } = this.#watched.get(connection.brokerId)!;
     try {
       return await new Promise((resolve, reject) =>
-        control.send(connection, request, this.#requestTimeoutMs, resolve, reject),
+        this.#send(connection, request, this.#requestTimeoutMs, resolve, reject),
       );
     } catch (error) {
       this.#turnFrom(connection.brokerId);
       throw error;
     }
+  }
+
+  #send(connection: ClientConnection, ...call: Parameters<ClientConnection['send']>): void {
+    const watched = this.#watched.get(connection.brokerId)?.[call[0].api === 'produce' ? 'produce' : 'control'];
+    if (watched === undefined) connection.send(...call);
+    else watched.send(connection, ...call);
   }
 
   /** Sends the next any-broker request to a different broker. */

@@ -57,6 +57,8 @@ export async function runConsumingSeed(
     offsetsRetentionMs: plan.offsetsRetentionMs,
     latencyMs: { minMs: 0, maxMs: 5 },
   });
+  // The pinned seeds need their schedules. Seeds on the wire cover silent connections.
+  cluster.dropsSilentConnections = false;
   const coverage = new Coverage();
   const wire = planWire(seed);
   const trace = new Trace(isTraced, () => runtime.monotonicMs());
