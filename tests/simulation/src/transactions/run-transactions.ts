@@ -54,6 +54,8 @@ export async function runTransactionSeed({
     latencyMs: { minMs: 0, maxMs: plan.latencyMaxMs },
     topics: { out: { partitions: plan.partitions, replicationFactor }, in: { replicationFactor } },
   });
+  // The seeds that find the planted bugs need their schedules. Seeds on the wire cover silent connections.
+  cluster.dropsSilentConnections = false;
   const violations: Violation[] = [];
   const coverage = new Coverage();
   const isOnWire = seed % 4 === 1;
