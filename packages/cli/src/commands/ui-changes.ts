@@ -8,13 +8,14 @@ import { counted } from '../model/text.ts';
 import { callLookupOf } from '../reports/dead-letter-calls.ts';
 import type { SourceFlags, Sources } from '../reports/sources.ts';
 import { Refusal } from '../ui/guard.ts';
-import type { Change, Changes, DeadLetterSelector, Preview } from '../ui/routes.ts';
+import type { Change, Changes, DeadLetterSelector, Preview, SkipSelector } from '../ui/routes.ts';
 import { discardRows, retryRows } from './outbox.ts';
+import { previewSkip, skipFromPage } from './ui-skips.ts';
 
 /** After a crashed replay, the next one waits for that member's session to expire. */
 const leastReplayTimeoutSeconds = 30;
 /** An exit code of `dead-letters`. */
-const someWithoutOrigin = 3;
+const incomplete = 3;
 const callsShown = 5;
 
 /** Makes the page's changes by running `outbox` and `dead-letters`, so that both ways have the same checks. */
@@ -56,7 +57,10 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       ends.set(partition, Number(offset) + 1);
       count++;
     };
-    await this.#run(action, { ...selector, 'dry-run': true }, signal, onLetter, (line) => notes.push(line));
+    // With `force`, the risks of a replay become notes, instead of a refusal.
+    await this.#run(action, { ...selector, 'dry-run': true, force: true }, signal, onLetter, (line) =>
+      notes.push(line),
+    );
     const summary = notes.pop();
     if (count === 0) throw new Refusal(409, `No dead letter matches. It may be resolved already. ${summary}`);
     if (calls.length > 0)
@@ -65,6 +69,14 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
         ...calls.slice(0, callsShown).map(callLine),
       );
     return { count, before: Array.from(ends, (end) => end.join(':')).join(), notes };
+  }
+
+  previewSkip(selector: SkipSelector): Promise<Preview> {
+    return previewSkip(this.#sources, selector);
+  }
+
+  skip(selector: SkipSelector, onProgress: (step: string) => void): Promise<Change> {
+    return skipFromPage(this.#sources, selector, onProgress);
   }
 
   async deadLetters(
@@ -96,14 +108,14 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
 
   async #run(
     action: 'replay' | 'discard',
-    { topic, ...flags }: DeadLetterSelector & { readonly 'dry-run'?: true },
+    { topic, ...flags }: DeadLetterSelector & { readonly 'dry-run'?: true; readonly force?: boolean },
     interrupt: AbortSignal,
     onResult: (line: string) => void,
     onReport: (line: string) => void,
   ): Promise<void> {
     const { environment, timeoutMs } = this.#sources.session;
     const timeout = Math.max(leastReplayTimeoutSeconds, timeoutMs / 1_000);
-    const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard', json: true };
+    const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard' || flags.force, json: true };
     const options = Object.entries(all).flatMap(([name, value]) =>
       value === undefined || value === false ? [] : [value === true ? `--${name}` : `--${name}=${value}`],
     );
@@ -116,7 +128,7 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       action === 'discard' && flags['dry-run'] ? callLookupOf(async () => this.#sources.databases) : undefined;
     const surroundings = { callsOf, environment, stdout: onEachLine(onResult), stderr, interrupt };
     const exitCode = await runDeadLetters([...options, '--', action, topic], surroundings);
-    if (exitCode !== exitCodes.done && exitCode !== someWithoutOrigin)
+    if (exitCode !== exitCodes.done && exitCode !== incomplete)
       throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error);
   }
 

@@ -26,14 +26,25 @@ export interface DeadLetterSelector {
   /** From a {@link Preview}. */
   readonly before: string | undefined;
   readonly to: string | undefined;
+  readonly 'for-group': string | undefined;
+  /** Replays despite the risks that the preview has named. */
+  readonly force: boolean;
 }
 
-/** What a change of dead letters would do. */
+/** An event to skip. */
+export interface SkipSelector {
+  readonly group: string;
+  readonly position: string;
+  /** From a {@link Preview}. */
+  readonly before?: string;
+}
+
+/** What a change of dead letters, or a skip, would do. */
 export interface Preview {
   readonly count: number;
-  /** Leaves out the dead letters that arrive later. */
+  /** Limits the change to what was previewed: it leaves out later dead letters, and refuses a skip after further calls. */
   readonly before: string;
-  /** Who would see a replay. */
+  /** Who would see a replay, and its risks. */
   readonly notes: readonly string[];
 }
 
@@ -45,6 +56,8 @@ export interface Changes {
     selector: DeadLetterSelector,
     onProgress: (step: string) => void,
   ): Promise<Change>;
+  previewSkip(selector: SkipSelector): Promise<Preview>;
+  skip(selector: SkipSelector, onProgress: (step: string) => void): Promise<Change>;
 }
 
 const deadLettersPerPage = 20;
@@ -122,6 +135,11 @@ export function routesOf(
     ({ query, signal }: RouteRequest): Promise<Preview> =>
       change((allowed) => allowed.preview(action, selectorOf(query), signal));
 
+  const previewSkip = ({ query }: RouteRequest): Promise<Preview> =>
+    change((allowed) => allowed.previewSkip(eventOf(query)));
+  const skip = ({ query, onProgress }: RouteRequest): Promise<Change> =>
+    change((allowed) => allowed.skip({ ...eventOf(query), before: required(query, 'before') }, onProgress));
+
   return new Map(
     Object.entries({
       'GET api/settings': async (): Promise<Settings> => ({ allowsChanges: changes !== null }),
@@ -130,6 +148,8 @@ export function routesOf(
       'GET api/dead-letters': deadLetters,
       'GET api/dead-letters/replay/preview': preview('replay'),
       'GET api/dead-letters/discard/preview': preview('discard'),
+      'GET api/events/skip/preview': previewSkip,
+      'POST api/events/skip': skip,
       'POST api/outbox/retry': changeRow('retry'),
       'POST api/outbox/discard': changeRow('discard'),
       'POST api/dead-letters/replay': changeDeadLetters('replay'),
@@ -144,9 +164,14 @@ function required(query: URLSearchParams, name: string): string {
   return given;
 }
 
+function eventOf(query: URLSearchParams): SkipSelector {
+  return { group: required(query, 'group'), position: required(query, 'position') };
+}
+
 /** A lost parameter must not select a whole topic. */
 function selectorOf(query: URLSearchParams): DeadLetterSelector {
   const origin = query.has('all') && !query.has('origin') ? undefined : required(query, 'origin');
   const [group, code, before, to] = ['group', 'code', 'before', 'to'].map((name) => query.get(name) ?? undefined);
-  return { topic: required(query, 'topic'), origin, group, code, before, to };
+  const replay = { to, 'for-group': query.get('for-group') ?? undefined, force: query.has('force') };
+  return { topic: required(query, 'topic'), origin, group, code, before, ...replay };
 }
