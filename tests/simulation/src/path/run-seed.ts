@@ -42,6 +42,8 @@ export async function runPathSeed(db: PGlite, seed: number): Promise<PathResult>
     ),
     latencyMs: { minMs: 0, maxMs: 5 },
   });
+  // The seeds that find the planted bugs need their schedules, and no connection is silent here.
+  cluster.dropsSilentConnections = false;
   const chance = runtime.fork('dice');
   const rng = new Rng(() => chance.random());
   const coverage = new Coverage();

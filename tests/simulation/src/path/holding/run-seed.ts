@@ -37,6 +37,8 @@ export async function runHoldingSeed(
     topics: { [topic]: options, [deadLetterTopic]: options },
     latencyMs: { minMs: 0, maxMs: 5 },
   });
+  // The seeds that find the planted bugs need their schedules, and no connection is silent here.
+  cluster.dropsSilentConnections = false;
   const chance = runtime.fork('dice');
   const rng = new Rng(() => chance.random());
   const base = { runtime, cluster, rng, coverage: new Coverage(), activeAtMs: 0 };
