@@ -106,9 +106,11 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
     imports: [
       '@sendonce/client',
       '@sendonce/consumer',
+      '@sendonce/consumer/program',
       '@sendonce/consumer-dedup',
       '@electric-sql/pglite',
       '@sendonce/kafka-protocol',
+      '@sendonce/kafka-protocol/transport',
       '@sendonce/producer-core',
       '@sendonce/producer-core/*',
       '@sendonce/transport-kafka',
