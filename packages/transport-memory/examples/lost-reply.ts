@@ -2,7 +2,7 @@ import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 
 const cluster = createMemoryCluster({ brokers: 3, topics: { payments: { replicationFactor: 3 } } });
-const producer = await createProducer({ transport: cluster.transport(), requestTimeoutMs: 200 });
+const producer = await createProducer({ transport: cluster.transport() });
 
 cluster.faults.loseReply({ topic: 'payments' }); // the write succeeds, but its response is lost
 const { offset } = await producer.send({ topic: 'payments', value: 'payment of 12.50' });
