@@ -109,7 +109,7 @@ export async function replayDeadLetters(options: ReplayDeadLettersOptions): Prom
   const given = readOptions<Given>('replayDeadLetters', options, readers);
   const { groupId = `${given.topic}.return` } = given;
   const select: RunOptions['select'] = (each) => given.select(deepCopyOf(each));
-  return resolveDeadLetters({ ...given, action: 'replay', groupId, select });
+  return resolveDeadLetters({ ...given, action: 'replay', groupId, select, acceptsUnusedRetryTopic: true });
 }
 
 /** @deprecated Use {@link replayDeadLetters}. */

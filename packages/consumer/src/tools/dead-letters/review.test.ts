@@ -115,8 +115,8 @@ test.for(groupProtocols)('a replay that would reach nobody resolves nothing (%s 
     await consumer.close();
     await ledger.start({ groupProtocol, groupId: 'ledger-2', handle() {} });
     await ledger.until(() => ledger.cluster.committedOffset('ledger-2', 'payments', 0) === 1);
-    await expect(ledger.replay({})).rejects.toMatchObject(refusal('while "ledger-2" reads'));
-    await expect(ledger.replay({ to: 'ledger.retry-1' })).rejects.toMatchObject(refusal('no member and no offsets'));
+    for (const to of [undefined, 'ledger.retry-1'])
+      await expect(ledger.replay({ to })).rejects.toMatchObject(refusal('while "ledger-2" reads'));
     expect(await ledger.replay({ forGroup: 'ledger-2' })).toMatchObject({ returned: 1 });
     expect(ledger.risks).toEqual([]);
   });

@@ -8,7 +8,7 @@ import { LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
 import { type Addressee, type Risk, risksOfCompaction, risksOfOrder, risksOfRoute } from './risks.ts';
-import type { Choice } from './selector.ts';
+import { type Choice, isRetryTopicOf } from './selector.ts';
 
 // A dead letter is replayed only once, so all that a run has selected are reviewed before it resolves the first. Only evident harm is
 // refused. The other risks are reported, since a script that replays to a stopped group or behind later events may mean to do so.
@@ -16,6 +16,8 @@ import type { Choice } from './selector.ts';
 export interface ReviewOptions extends KafkaAccess {
   /** Replays despite evident harm. */
   readonly force: boolean;
+  /** A program may replay to a stopped group's retry topic before it deploys the group with that topic. For an operator it is likely a mistake. */
+  readonly acceptsUnusedRetryTopic?: boolean;
   /** Awaited at the first dead letter of each group and destination. */
   readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
 }
@@ -87,7 +89,8 @@ export class Review {
       const members = await letters.retried(() => membersOf(access, group));
       const hasOffsets = (await letters.retried(() => topicsOfGroup(access, group))).has(topic);
       const runningReader = members.count > 0 ? null : await this.#runningReader(topic, origin);
-      return { members, hasOffsets, runningReader };
+      const isAccepted = access.acceptsUnusedRetryTopic === true && isRetryTopicOf(group, topic);
+      return { members, hasOffsets, isAccepted, runningReader };
     } catch (error) {
       if (isForbidden(error)) return null;
       throw error;

@@ -14,6 +14,8 @@ export interface Addressee {
   readonly members: Members;
   /** In the replay's topic. */
   readonly hasOffsets: boolean;
+  /** Whether a stopped group needs no offsets there. */
+  readonly isAccepted: boolean;
   /** For a stopped group, another one that is reading the replay's topic or the original one, and so may have replaced it. */
   readonly runningReader: string | null;
 }
@@ -29,14 +31,14 @@ export function risksOfRoute(group: string, topic: string, addressee: Addressee 
     return doubt(
       `It is unknown whether group "${group}" reads "${topic}". This user needs DESCRIBE on the group and its topics.`,
     );
-  const { members, hasOffsets, runningReader } = addressee;
+  const { members, hasOffsets, isAccepted, runningReader } = addressee;
   if (members.count > 0 && members.topics !== null)
     return members.topics.has(topic)
       ? []
       : harm(`No member of group "${group}" reads "${topic}", so it would miss its dead letters there.`);
   if (members.count > 0)
     return hasOffsets ? [] : doubt(`Group "${group}" is rebalancing, and has no offsets in "${topic}". Try again.`);
-  if (!hasOffsets)
+  if (!hasOffsets && !isAccepted)
     return harm(
       `Group "${group}" has no member and no offsets in "${topic}", so it may never read its dead letters there. Start the group first. ${ifRenamed}`,
     );
