@@ -74,6 +74,21 @@ describe('H2: with holdKeys', () => {
     },
   );
 
+  it('logs the error of each waiting message once, beside the report of every minute', async () => {
+    const { group, send, consume } = setUp();
+    await group.play(async () => {
+      await send('a-1', 'b-1', 'c-1', 'd-1');
+      await consume({
+        handle: ({ key }: ConsumerMessage, { attempt }: { attempt: number }) => {
+          if (String(key) !== 'd' || attempt === 1) throw new Error(`reason of ${key}`);
+        },
+      });
+      await group.pause(50_000);
+      const held = group.warnings.filter((line) => line.includes('A key of payments-0 is held'));
+      expect(held.map((line) => /reason of (.)/.exec(line)![1]).sort()).toEqual(['a', 'b', 'c']);
+    });
+  });
+
   it('the next owners repeat no finished message and no dead letter, without a deduplicator', async () => {
     const { group, failing, handled, send, consume, deadLetters } = setUp();
     await group.play(async () => {

@@ -9,6 +9,7 @@ import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { keysSourceOf, sourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
+import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { blockageCodeOf } from '../partition/blockage.ts';
@@ -33,6 +34,7 @@ interface Dependencies {
   readonly pipeline: Pipeline;
   readonly firstAttempt: Delivery;
   readonly failureHandler: FailureHandler;
+  readonly observer: Observer;
   readonly errors: OngoingErrors;
   /** Logs waiting keys, which block nothing and so are not among `errors`. */
   readonly keyErrors: OngoingErrors;
@@ -168,8 +170,10 @@ export class HoldingKeys implements Handling {
       if (await acquiring) slot = { kind, sinceMs: options.runtime.monotonicMs() };
       return slot !== null && (await this.#mayStart(pass));
     };
+    let holds = 0;
     const wait: KeyWait = async (waitMs, error) => {
       this.#hold(run, lane, error);
+      if (++holds === 2) this.#logHeld(lane, error);
       release(true);
       await this.#sleep(run, lane, waitMs);
       return acquire();
@@ -178,6 +182,7 @@ export class HoldingKeys implements Handling {
     while (lane.messages.length > 0 && (await acquire())) {
       const message = lane.messages[0]!;
       let isDone = true;
+      holds = 0;
       try {
         if (skips.has(partition, message)) isDone = await failureHandler.settle(message, undefined, pass, wait);
         else await pipeline.runOne(message, firstAttempt);
@@ -208,6 +213,13 @@ export class HoldingKeys implements Handling {
     run.lanes.hold(lane, blockageCodeOf(error) ?? otherCode);
     keyErrors.failed(keysSourceOf(partition), error, 0, lane.messages[0]!.offset);
     this.#advance(run);
+  }
+
+  /** `keyErrors` reports one key a minute, but an operator needs each one's error. A failure that its first retry resolves is not worth a line. */
+  #logHeld(lane: Lane, error: SendonceError): void {
+    const { topic, partition, offset } = lane.messages[0]!;
+    const line = `A key of ${this.#deps.partition.name} is held. ${error.message}`;
+    this.#deps.observer.warn(line, 'SENDONCE_CONSUMER_TROUBLE', { topic, partition, offset, err: error });
   }
 
   /** Each lane has a timer of its own, since the partition's `wait` would wake all of them for every finished message. */
