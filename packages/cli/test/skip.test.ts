@@ -94,7 +94,7 @@ test('waiting keys are reported apart from the lag, and a skip releases one', as
   expect(await run('skip billing ann')).toMatchObject({ code: 2, err: expect.stringContaining('TOPIC:PARTITION') });
   expect(await run('skip billing orders:0:0')).toMatchObject({
     code: 2,
-    out: expect.stringMatching(/does not undo its call "charge".*\nNothing was skipped/),
+    out: expect.stringMatching(/does not undo its call "charge".*\n.*new idempotency key.*\nNothing was skipped/),
   });
   const unreadable = { ...environment, DATABASE_URL: `${environment.DATABASE_URL}_missing` };
   expect(await sendonce('skip billing orders:0:4', unreadable)).toMatchObject({
@@ -129,7 +129,7 @@ test('the page skips a blocking event only with changes allowed, and after its p
     return JSON.parse((await response.text()).trim().split('\n').at(-1)!);
   };
   const { before, notes } = await ask(ui, 'GET', 'skip/preview?');
-  expect(notes).toEqual([expect.stringContaining('call "charge"')]);
+  expect(notes).toEqual([expect.stringContaining('call "charge"'), expect.stringContaining('new idempotency key')]);
   expect(await ask(readOnly, 'POST', `skip?before=${before}`)).toEqual({ error: expect.stringContaining('read-only') });
   expect(await ask(ui, 'POST', 'skip?')).toEqual({ error: expect.stringContaining('missing') });
   expect(await ask(ui, 'POST', 'skip?before=other')).toEqual({ error: expect.stringContaining('have changed') });

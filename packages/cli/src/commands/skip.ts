@@ -55,6 +55,7 @@ export async function skip(
 export function callNotesOf({ calls, unknown }: FailingEvent, { databases }: Sources): string[] {
   return [
     ...calls.map((call) => `Skipping does not undo its ${callLine(call)}.`),
+    ...(calls.length > 0 ? ['A corrected event needs a new idempotency key, and makes its calls again.'] : []),
     ...unknown.map(({ subject, reason }) => `Recorded calls are unknown: ${subject}: ${reason}.`),
     ...(databases.length > 0 ? [] : ['No database was searched for recorded calls. Set --postgres or DATABASE_URL.']),
   ];
@@ -64,7 +65,8 @@ export function resultText({ group, position }: FailingEvent, { state, deadLette
   const event = positionText(position);
   if (state === 'handled') return `Nothing was skipped: a retry of ${event} succeeded first.`;
   if (state === 'dead-lettered') return `Skipped ${event}. It was dead-lettered to ${positionText(deadLetter!)}.`;
-  if (state === 'skipped') return `Skipped ${event}. No dead letter of it was found.`;
+  if (state === 'skipped')
+    return `Skipped ${event}. No dead letter of it was found, as is normal without a dead-letter topic.`;
   const recorded = `The skip of ${event} is recorded`;
   if (group.members === 0) return `${recorded}. The group has no member, so it takes effect when a consumer starts.`;
   return `${recorded} and stays in force, but the consumer has not acted on it. The consumer may be restarting, run an earlier release, lack DESCRIBE on the group "${skipGroupOf(group.id)}", or be unable to write to its dead-letter topic. Check its log, then "sendonce find ${event}".`;
