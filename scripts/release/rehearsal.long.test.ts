@@ -254,6 +254,12 @@ describe('the packages in an empty project', () => {
       60_000,
     );
 
+    it('probes a schema, with or without promise hooks', async () => {
+      const code = `import { withRejectionsHandled } from '@sendonce/kafka-protocol/common';
+if ((await withRejectionsHandled(async () => 1)) !== 1) throw new Error('the result is lost');`;
+      await run(program, [...args, write('probe.mjs', code)], project);
+    }, 60_000);
+
     it('loads every entry point, by import and by require', async () => {
       const list = JSON.stringify(entryPoints);
       await run(program, [...args, write('import.mjs', loadsOneCopy(entryPoints))], project);

@@ -1,7 +1,7 @@
 // A library may start an async function and drop its promise, as Zod does when it first tries a schema synchronously. If that promise rejects,
 // Node ends the process, and the library's caller has nothing to attach a handler to. V8's promise hooks see every promise that is created.
 
-import { promiseHooks } from 'node:v8';
+import v8 from 'node:v8';
 
 /** Those that the watched work has created, so that their continuations count as that work too. */
 const owned = new WeakSet<Promise<unknown>>();
@@ -34,13 +34,22 @@ function markAsHandled(): void {
   for (const promise of promises) Promise.prototype.then.call(promise, undefined, ignore);
 }
 
+/** Deno has no promise hooks, and Bun's may throw. There the work runs unwatched. */
+function startHooks(): () => void {
+  try {
+    return v8.promiseHooks.createHook(hooks) as () => void;
+  } catch {
+    return ignore;
+  }
+}
+
 function release(): void {
   if (--watchers === 0) stopHooks();
 }
 
 /** Runs `work`. No promise that it creates, until its own result has settled, counts as an unhandled rejection. */
 export function withRejectionsHandled<T>(work: () => T): T {
-  if (watchers++ === 0) stopHooks = promiseHooks.createHook(hooks) as () => void;
+  if (watchers++ === 0) stopHooks = startHooks();
   const wasInWork = isInWork;
   let result: T | undefined;
   isInWork = true;
