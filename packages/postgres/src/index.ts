@@ -1,6 +1,6 @@
 /**
  * The Postgres layer under the outbox and the deduplicator. Internal: only the sendonce packages import it, and any release may change it.
- * What they export from it keeps their promise.
+ * Names that those packages re-export from it are public, and stay compatible.
  */
 
 export { reportEscape } from './escape/statements.ts';
@@ -42,7 +42,7 @@ export { observePGlite } from './pglite/pglite-watch.ts';
 export { columnNames, relation, schemaOid } from './schema/catalog.ts';
 export { createSchema, ownRefusal, pinned, type Setup, versionsColumns } from './schema/migration.ts';
 export { bare, isIdentifier, parseTable, safeSearchPath, unqualified, unquoted } from './schema/names.ts';
-export { Attempt, type NestedScope } from './session/attempt.ts';
+export { Attempt, type AttemptOwner, type NestedScope } from './session/attempt.ts';
 export type { SqlDatabase } from './session/connection.ts';
 export { intercept } from './session/interception.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';

@@ -2,32 +2,21 @@ import type { RunHandler } from '@sendonce/consumer/internal';
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { Attempt, RerunRequested } from '@sendonce/postgres';
 import type { Findings } from '../publishing/findings.ts';
+import type { HandlerRunner } from './handler-runner.ts';
 
-type Calling = { call(name: unknown, ...rest: unknown[]): unknown };
-
-/** For `rerunHandlers`: rolls back the first successful run for each message, and compares the next with it. */
-export function withReruns(run: RunHandler, groupId: string, findings: Findings): RunHandler {
+/** Implements `rerunHandlers`: rolls back each message's first successful run, and reports if the next run has other events or calls. */
+export function withReruns(run: HandlerRunner, groupId: string, findings: Findings): RunHandler {
   const firstRuns = new Map<string, readonly string[]>();
   return async (handler, given, context, host) => {
-    const attempt = Attempt.joinable();
-    if (attempt === null) return run(handler, given, context, host);
+    if (Attempt.joinable() === null) return run(handler, given, context, host);
     const { topic, partition, offset } = host.messages[0]!;
     const batch = host.messages.length > 1 ? ` (a batch of ${host.messages.length})` : '';
     const subject = `In group "${groupId}", the handler of ${topic}-${partition} at offset ${offset}${batch}`;
     const first = firstRuns.get(subject);
     const actions: string[] = [];
-    attempt.actions = actions;
-    const recording: typeof handler = (message, own) => {
-      const { call } = own as Calling;
-      (own as Calling).call = (name, ...rest) => {
-        actions.push(`called "${String(name)}"`);
-        return call(name, ...rest);
-      };
-      return handler(message, own);
-    };
     let result: unknown;
     try {
-      result = await run(recording, given, context, host);
+      result = await run(handler, given, context, host, actions);
     } catch (error) {
       if (first !== undefined)
         findings.noteRerun(subject, `succeeded, but failed when it ran again: ${reasonOf(error)}`);
@@ -42,7 +31,7 @@ export function withReruns(run: RunHandler, groupId: string, findings: Findings)
   };
 }
 
-/** The order does not count, since parallel work has none. */
+/** Describes the actions that only one of two runs had, or returns `null`. Their order is ignored, since parallel work has none. */
 function difference(first: readonly string[], second: readonly string[]): string | null {
   const added = [...second];
   const missing: string[] = [];

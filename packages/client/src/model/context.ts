@@ -68,4 +68,4 @@ export type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> =
 type CommonContext<Sql, Store extends KeyStore, Lease> = Omit<MessageContext, 'group'> &
   { postgres: TransactionContext<Sql>; redis: Lease & Publishing; none: Publishing }[Store];
 
-type Publishing = Pick<TransactionContext, 'publish' | 'cancel'>;
+export type Publishing = Pick<TransactionContext, 'publish' | 'cancel'>;

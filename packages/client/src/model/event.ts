@@ -1,7 +1,6 @@
 import { checkFields, fail, isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { OutboxRecord } from '@sendonce/outbox';
-import { Attempt } from '@sendonce/postgres';
 import type { ProducerRecord, RecordBytes, RecordHeaders } from '@sendonce/producer-core';
 import type { HandledHeaders } from '@sendonce/producer-core/transport';
 import {
@@ -11,18 +10,19 @@ import {
   withIdempotencyKey,
   withoutCopiedHeaders,
 } from '@sendonce/producer-core/transport';
+import { handledMessages } from './client-attempt.ts';
 import { jsonOf } from './json.ts';
 import { keyBasis } from './key-basis.ts';
 import { type WireFormat, wireFormatOf } from './wire-format.ts';
 
 /** An event to publish: a Kafka record whose value may also be an object. */
 export interface OutgoingEvent extends Omit<OutboxRecord, 'value' | 'at'> {
-  // Programs implement `Publish` in their tests, so these types cannot be widened to all that it accepts.
-  /** When to publish it. */
+  // `publish` accepts more than these types allow. Widening them would break programs that implement `Publish` in their tests.
+  /** The time at which the event is published. */
   readonly at?: Exclude<OutboxRecord['at'], string>;
   /** Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
   readonly value: RecordBytes | object | number | boolean;
-  /** The business key by which consumers deduplicate it. Default: derived from the message being handled, or else random. */
+  /** The business key by which consumers deduplicate the event. Default: derived from the message being handled, or else random. */
   readonly idempotencyKey?: string | undefined;
 }
 
@@ -50,18 +50,21 @@ export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
     checkRecord(given);
     const basis: unknown = (value as { readonly [keyBasis]?: string } | null)?.[keyBasis];
     if (basis !== undefined) Object.assign(given, { [keyBasis]: basis });
-    const handled = Attempt.find(({ headers }) => headers)?.headers as HandledHeaders | undefined;
+    const handled = handledMessages()?.headers;
     const record = inFormat(withoutCopiedHeaders(given, handled), wireFormatOf(event), handled);
     if (idempotencyKey === undefined) return delay === null ? record : { ...record, ...delay };
     if (typeof idempotencyKey !== 'string' || idempotencyKey.trim() === '')
       fail('idempotencyKey', 'text that is not blank', idempotencyKey);
     const headers = headerPairs(record.headers).filter(([name]) => name.toLowerCase() !== 'idempotency-key');
-    // Fixed, so that the outbox does not take it for a copy if it is that of the message being handled.
+    // The key is marked as fixed. Otherwise, if it equals the handled message's key, the outbox would remove it as a copied header.
     return withFixedKey({ ...withIdempotencyKey({ ...record, headers }, () => idempotencyKey), ...delay });
   });
 }
 
-/** Writes the type's header, and the key's unless the application has chosen it. One that it copied identifies another event. */
+/**
+ * Adds the headers that the topic's format requires: one for the event's type, and a placeholder for its ID. An ID that the application has
+ * chosen is kept, but not one that it has copied from the handled message, since that identifies another event.
+ */
 function inFormat(
   record: ProducerRecord,
   format: WireFormat | undefined,

@@ -1,11 +1,12 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Attempt } from '@sendonce/postgres';
+import { clientPartOf } from '../model/client-attempt.ts';
 import type { HandlerContext } from '../model/context.ts';
 
 /**
- * The `publish`, `cancel` and `call` of the running handler or `sendonce.transaction`, for service code that is not given them. `null`
- * elsewhere, which includes `outside` and the function of a call. For work that outlives the transaction, all three reject. To write and
- * publish in code that also serves requests, use `sendonce.transaction`.
+ * Returns the `publish`, `cancel` and `call` of the running handler or `sendonce.transaction`, for service code that is not given them.
+ * Returns `null` elsewhere, which includes `outside` and the function of a call. In work that outlives the transaction, all three reject.
+ * To write and publish in code that also serves requests, use `sendonce.transaction`.
  *
  * ```ts
  * const receipt = await currentContext()?.call('mail', sendMail);
@@ -13,10 +14,10 @@ import type { HandlerContext } from '../model/context.ts';
  */
 export function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'call'> | null {
   const { attempt, side, nested } = Attempt.scope();
-  if (side !== 'inside' || !attempt?.context) return null;
-  const { call = refuseCall } = attempt.context as HandlerContext;
-  const { publish, cancel } = (nested ?? attempt).context as HandlerContext;
-  return { publish, cancel, call };
+  const part = clientPartOf(attempt);
+  if (side !== 'inside' || !part?.context) return null;
+  const { publish, cancel } = (nested && part.nestedContexts?.get(nested)) ?? part.context;
+  return { publish, cancel, call: part.context.call ?? refuseCall };
 }
 
 async function refuseCall(): Promise<never> {

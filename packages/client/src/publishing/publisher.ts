@@ -7,7 +7,15 @@ import { Attempt, nestedTransaction, reportEscape, sessionOf } from '@sendonce/p
 import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
-import type { Cancel, CancelOptions, Publish, PublishOptions, TransactionContext } from '../model/context.ts';
+import { type ClientAttempt, clientPartOf, type HandledMessages } from '../model/client-attempt.ts';
+import type {
+  Cancel,
+  CancelOptions,
+  Publish,
+  Publishing,
+  PublishOptions,
+  TransactionContext,
+} from '../model/context.ts';
 import { type OutgoingEvents, recordsOf } from '../model/event.ts';
 import type { Log } from '../model/log.ts';
 import { isValidating, validated } from '../model/validating.ts';
@@ -16,16 +24,16 @@ import type { Findings } from './findings.ts';
 import { rescheduledKeyWarning } from './rescheduled-keys.ts';
 import { watched } from './watched.ts';
 
-type Publishing = Pick<TransactionContext, 'publish' | 'cancel'>;
-
 /** Sends events through the outbox or, without Postgres, directly. */
 export class Publisher {
+  readonly #clientTag = Symbol('client');
   readonly #producer: Producer;
   readonly #postgres: OpenPostgres | null;
   readonly #readKey: IdempotencyKeyReader | undefined;
   readonly #findings: Findings;
-  /** The latest events of each attempt that wait for a schema or a codec. */
+  /** For each attempt, a promise that resolves when its latest events have been validated and encoded. */
   readonly #waiting = new WeakMap<Attempt, Promise<unknown>>();
+  /** For each attempt whose codec was unavailable, the error that `publish` rejected with. */
   readonly #codecOutages = new WeakMap<Attempt, unknown>();
   readonly #warnIfRescheduled: ReturnType<typeof rescheduledKeyWarning>;
 
@@ -48,19 +56,21 @@ export class Publisher {
     return this.#attempt?.isRunning === true;
   }
 
-  /** The caller's, of this client. */
+  /** The nearest attempt around the caller that belongs to this client. */
   get #attempt(): Attempt | null {
-    return Attempt.find(({ owner }) => owner === this);
+    return Attempt.find((attempt) => clientPartOf(attempt)?.clientTag === this.#clientTag);
   }
 
   async transaction<T>(work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#postgres === null) throw needsPostgres('transaction');
-    // What is left of a failed attempt stays in it and is refused, since a retry does that work again.
+    // Code that outlives a failed attempt still joins its transaction, which refuses it. The retry does that work again.
     const outer = this.#joinable((attempt) => attempt.isRunning || attempt.hasFailed);
     if (outer === null) return this.#ownTransaction(this.#postgres, work);
     return nestedTransaction(outer, (nested) =>
       this.#withPublishing({ client: nested.client as never }, (own) => {
-        nested.context = own;
+        const part = clientPartOf(outer)!;
+        part.nestedContexts ??= new WeakMap();
+        part.nestedContexts.set(nested, own);
         return work(own);
       }),
     );
@@ -68,16 +78,16 @@ export class Publisher {
 
   #ownTransaction<T>(postgres: OpenPostgres, work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#attempt !== null) reportEscape('sendonce.transaction, publish or cancel in a row listener');
-    // A hook or timer that publishes may not handle a rejection, which would end the process.
+    // Publishing after a failed attempt is reported rather than refused: a hook or timer may not handle a rejection, which ends the process.
     const failed = this.#joinable(({ hasFailed }) => hasFailed);
-    failed?.report?.({ kind: 'escaped', what: 'sendonce.publish or cancel after it had failed', site: () => null });
+    failed?.report({ kind: 'escaped', what: 'sendonce.publish or cancel after it had failed', site: () => null });
     return postgres.transaction((client) => {
       const attempt = new Attempt(client);
-      return attempt.run(() => this.scoped(attempt, { client: client as never }, work));
+      return attempt.run(() => this.runAttempt(attempt, null, null, { client: client as never }, work));
     });
   }
 
-  /** The attempt of this client in whose transaction the caller is, if it matches; otherwise `null`. */
+  /** Returns this client's attempt if the caller is inside its transaction and it matches, and otherwise `null`. */
   #joinable(matches: (attempt: Attempt) => boolean): Attempt | null {
     const attempt = this.#attempt;
     if (!attempt?.session || Attempt.scope().side !== 'inside' || !matches(attempt)) return null;
@@ -88,9 +98,9 @@ export class Publisher {
     );
   }
 
-  /** The transaction that the options name, or else the context's, or else the one that the caller is in. */
+  /** Returns the transaction that the options name, or else the handler's `client`, or else the transaction that the caller is in. */
   #transactionOf(options: CancelOptions, client: OutboxClient | undefined): OutboxClient | undefined {
-    // An undefined variable must not silently turn into a transaction of its own.
+    // `transaction: undefined` is a mistake, and must not silently commit by itself. The outbox refuses the empty object with a clear error.
     if ('transaction' in options) return options.transaction ?? ({} as OutboxClient);
     if (client !== undefined || this.#joinable(({ isRunning }) => isRunning) === null) return client;
     return Attempt.joinableClient() as OutboxClient;
@@ -116,17 +126,20 @@ export class Publisher {
       return;
     }
     const { outbox } = this.#postgres;
-    Attempt.joinable()?.actions?.push(...records.map(describe));
+    clientPartOf(Attempt.joinable())?.actions?.push(...records.map(describe));
     if (transaction !== undefined) await outbox.add(transaction, records, { message });
     else await this.#ownTransaction(this.#postgres, ({ client: own }) => outbox.add(own, records, { message }));
     records.forEach(this.#warnIfRescheduled);
   }
 
-  /** Until then the events have no place among the transaction's statements, so a rollback would not undo them. */
+  /**
+   * Validates and encodes events. Meanwhile they are not yet part of the transaction, so a rollback to a savepoint would not undo them.
+   * If such a rollback happens, the events are refused.
+   */
   async #validated(events: OutgoingEvents, transaction: OutboxClient | undefined): Promise<OutgoingEvents> {
     const sender = sessionOf(transaction)?.sender;
     const session = this.#attempt?.session;
-    // An ORM hides its connection, so a rollback on any of them counts.
+    // An ORM hides which of the attempt's connections it uses, so a rollback on any of them counts.
     const counter = sender ?? session;
     const before = counter?.rollbacks;
     const valid = await this.#encodedInOrder(events);
@@ -134,11 +147,11 @@ export class Publisher {
     const message =
       'A savepoint was rolled back while the events were validated, so they were not published. Await publish first, and run transactions that may fail one after the other.';
     const error = new SendonceError(message, { code: 'TRANSACTION_MISUSED' });
-    // If the rollback was another transaction's, the code would commit without events that it publishes elsewhere.
+    // The rollback may have been that of a parallel inner transaction. Then the whole attempt fails, so that it cannot commit without these events.
     throw sender === undefined && session?.hasOverlapped ? session.fail(error) : error;
   }
 
-  /** A codec that has to fetch one event's schema must not let the next event overtake it. */
+  /** Encodes an attempt's events in the order of their `publish` calls, even if a codec has to fetch the schema of an earlier one. */
   #encodedInOrder(events: OutgoingEvents): Promise<OutgoingEvents> {
     const attempt = this.#attempt;
     const encode = async () => Promise.all((await validated(events)).map(encoded));
@@ -151,7 +164,7 @@ export class Publisher {
     return encoding;
   }
 
-  /** What a handler has failed for. Its service layer may have replaced a codec's outage with an error of its own. */
+  /** Returns the error with which a failed handler's attempt ends. A codec's outage takes precedence, since service code may have replaced that error. */
   failureOf(attempt: Attempt, thrown: unknown): unknown {
     return this.#codecOutages.get(attempt) ?? thrown;
   }
@@ -166,26 +179,41 @@ export class Publisher {
   }
 
   /** Runs a handler or a transaction's function as this client's attempt, with `publish` and `cancel` added to its context. */
-  async scoped<Context extends object, T>(
+  async runAttempt<Context extends object, T>(
     attempt: Attempt,
+    handled: HandledMessages | null,
+    actions: string[] | null,
     context: Context,
     work: (context: Context & Publishing) => T | Promise<T>,
   ): Promise<T> {
-    attempt.owner = this;
-    attempt.report = this.#findings.report;
+    const { report } = this.#findings;
+    const part: ClientAttempt = {
+      clientTag: this.#clientTag,
+      report,
+      actions,
+      handled,
+      context: null,
+      nestedContexts: null,
+    };
+    attempt.setOwner(part);
     try {
       return await this.#withPublishing(context, (own) => {
-        attempt.context = own;
+        part.context = own;
         return work(own);
       });
     } finally {
-      const { publish, cancel } = attempt.context as Publishing;
-      // Work that outlives a transaction must be refused, and not find `null` and publish by itself. This retains no message.
-      attempt.context = attempt.session && { publish, cancel };
+      // A timer that inherits the async context must not retain the messages. After a transaction, `publish` and `cancel` stay, and reject:
+      // late work that found no context would publish by itself.
+      const { publish, cancel } = part.context!;
+      part.context = attempt.session && { publish, cancel };
+      part.handled = null;
     }
   }
 
-  /** Ends only after the events of `work` are written, and fails for one whose error nobody awaited, so a forgotten `await` loses none. */
+  /**
+   * Runs `work` with `publish` and `cancel`, and then waits for each of their calls. If one failed and nobody awaited it, this fails too, so
+   * that a forgotten `await` loses no event.
+   */
   async #withPublishing<Context extends object, T>(
     context: Context,
     work: (context: Context & Publishing) => T | Promise<T>,
@@ -211,7 +239,7 @@ export class Publisher {
   }
 }
 
-/** What must be the same when a handler runs again. The value may have a new timestamp. */
+/** Describes the parts of an event that must be the same when a handler runs again. The value is left out: it may hold a timestamp. */
 function describe({ topic, key, headers }: OutboxRecord): string {
   const idempotencyKey = headerPairs(headers).find(([name]) => name === 'idempotency-key')?.[1];
   const keys = Object.entries({ key, 'idempotency key': idempotencyKey }).flatMap(([name, bytes]) =>

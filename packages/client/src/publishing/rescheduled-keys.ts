@@ -1,11 +1,10 @@
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { OutboxRecord } from '@sendonce/outbox';
-import { Attempt } from '@sendonce/postgres';
 import type { IdempotencyKeyReader } from '@sendonce/producer-core';
-import type { HandledHeaders } from '@sendonce/producer-core/transport';
+import { handledMessages } from '../model/client-attempt.ts';
 import type { Log } from '../model/log.ts';
 
-/** Warns, once for each topic, of a delayed event that will be a duplicate of the one being handled. */
+/** Returns a function that warns, once for each topic, if a delayed event has the key of the message being handled, and so will be skipped. */
 export function rescheduledKeyWarning(
   log: Log,
   readKey: IdempotencyKeyReader | undefined,
@@ -14,10 +13,10 @@ export function rescheduledKeyWarning(
   return (record) => {
     const { topic, delayMs, at } = record;
     if ((delayMs === undefined && at === undefined) || warnedTopics.has(topic)) return;
-    const handled = Attempt.find((attempt) => attempt.topic === topic)?.headers as HandledHeaders | null | undefined;
-    if (!handled) return;
+    const handled = handledMessages(topic);
+    if (handled === null) return;
     const key = keyIn(record.headers) ?? textOf(readKey?.(record));
-    if (key === null || !handled().some((headers) => keyIn(headers) === key)) return;
+    if (key === null || !handled.headers().some((headers) => keyIn(headers) === key)) return;
     warnedTopics.add(topic);
     log(
       `A handler has scheduled an event for topic "${topic}" with the key that it is handling, ${JSON.stringify(key)}. Consumers that still have that key will not handle the event. Give each occurrence its own idempotencyKey, such as one with its number.`,

@@ -1,19 +1,23 @@
-/** Watches the statements that an attempt sends on other connections than its own. None is changed or refused. */
+/**
+ * A write "escapes" if a handler sends it on another connection than its transaction's: it commits even if the handler rolls back, and is
+ * repeated by a retry. This file reports such writes. It changes and refuses no statement.
+ */
 import { callSite } from '../model/call-site.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { Interceptor } from './intercept-methods.ts';
 import { writeIn } from './written.ts';
 
-/** Postgres's default `deadlock_timeout`. */
+/** How often a running query is checked for a wait on its own attempt. This is Postgres's default `deadlock_timeout`. */
 const blockedMs = 1_000;
+/** The microtasks that an ORM needs to chain its promises to the application's `await`. */
 const chainingTicks = 5;
 
-/** Reports what the caller has done in another transaction, unless it has left its own on purpose. */
+/** Reports that the caller has done `what` outside its attempt's transaction, unless it has left that transaction on purpose. */
 export function reportEscape(what: string): void {
   const attempt = Attempt.observed();
   if (attempt === null || attempt.hasEscaped || !Attempt.expectsTransaction) return;
   attempt.hasEscaped = true;
-  attempt.report?.({ kind: 'escaped', what, site: callSite() });
+  attempt.report({ kind: 'escaped', what, site: callSite() });
 }
 
 function writeOf(query: unknown): string | null {
@@ -21,7 +25,7 @@ function writeOf(query: unknown): string | null {
   return typeof text === 'string' ? writeIn(text) : null;
 }
 
-/** For the `query` method of a pool or of an ORM's connection, which any attempt may call. */
+/** Intercepts the `query` method of a pool or of an ORM's connection, and reports a write that escapes from the caller's attempt. */
 export const observedQuery: Interceptor = (proceed, args) => {
   const attempt = Attempt.observed();
   return attempt === null ? proceed(...args) : reportingWrite(attempt, args[0], () => proceed(...args));
@@ -35,19 +39,22 @@ export function reportingWrite(attempt: Attempt, query: unknown, send: () => unk
   const site = callSite();
   const result = send();
   if (!(result instanceof Promise)) {
-    attempt.report?.({ kind: 'escaped', what, site });
+    attempt.report({ kind: 'escaped', what, site });
     return result;
   }
   return (async () => {
-    // A lazy query starts with no caller on its stack. Once the library's promises are chained, it is in the async stack.
+    // An ORM's lazy query starts without the application's frames on its stack. After a few ticks, the async stack trace has them.
     for (let tick = 0; tick < chainingTicks; tick++) await Promise.resolve();
     const awaiting = callSite();
-    attempt.report?.({ kind: 'escaped', what, site: () => site() ?? awaiting() });
+    attempt.report({ kind: 'escaped', what, site: () => site() ?? awaiting() });
     return result;
   })();
 }
 
-/** Until the result is called, reports a query that waits for the attempt's own transaction. The database cannot see that deadlock. */
+/**
+ * Reports a query on another connection that waits for the attempt's own transaction. The handler waits for that query in turn, which Postgres
+ * cannot see, so it detects no deadlock. Returns a function that stops watching.
+ */
 export function watchForOwnLock(
   attempt: Attempt,
   kind: 'own-lock' | 'own-connection',
@@ -63,7 +70,7 @@ export function watchForOwnLock(
     isChecking = true;
     if (await isBlocked().catch(() => false)) {
       stop();
-      attempt.report?.({ kind, what: writeOf(lastQuery()) ?? 'a query', site: () => null });
+      attempt.report({ kind, what: writeOf(lastQuery()) ?? 'a query', site: () => null });
     }
     isChecking = false;
   };

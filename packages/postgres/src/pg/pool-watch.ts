@@ -3,7 +3,7 @@ import { observedQuery } from '../escape/statements.ts';
 import { Attempt } from '../session/attempt.ts';
 import { type CheckedOut, watchCheckout } from './checkout-watch.ts';
 
-/** Returns the error with which the call fails instead of running, or `null`. */
+/** Called before a use of the pool. If it returns an error, that use fails with it instead of running. */
 type OnUse = () => Error | null;
 
 const lastUses = new WeakMap<object, Set<() => Promise<unknown>>>();
@@ -20,14 +20,14 @@ export function watchPool<T>(pool: object, onUse: OnUse, work: () => T): T {
   return work();
 }
 
-/** Makes the `end` of an observed pool wait for `lastUse`, until the result is called. */
+/** Makes the `end` of an observed pool run `lastUse` first, and wait for it. Returns a function that undoes this. */
 export function beforePoolEnds(pool: object, lastUse: () => Promise<unknown>): () => void {
   const uses = lastUses.get(pool) ?? new Set();
   lastUses.set(pool, uses.add(lastUse));
   return () => void uses.delete(lastUse);
 }
 
-/** From now on, attempts learn how their code uses the pool. */
+/** Intercepts the pool's methods, so that each attempt learns of the connections and queries that its code requests from the pool. */
 export function observePool(pool: object): void {
   const asCaller =
     (interceptor: Interceptor): Interceptor =>
@@ -36,7 +36,7 @@ export function observePool(pool: object): void {
       const refusal = Attempt.find(({ onPoolUse }) => onPoolUse)?.onPoolUse?.(pool) ?? null;
       if (refusal !== null) return refuse(refusal, callback);
       if (typeof callback !== 'function') return interceptor(proceed, args);
-      // `pg` calls back in the context of whoever freed the connection, whose transaction the callback would join.
+      // `pg` calls back in the async context of the code that freed the connection. Unbound, the callback would join that code's transaction.
       const scope = Attempt.scope();
       const bound = (...results: unknown[]): unknown => Attempt.within(scope, () => callback(...results));
       return interceptor(proceed, args.with(-1, bound));
@@ -44,7 +44,7 @@ export function observePool(pool: object): void {
   interceptMethods(pool, () => ({
     connect: asCaller(connect),
     query: asCaller(observedQuery),
-    // A socket's events keep the context in which it was opened.
+    // A socket's events keep the async context in which it was opened, so a new connection is opened outside any attempt.
     newClient: (proceed, args) => Attempt.within(Attempt.noScope, () => proceed(...args)),
     end(proceed, args) {
       const uses = Array.from(lastUses.get(pool) ?? [], (use) => use());
@@ -65,11 +65,11 @@ const connect: Interceptor = (proceed, args) => {
   );
 };
 
-/** Fails a call of `pg`'s, in either of its forms. */
+/** Fails a call of a `pg` method: through its callback if it has one, and otherwise with a rejected promise. */
 export function refuse(error: Error, callback: unknown): Promise<never> | undefined {
   if (typeof callback === 'function') return void process.nextTick(callback, error, undefined, () => {});
   const refused = Promise.reject(error);
-  // A query that nobody awaits would have succeeded, so it must not end the process.
+  // On a plain pool, a query that nobody awaits would have succeeded. Its refusal must not end the process as an unhandled rejection.
   refused.catch(() => {});
   return refused;
 }

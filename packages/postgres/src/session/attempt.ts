@@ -1,3 +1,15 @@
+/**
+ * An attempt is one run of a handler, or of the function of a `sendonce.transaction`. Service code and ORMs are not given the handler's
+ * arguments, yet their statements and events must join its transaction. So the running attempt is kept in the async context:
+ *
+ * 1. The deduplicator creates the attempt after it has claimed the message's key. Without a deduplicator, the client creates it.
+ * 2. {@link Attempt.run} puts the attempt into the async context, and the client becomes its {@link AttemptOwner}.
+ * 3. `joined`, `publish` and the watched pools find the attempt there, and route or report what the application sends.
+ * 4. When the function ends, the attempt drops its references to the message.
+ *
+ * Finding an attempt does not prove that it is running. Timers, queues and pools inherit the async context of the code that created them, and
+ * keep it after that code's transaction has ended. Callers therefore check {@link Attempt.isRunning}, or leave it to the session to refuse.
+ */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { callSite } from '../model/call-site.ts';
 import type { Claim } from '../model/claim.ts';
@@ -6,65 +18,69 @@ import type { HandlerSession } from './handler-session.ts';
 import type { CallbackMark } from './sender.ts';
 import { sessionOf } from './session-use.ts';
 
+/** The client's part of an attempt. The client keeps more in this object, but the Postgres layer needs only this method. */
+export interface AttemptOwner {
+  /** Warns the user of code that may give another result in a handler than outside one. It is also called after the attempt has ended. */
+  report(finding: Finding): void;
+}
+
 /** A `sendonce.transaction` that runs inside an attempt's transaction. */
 export interface NestedScope {
+  /** The SQL client that the nested transaction's function receives. */
   readonly client: unknown;
-  /** Set by the client: what it gives that transaction's function. */
-  context: object | null;
 }
 
 /** What the async context holds: an attempt, and how the running code relates to it. */
 export interface Scope {
   readonly attempt: Attempt | null;
   /**
+   * Where the running code is, relative to the attempt's transaction.
+   * - `inside`: its statements belong in the transaction.
    * - `outside`: the application has left the transaction on purpose.
-   * - `own`: the statements are ours.
-   * - `listener`: a cursor or query object calls the code. Its statements cannot join, since that object may hold the connection until they end.
+   * - `own`: its statements are sendonce's own.
+   * - `listener`: a cursor or query object has called the code. Its statements cannot join, since that object may hold the connection until they end.
    */
   readonly side: 'inside' | 'outside' | 'own' | 'listener';
+  /** The innermost `sendonce.transaction` that the code is in, within the attempt's transaction. */
   readonly nested?: NestedScope;
   readonly mark?: CallbackMark;
-  /** Set in the function of an external call. */
+  /** The external call whose function the code belongs to. */
   readonly call?: { readonly isRunning: boolean };
-  /** Gives Prisma's adapter its connection. */
+  /** Returns the connection on which Prisma's adapter must run the caller's queries. */
   readonly lend?: () => object | null;
 }
 
 const current = new AsyncLocalStorage<Scope>();
 let lastId = 0;
-/** For clients without a session. As a value here, an attempt and all that it refers to would survive until a full garbage collection. */
+/**
+ * The attempts of SQL clients that have no session, such as those of a user's own store. A session refers to its attempt directly, because a
+ * value in this map, and all that it refers to, survives until a full garbage collection.
+ */
 const byClient = new WeakMap<object, Attempt>();
 
-/** One run of a handler, or of a transaction's function. The deduplicator creates it if there is one, and otherwise the client. */
 export class Attempt {
-  /** Set by the outbox. Without one, a lease store's handlers need no attempt, and pay nothing for the async context. */
+  /**
+   * Whether the handlers of a lease store need an attempt too. Loading the outbox sets this, since it derives keys from the attempt. In other
+   * programs, those handlers save the cost of the async context.
+   */
   static isAlwaysNeeded = false;
   static readonly noScope: Scope = { attempt: null, side: 'inside' };
 
   readonly id: number = ++lastId;
-  /** That of its transaction, as the application gets it; `null` without one. */
+  /** The SQL client that the application receives, or `null` if the attempt has no transaction. */
   readonly client: unknown;
-  /** Leads to the transaction and its pool slot; `null` unless the transaction is ours. */
+  /** The session behind {@link client}, or `null` if the attempt has no transaction that sendonce began. */
   readonly session: HandlerSession | null;
+  /** The keys that the deduplicator has claimed, or `null` without a deduplicator and after the attempt has ended. */
   claim: Claim | null;
-  /** Distinguishes the attempts of a process's clients. */
-  owner: object | null = null;
-  /** Set by the client: the headers of each message, as they were fetched. */
-  headers: (() => unknown) | null = null;
-  /** Set by the client: the source topic of its first message. */
-  topic: string | null = null;
-  /** Set by the client: what it gives the application's function, with `publish`, `cancel` and a handler's `call`. */
-  context: object | null = null;
-  /** Called when the application asks a watched pool for a connection. An error fails that request. */
+  /** Called when the application asks a watched pool for a connection. If it returns an error, that request fails with it. */
   onPoolUse: ((pool: object) => Error | null) | null = null;
-  /** Set by the client. It stays set, for work that outlives the attempt. */
-  report: ((finding: Finding) => void) | null = null;
+  /** Whether a write on another connection has been reported. Only an attempt's first such write is. */
   hasEscaped = false;
-  #hasThrown = false;
-  /** With `rerunHandlers`: its events and calls, in words. */
-  actions: string[] | null = null;
+  #owner: AttemptOwner | null = null;
   /** The running attempt whose code has started this one. */
   readonly #outer: Attempt | null = Attempt.find(({ isRunning }) => isRunning);
+  #hasThrown = false;
   #hasReturned = false;
 
   constructor(client: unknown = null, claim: Claim | null = null) {
@@ -75,7 +91,7 @@ export class Attempt {
     else if (claim !== null && Object(client) === client) byClient.set(client as object, this);
   }
 
-  /** Timers, queues and pools inherit the async context, so the attempt may have ended, or be another message's. */
+  /** The attempt in the caller's async context. It may have ended, or be another message's. */
   static current(): Attempt | null {
     return Attempt.scope().attempt;
   }
@@ -88,18 +104,18 @@ export class Attempt {
     return scope === Attempt.scope() ? work() : current.run(scope, work);
   }
 
-  /** Runs statements of ours, which neither join the caller's transaction nor escape from it. */
+  /** Runs sendonce's own statements, which neither join the caller's transaction nor are reported as escaping from it. */
   static own<T>(work: () => T): T {
     const scope = Attempt.scope();
     return scope.attempt === null ? work() : current.run({ attempt: scope.attempt, side: 'own' }, work);
   }
 
-  /** The attempt in whose transaction the caller's statements belong. It may have ended. */
+  /** The attempt in whose transaction the caller's statements belong, or `null`. That attempt may have ended. */
   static joinable({ attempt, side }: Scope = Attempt.scope()): Attempt | null {
     return side === 'inside' && attempt?.session ? attempt : null;
   }
 
-  /** The client of the innermost transaction that the caller can join, or `null`. */
+  /** The SQL client of the innermost transaction that the caller can join, or `null`. */
   static joinableClient(): unknown {
     const attempt = Attempt.joinable();
     return attempt && (Attempt.scope().nested ?? attempt).client;
@@ -112,19 +128,19 @@ export class Attempt {
     return current.run({ ...scope, mark: { id: ++lastId, parent: scope.mark ?? null, isUsed: false } }, work);
   }
 
-  /** Whether the caller means to be in its attempt's transaction, so that a write on another connection escapes. */
+  /** Whether the caller means to be in its attempt's transaction, so that a write on another connection is a mistake. */
   static get expectsTransaction(): boolean {
     const { side } = Attempt.scope();
     return side === 'inside' || side === 'listener';
   }
 
-  /** The attempt that wants to know of the caller's statements on other connections. */
+  /** The caller's attempt if the caller's statements on other connections must be checked: it runs in a transaction, and has an owner to warn. */
   static observed(): Attempt | null {
     const { attempt, side } = Attempt.scope();
-    return side !== 'own' && attempt?.session && attempt.report && attempt.isRunning ? attempt : null;
+    return side !== 'own' && attempt?.session && attempt.#owner && attempt.isRunning ? attempt : null;
   }
 
-  /** The current attempt, or the nearest around it, that matches. */
+  /** Returns the first attempt that matches, starting at the current one and going out through the attempts that started it. */
   static find(matches: (attempt: Attempt) => unknown): Attempt | null {
     let attempt = Attempt.current();
     while (attempt !== null && !matches(attempt)) attempt = attempt.#outer;
@@ -135,32 +151,48 @@ export class Attempt {
     return Attempt.find(({ claim }) => claim)?.claim ?? null;
   }
 
-  /** Of the attempt that was given this client. */
+  /** The claim of the attempt that was given this SQL client. */
   static claimOf(client: object): Claim | null {
     const session = sessionOf(client)?.session;
     return (session === undefined ? byClient.get(client) : session.attempt)?.claim ?? null;
   }
 
-  /** Whether the caller is the function of a running call of the attempt that has this session. */
+  /** Whether the caller is inside a running external call of the attempt that has this session. */
   static isInCallOf(session: HandlerSession): boolean {
     const { attempt, call } = Attempt.scope();
     return call?.isRunning === true && attempt?.session === session;
   }
 
-  /** A transaction also waits for statements that were not awaited, and so for the code that continues after them. */
+  /** The client's part of this attempt, or `null` where the deduplicator is used without `createClient`. */
+  get owner(): AttemptOwner | null {
+    return this.#owner;
+  }
+
+  /** An attempt runs until its function has ended and its transaction has too, since that waits for statements that were not awaited. */
   get isRunning(): boolean {
     return !this.#hasReturned || this.session?.isOver === false;
   }
 
-  /** Whether its work is known not to commit. */
+  /** Whether it is certain that the attempt's work will not commit. */
   get hasFailed(): boolean {
     return this.#hasThrown || this.session?.isRefused === true;
+  }
+
+  /** @throws if the attempt has an owner. A second run in one attempt would share the first run's transaction, event keys and call records. */
+  setOwner(owner: AttemptOwner): void {
+    if (this.#owner !== null) throw new Error('A handler cannot run twice in one attempt.');
+    this.#owner = owner;
+  }
+
+  /** Passes a finding to the owner. Without an owner, it is dropped. */
+  report(finding: Finding): void {
+    this.#owner?.report(finding);
   }
 
   async run<T>(work: () => T | Promise<T>): Promise<T> {
     try {
       const result = await current.run({ attempt: this, side: 'inside' }, work);
-      // After a failure, late statements are to be expected, as from the rest of a Promise.all.
+      // Late statements are reported only after a success. After a failure they are to be expected, as from the rest of a Promise.all.
       if (this.session !== null) this.session.onLateUse = this.#reportLateUse.bind(this);
       return result;
     } catch (error) {
@@ -168,22 +200,21 @@ export class Attempt {
       throw error;
     } finally {
       this.#hasReturned = true;
-      // Work that outlives the attempt gets no key, and a timer or socket that inherits the context retains no message.
+      // Work that outlives the attempt must get no derived key, and a timer or socket that inherits the context must not retain the message.
       this.claim = null;
-      this.headers = null;
       this.onPoolUse = null;
     }
   }
 
   #reportLateUse(): void {
-    this.report?.({ kind: 'late', what: 'a query or publish', site: callSite() });
+    this.report({ kind: 'late', what: 'a query or publish', site: callSite() });
   }
 
-  /** Runs the function of an external call. */
+  /** Runs the function of an external call, outside the transaction. */
   async runCall<T>(work: () => T): Promise<Awaited<T>> {
     const call = { isRunning: true };
     try {
-      // Awaited inside, since an ORM's lazy query starts only then.
+      // The result is awaited inside the call's async context, since an ORM's lazy query starts only when it is awaited.
       return await current.run({ attempt: this, side: 'outside', call }, async () => await work());
     } finally {
       call.isRunning = false;

@@ -12,24 +12,24 @@ import { sessionOf } from '../session/session-use.ts';
  */
 export function nestedTransaction<T>(attempt: Attempt, work: (nested: NestedScope) => Promise<T>): Promise<T> {
   const { session, sender: caller, clientFor } = sessionOf(Attempt.joinableClient())!;
-  // Only we use this sender, so that a COMMIT of the application cannot end the transaction.
+  // BEGIN and COMMIT go through a sender that the application does not have, so that its own COMMIT cannot end this transaction.
   const owner = new Sender(caller.parent);
   const send = (sql: string): Promise<unknown> =>
     session.run(owner, { sql, send: async () => {}, emulate: () => {}, combine: () => {} });
-  const reportLateUse = (): void => attempt.report?.({ kind: 'late', what: 'a query or publish', site: callSite() });
+  const reportLateUse = (): void => attempt.report({ kind: 'late', what: 'a query or publish', site: callSite() });
   return Attempt.withCallbackMark(async () => {
     await send('BEGIN');
-    const nested: NestedScope = { client: clientFor(new Sender(owner)), context: null };
+    const nested: NestedScope = { client: clientFor(new Sender(owner)) };
     let result: T;
     try {
       result = await Attempt.within({ ...Attempt.scope(), nested }, () => work(nested));
-      // A statement that follows one which was not awaited shows that the work is incomplete.
+      // If a statement arrives during the COMMIT, `work` returned before it was complete. The whole attempt fails rather than commit a part.
       owner.onLateUse = (error) => void session.fail(error);
       await send('COMMIT').catch((error: unknown) => {
         throw sqlState(error) === transactionAborted ? transactionEnded(endedEarly, error) : error;
       });
     } catch (error) {
-      // After a failure, late statements are to be expected, as from the rest of a Promise.all.
+      // After a failure, late statements are not reported: they are to be expected, as from the rest of a Promise.all.
       owner.onLateUse = () => {};
       await send('ROLLBACK').catch(() => {});
       throw error;

@@ -1,0 +1,42 @@
+import { Attempt, type AttemptOwner, type Finding, type NestedScope } from '@sendonce/postgres';
+import type { HandledHeaders } from '@sendonce/producer-core/transport';
+import type { Call } from './call.ts';
+import type { Publishing } from './context.ts';
+
+/** The messages that a handler was given. */
+export interface HandledMessages {
+  /** The topic to which the first message was sent, also if it was read from a retry topic. */
+  readonly sourceTopic: string | null;
+  /** Returns each message's headers as they were fetched, whatever the handler has done to its copies. */
+  readonly headers: HandledHeaders;
+}
+
+/** What the client adds to an {@link Attempt}. It is given to the attempt once, directly before the application's function runs. */
+export interface ClientAttempt extends AttemptOwner {
+  /** Identifies the client, since a process may have several. */
+  readonly clientTag: symbol;
+  readonly report: (finding: Finding) => void;
+  /** With `rerunHandlers`, a description of each event and call of this run, to compare with the next run's. Otherwise `null`. */
+  readonly actions: string[] | null;
+  /** The handler's messages. It is `null` in a `sendonce.transaction`, and after the handler has ended. */
+  handled: HandledMessages | null;
+  /** The functions that `currentContext()` returns in this attempt. */
+  context: (Publishing & { readonly call?: Call }) | null;
+  /** The functions that `currentContext()` returns in each `sendonce.transaction` that is nested in this attempt. */
+  nestedContexts: WeakMap<NestedScope, Publishing> | null;
+}
+
+/** The client's part of the attempt, or `null` if the attempt belongs to a deduplicator that is used without a client. */
+export function clientPartOf(attempt: Attempt | null): ClientAttempt | null {
+  // Only the client calls `setOwner`.
+  return (attempt?.owner ?? null) as ClientAttempt | null;
+}
+
+/** The messages of the nearest running handler around the caller. With `sourceTopic`, only a handler of that topic counts. */
+export function handledMessages(sourceTopic?: string): HandledMessages | null {
+  const matches = (attempt: Attempt): boolean => {
+    const handled = clientPartOf(attempt)?.handled;
+    return Boolean(handled) && (sourceTopic === undefined || handled!.sourceTopic === sourceTopic);
+  };
+  return clientPartOf(Attempt.find(matches))?.handled ?? null;
+}
