@@ -11,7 +11,7 @@ export interface Area {
 
 const dedupTests = [
   'packages/consumer-dedup/src/*.test.ts',
-  'packages/consumer-dedup/src/{key,memory,run}/**/*.test.ts',
+  'packages/consumer-dedup/src/{key,memory,job,processing,leases,failover,calls}/**/*.test.ts',
 ];
 
 const areas: Readonly<Record<string, Area>> = {
@@ -37,10 +37,12 @@ const areas: Readonly<Record<string, Area>> = {
     minScore: 90,
   },
   dedup: {
-    sources: ['packages/consumer-dedup/src/{run/{batch-plan,claimed-keys,shared-transaction-run},model/outcome}.ts'],
+    sources: [
+      'packages/consumer-dedup/src/{job/batch-plan,processing/{claimed-keys,shared-transaction-run},model/outcome}.ts',
+    ],
     tests: [
       'packages/consumer-dedup/src/{deduplicator,hooks,model/outcome}.test.ts',
-      'packages/consumer-dedup/src/run/{batch-plan,shared-transaction-run,store-calls}.test.ts',
+      'packages/consumer-dedup/src/{job/batch-plan,processing/{shared-transaction-run,store-calls}}.test.ts',
       'packages/consumer-dedup/test/conformance-pglite.test.ts',
     ],
     minScore: 90,
@@ -56,7 +58,7 @@ const areas: Readonly<Record<string, Area>> = {
     minScore: 80,
   },
   'dedup-run': {
-    sources: ['packages/consumer-dedup/src/run/**/!(lease*).ts'],
+    sources: ['packages/consumer-dedup/src/{job,processing,failover,calls}/**/*.ts'],
     tests: [...dedupTests, 'packages/consumer-dedup/test/conformance-pglite.test.ts'],
   },
   'dedup-leases': { sources: ['packages/consumer-dedup/src/**/lease-!(cases).ts'], tests: dedupTests },

@@ -1,5 +1,8 @@
 import { checkHandler, maxBatchMessages } from './call-checks.ts';
+import { Checkpoint } from './failover/checkpoints.ts';
+import { PendingKeys } from './failover/concurrent-checkpoints.ts';
 import { type GroupWatch, StoreGroupWatch } from './groups/group-watch.ts';
+import { batchResults } from './job/batch-results.ts';
 import {
   type AdapterReports,
   createEachBatch,
@@ -27,13 +30,10 @@ import { fail, strayCharacterWarning } from './model/option-values.ts';
 import type { Outcome } from './model/outcome.ts';
 import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './model/store.ts';
 import { type DeduplicatorOptions, resolveOptions, type Settings } from './options.ts';
-import { batchResults } from './run/batch-results.ts';
-import { Checkpoint } from './run/checkpoints.ts';
-import { PendingKeys } from './run/concurrent-checkpoints.ts';
-import { Processor } from './run/processor.ts';
-import { SharedTransactionRun } from './run/shared-transaction-run.ts';
-import type { StoreLifecycle } from './run/store-lifecycle.ts';
-import { TransactionStoreRunner } from './run/transaction-store-runner.ts';
+import { Processor } from './processing/processor.ts';
+import { SharedTransactionRun } from './processing/shared-transaction-run.ts';
+import type { StoreLifecycle } from './processing/store-lifecycle.ts';
+import { TransactionStoreRunner } from './processing/transaction-store-runner.ts';
 
 /** The context of a single-message handler, for store `S`. */
 export type ContextOf<S extends DedupStore> =

@@ -1,7 +1,7 @@
+import { readSource, reportedSource } from '../job/message-reader.ts';
 import { callHook } from '../model/hooks.ts';
 import { reasonOf, warn } from '../model/logger.ts';
 import type { Settings } from '../options.ts';
-import { readSource, reportedSource } from '../run/message-reader.ts';
 import type { AdapterReports } from './kafkajs.ts';
 
 /** Turns what the adapters report into a deduplicator's events and warnings. */

@@ -267,7 +267,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ...operations,
     patches: [
       {
-        file: 'consumer-dedup/src/run/checkpoints.ts',
+        file: 'consumer-dedup/src/failover/checkpoints.ts',
         find: 'transaction.hasExpectedKey === true ? chain : null',
         replace: 'chain',
       },
@@ -277,7 +277,9 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     name: 'with concurrency a checkpoint passes a lost key',
     rule: 'H1',
     ...operations,
-    patches: [{ file: 'consumer-dedup/src/run/concurrent-checkpoints.ts', find: 'missing.has(key)', replace: 'false' }],
+    patches: [
+      { file: 'consumer-dedup/src/failover/concurrent-checkpoints.ts', find: 'missing.has(key)', replace: 'false' },
+    ],
   },
   {
     name: 'an offset is committed to Kafka before its checkpoint',

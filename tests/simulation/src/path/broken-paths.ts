@@ -8,7 +8,7 @@ export interface BrokenPath {
   readonly finding: RegExp;
 }
 
-const handlerCall = 'consumer-dedup/src/run/handler-call.ts';
+const handlerCall = 'consumer-dedup/src/job/handler-call.ts';
 const attemptCalls = 'client/src/calls/attempt-calls.ts';
 const writeStatements = 'outbox/src/postgres/write-statements.ts';
 

@@ -1,6 +1,6 @@
 import type { BrokenPath } from '../broken-paths.ts';
 
-const checkpoints = 'consumer-dedup/src/run/concurrent-checkpoints.ts';
+const checkpoints = 'consumer-dedup/src/failover/concurrent-checkpoints.ts';
 
 export const brokenHoldings: readonly BrokenPath[] = [
   {
@@ -36,7 +36,7 @@ export const brokenHoldings: readonly BrokenPath[] = [
     finding: /^reordered/,
     patches: [
       {
-        file: 'consumer-dedup/src/run/key-order.ts',
+        file: 'consumer-dedup/src/failover/key-order.ts',
         find: 'Math.max(storedTo, Number(predecessor?.provenBy ?? 0))',
         replace: '0',
       },

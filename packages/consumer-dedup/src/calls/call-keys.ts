@@ -1,10 +1,10 @@
+import { isEntry } from '../job/batch-plan.ts';
+import { callKeyOf } from '../job/handler-call.ts';
+import { MessageReader, readSource } from '../job/message-reader.ts';
 import { derivationKeyOf } from '../legacy/alias-reader.ts';
 import { memoryStore } from '../memory/memory-store.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { resolveOptions } from '../options.ts';
-import { isEntry } from './batch-plan.ts';
-import { callKeyOf } from './handler-call.ts';
-import { MessageReader, readSource } from './message-reader.ts';
 
 /** For a consumer without a deduplicator: the keys that its calls would have with the client's default one. Throws for an unusable key. */
 export function callKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition, name: string) => string {

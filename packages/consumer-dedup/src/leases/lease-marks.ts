@@ -1,7 +1,7 @@
+import { encodeResult } from '../job/runner.ts';
 import { DedupConfigError } from '../model/errors.ts';
 import type { Settings } from '../options.ts';
 import type { Claim, LeaseCalls } from './lease-calls.ts';
-import { encodeResult } from './runner.ts';
 
 /** What one call of a batch handler marks as done. Marks that are made while a request is in flight share the next one. */
 export class LeaseMarks {

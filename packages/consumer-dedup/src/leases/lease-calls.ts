@@ -1,11 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { withTimeout } from '@sendonce/postgres';
+import type { KeyGroup } from '../job/batch-plan.ts';
 import { DedupError, LeaseLostError, StoreUnavailableError } from '../model/errors.ts';
 import { callHook, observed, type StoreOperation } from '../model/hooks.ts';
 import { warn } from '../model/logger.ts';
 import type { ClaimRequest, Lease, LeasedAnswer, LeaseStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import type { KeyGroup } from './batch-plan.ts';
 
 const completeBackoffMs = 100;
 const completeBackoffMaxMs = 1000;

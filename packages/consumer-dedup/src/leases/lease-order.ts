@@ -1,5 +1,5 @@
+import type { KeyGroup } from '../job/batch-plan.ts';
 import type { Isolation } from '../model/handler.ts';
-import type { KeyGroup } from './batch-plan.ts';
 
 /** Messages that have to wait, and so hold back the later ones that must stay in order with them. */
 export class HeldBack {

@@ -1,4 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { type Found, failed, type GroupOutcome, type KeyGroup, repeatOf } from '../job/batch-plan.ts';
+import { callHandler } from '../job/handler-call.ts';
+import { encodeResult, type Job, type Runner } from '../job/runner.ts';
 import { LeaseLostError, ResultError } from '../model/errors.ts';
 import type { BatchMarks, LeaseBatchContext } from '../model/handler.ts';
 import { callHook } from '../model/hooks.ts';
@@ -6,13 +9,10 @@ import { reasonOf, warn } from '../model/logger.ts';
 import { inProgress } from '../model/outcome.ts';
 import type { LeaseStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { type Found, failed, type GroupOutcome, type KeyGroup, repeatOf } from './batch-plan.ts';
-import { callHandler } from './handler-call.ts';
 import { businessKeysOf, type Claim, claimOf, LeaseCalls } from './lease-calls.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
 import { LeaseMarks } from './lease-marks.ts';
 import { callsOf, HeldBack } from './lease-order.ts';
-import { encodeResult, type Job, type Runner } from './runner.ts';
 
 const firstPollMs = 10;
 const maxPollMs = 500;

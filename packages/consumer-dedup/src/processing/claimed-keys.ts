@@ -1,4 +1,8 @@
 import type { CallRecords } from '@sendonce/postgres';
+import type { Link } from '../failover/checkpoints.ts';
+import { type Found, type KeyGroup, repeatOf } from '../job/batch-plan.ts';
+import { callHandler } from '../job/handler-call.ts';
+import { encodeResult, type Job } from '../job/runner.ts';
 import type { AliasesOf } from '../legacy/alias.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
 import { AliasedClaims } from '../legacy/aliased-transaction.ts';
@@ -6,10 +10,6 @@ import { StoreUnavailableError } from '../model/errors.ts';
 import type { TransactionContext } from '../model/handler.ts';
 import type { CommittedKey, DedupTransaction, NextOffset } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { type Found, type KeyGroup, repeatOf } from './batch-plan.ts';
-import type { Link } from './checkpoints.ts';
-import { callHandler } from './handler-call.ts';
-import { encodeResult, type Job } from './runner.ts';
 
 /** The keys of one transaction, and their outcomes so far. */
 export class ClaimedKeys<M, R, Client> {

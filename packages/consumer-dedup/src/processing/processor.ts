@@ -1,3 +1,7 @@
+import { type Entry, type Found, failed, groupByKey, nextOffsets, spread } from '../job/batch-plan.ts';
+import { MessageReader, readSource, reportedSource } from '../job/message-reader.ts';
+import type { Job, Runner } from '../job/runner.ts';
+import { LeaseRunner } from '../leases/lease-runner.ts';
 import { createAliasReader, type Keyed } from '../legacy/alias-reader.ts';
 import { withAliases } from '../legacy/aliased-leases.ts';
 import { withExpectedOffset } from '../model/expected-offset.ts';
@@ -8,10 +12,6 @@ import { snapshotOf } from '../model/message-snapshot.ts';
 import { isCommittable, type Outcome } from '../model/outcome.ts';
 import type { DedupStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { type Entry, type Found, failed, groupByKey, nextOffsets, spread } from './batch-plan.ts';
-import { LeaseRunner } from './lease-runner.ts';
-import { MessageReader, readSource, reportedSource } from './message-reader.ts';
-import type { Job, Runner } from './runner.ts';
 import { StoreLifecycle } from './store-lifecycle.ts';
 import { TransactionStoreRunner } from './transaction-store-runner.ts';
 

@@ -1,3 +1,4 @@
+import type { Found } from '../job/batch-plan.ts';
 import type { AliasesOf } from '../legacy/alias.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
 import { DedupError } from '../model/errors.ts';
@@ -5,7 +6,6 @@ import type { TopicPartition } from '../model/message.ts';
 import type { CheckpointResult, CommitCount, ConcurrentCheckpoint } from '../model/offsets.ts';
 import { isCommittable } from '../model/outcome.ts';
 import type { CommittedKey, NextOffset, StoredOffset, TransactionStore } from '../model/store.ts';
-import type { Found } from './batch-plan.ts';
 import { batched } from './batched.ts';
 import { CommitCounter, countRowOf, reaches } from './commit-counter.ts';
 import { KeyOrder } from './key-order.ts';

@@ -1,8 +1,8 @@
+import type { KeyGroup } from '../job/batch-plan.ts';
 import type { Predecessor } from '../model/calls.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { TopicPartition } from '../model/message.ts';
 import type { CommittedKey, DedupTransaction, StoredRecord } from '../model/store.ts';
-import type { KeyGroup } from './batch-plan.ts';
 
 /** With more record keys than this, one transaction after each checkpoint becomes the new witness. */
 const recordKeysMax = 256;

@@ -1,3 +1,10 @@
+import { CallForecast } from '../calls/call-forecast.ts';
+import { EventCalls } from '../calls/event-calls.ts';
+import { RunningKeys } from '../calls/running-keys.ts';
+import { Checkpoints, type Link } from '../failover/checkpoints.ts';
+import { ConcurrentCheckpoints } from '../failover/concurrent-checkpoints.ts';
+import { type Found, failed, inMessageOrder, type KeyGroup } from '../job/batch-plan.ts';
+import type { Job, Runner } from '../job/runner.ts';
 import type { AliasesOf } from '../legacy/alias.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
 import { type Predecessor, recordsCalls } from '../model/calls.ts';
@@ -8,15 +15,8 @@ import type { TopicPartition } from '../model/message.ts';
 import { type FailureReason, inProgress } from '../model/outcome.ts';
 import type { DedupTransaction, TransactionStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { type Found, failed, inMessageOrder, type KeyGroup } from './batch-plan.ts';
-import { CallForecast } from './call-forecast.ts';
-import { Checkpoints, type Link } from './checkpoints.ts';
 import { ClaimedKeys } from './claimed-keys.ts';
-import { ConcurrentCheckpoints } from './concurrent-checkpoints.ts';
-import { EventCalls } from './event-calls.ts';
 import { warnOfLateLock } from './late-lock.ts';
-import type { Job, Runner } from './runner.ts';
-import { RunningKeys } from './running-keys.ts';
 
 /** Thrown to roll a transaction back although the store has not failed. */
 export class RollBack extends Error {}

@@ -1,4 +1,6 @@
 import { maxBatchMessages } from '../call-checks.ts';
+import { type Entry, groupByKey, isEntry, type KeyGroup, nextOffsets, repeatOf } from '../job/batch-plan.ts';
+import { readSource } from '../job/message-reader.ts';
 import { isSamePayload, joinNotes } from '../key/fingerprint.ts';
 import { traitsDiffer } from '../key/record-traits.ts';
 import { DedupError, StoreUnavailableError } from '../model/errors.ts';
@@ -8,10 +10,8 @@ import { noteOf, runWatched, watchMessages } from '../model/hooks.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { snapshotOf } from '../model/message-snapshot.ts';
 import type { FailureReason, Outcome } from '../model/outcome.ts';
-import { type Entry, groupByKey, isEntry, type KeyGroup, nextOffsets, repeatOf } from './batch-plan.ts';
 import type { ClaimedKeys } from './claimed-keys.ts';
 import { HazardWatch, interrupted } from './hazard-watch.ts';
-import { readSource } from './message-reader.ts';
 import type { Processor } from './processor.ts';
 import { failureReasonOf, RollBack, type TransactionStoreRunner } from './transaction-store-runner.ts';
 

@@ -1,10 +1,10 @@
 import type { CallRecord, CallRecords, CallState, FoundCalls, Transaction } from '@sendonce/postgres';
+import type { Entry } from '../job/batch-plan.ts';
 import { isSamePayload } from '../key/fingerprint.ts';
 import { derivationKeyOf } from '../legacy/alias-reader.ts';
 import { type CallRow, callsIn, type StoredCallState, statePrefix } from '../model/call-rows.ts';
 import { type CallingTransaction, type CallStore, type CallView, type Predecessor, StaleRun } from '../model/calls.ts';
 import { StoreBehindError } from '../model/errors.ts';
-import type { Entry } from './batch-plan.ts';
 import { type CallForecast, unlessNotSetUp } from './call-forecast.ts';
 
 const noCalls: FoundCalls = new Map();
