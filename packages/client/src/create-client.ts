@@ -4,7 +4,6 @@ import { outsideCallers, platformRuntime } from '@sendonce/kafka-protocol/common
 import type { OutboxRelay } from '@sendonce/outbox';
 import { guardCluster } from '@sendonce/outbox/internal';
 import type { Client } from './client.ts';
-import { holdMessagesWhileRefused } from './consuming/hold-messages.ts';
 import { openDatabases } from './database/open.ts';
 import type { DataSource, Postgres } from './database/postgres.ts';
 import { startProducer } from './kafka/producer.ts';
@@ -13,7 +12,7 @@ import { logTo } from './model/log.ts';
 import { RunningClient } from './running-client.ts';
 import { type ClientOptions, resolveOptions, type Settings } from './settings/options.ts';
 
-/** The type of `client` in a transaction of this database. */
+/** The type of the SQL client that handlers and transactions receive with this database. */
 export type SqlClientOf<Database> = [Database] extends [undefined]
   ? never
   : [Database] extends [PostgresPool]
@@ -30,7 +29,7 @@ export type KeyStoreOf<Database, Redis> = Redis extends undefined
   : 'redis';
 
 /**
- * Connects the outbox, the producer, consumers and deduplication. With `postgres` it resolves also while Kafka is down.
+ * Connects the outbox, the producer, consumers and deduplication. With `postgres`, it resolves even while Kafka is down.
  * @throws {ConfigError} naming the invalid option.
  * @throws {SendonceError} `CLUSTER_MISMATCH` if a running client of the same outbox uses another Kafka cluster.
  */
@@ -40,7 +39,7 @@ export async function createClient<
 >(
   options: ClientOptions<Database, Redis> = {},
 ): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>> {
-  // The types pair each store with its context; at run time the store supplies it.
+  // The return type derives the handlers' context from the options. The implementation has one type for all stores, hence the cast.
   return (await startClient(resolveOptions(options))) as never;
 }
 
@@ -59,7 +58,6 @@ async function startClient(settings: Settings): Promise<Client> {
   // Background checks follow the producer's clock, so that a simulation can run them on virtual time.
   const runtime = settings.producer?.runtime ?? platformRuntime;
   const guard = postgres && guardCluster(postgres.outbox, { cluster, runtime, log });
-  holdMessagesWhileRefused(databases.store, guard);
   let relay: OutboxRelay | null = null;
   try {
     await untraced(() => guard?.start());

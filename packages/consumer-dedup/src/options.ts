@@ -123,6 +123,8 @@ interface ClientSettings {
   readonly refusesSharedKeys: boolean;
   /** Whether a tombstone is invalid if the option `key` finds none in it. */
   readonly refusesKeylessTombstones: boolean;
+  /** Called before each transaction. If it returns an error, the transaction fails with it as in an outage of the store, so messages wait. */
+  readonly storeRefusal?: (() => Error | null) | undefined;
 }
 
 type Options = DeduplicatorOptions<DedupStore>;

@@ -1,15 +1,23 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import { StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Observer } from './observe/observer.ts';
+import type { ResolvedOptions } from './options.ts';
 import { Condition } from './time/condition.ts';
+
+export interface StartOptions {
+  /** Whether the consumer starts even if no broker is reachable. Once started, it retries every request, and reports the outage itself. */
+  readonly startsDuringOutage?: boolean;
+}
 
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
 
-/** @throws {TransportError} */
+/**
+ * Connects the transport, and retries for `waitForBrokersMs` while no broker is reachable.
+ * @throws {TransportError}
+ */
 export async function connect(
-  transport: ProtocolTransport,
-  waitForBrokersMs: number,
-  runtime: Runtime,
+  { transport, waitForBrokersMs, runtime }: ResolvedOptions,
+  { startsDuringOutage = false }: StartOptions,
   observer: Observer,
 ): Promise<void> {
   const attempts = new StartAttempts({ who: 'The consumer', waitForBrokersMs, backoff }, runtime);
@@ -17,6 +25,7 @@ export async function connect(
     try {
       return await transport.connect();
     } catch (error) {
+      if (startsDuringOutage && error instanceof TransportError && error.retriable) return;
       const { pauseMs, warning } = attempts.after(error);
       if (warning !== null) observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS', { err: error });
       await new Condition(runtime).wait(pauseMs);

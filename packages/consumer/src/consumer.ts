@@ -1,7 +1,7 @@
 import { outsideCallers, SendonceError, within } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { ClusterView } from './cluster/cluster-view.ts';
-import { connect } from './connect.ts';
+import { connect, type StartOptions } from './connect.ts';
 import { missingTopicWarnings } from './failure/missing-topics.ts';
 import { Fetcher } from './fetch/fetcher.ts';
 import { Coordinator } from './group/coordinator.ts';
@@ -406,13 +406,13 @@ export async function createConsumer<Claim, BatchClaim, Transaction extends Offs
   return await startConsumer(resolveOptions(options));
 }
 
-export async function startConsumer(resolved: ResolvedOptions): Promise<Consumer> {
-  const { transport, waitForBrokersMs, runtime } = resolved;
+export async function startConsumer(resolved: ResolvedOptions, start: StartOptions = {}): Promise<Consumer> {
+  const { transport } = resolved;
   const observer = new Observer(resolved);
   for (const warning of paddedIdWarnings(resolved)) observer.warn(warning, 'SENDONCE_PADDED_ID');
   // Otherwise every handler would inherit the caller's async context, such as a start-up span or the request that created the consumer.
   return await outsideCallers(async () => {
-    await connect(transport, waitForBrokersMs, runtime, observer);
+    await connect(resolved, start, observer);
     void missingTopicWarnings(transport, resolved.onFailure).then((warnings) => {
       for (const { topic, warning } of warnings) observer.warn(warning, 'SENDONCE_MISSING_TOPIC', { topic });
     });

@@ -1,5 +1,6 @@
-/** For the client and `@sendonce/kafkajs`. Not public: any release may change it. */
+/** The consumer's entry point for the client and `@sendonce/kafkajs`. It is not public: any release may change it. */
 
+import type { StartOptions } from './connect.ts';
 import { Consumer, startConsumer } from './consumer.ts';
 import type { RunHandler } from './model/handler-host.ts';
 import { type ConsumerOptions, resolveOptions } from './options.ts';
@@ -18,18 +19,21 @@ export type { FetchedBatch } from './partition/fetched-batch.ts';
 export type { PartitionFeed } from './partition/partition-feed.ts';
 export { TimeSlicer } from './time/time-slicer.ts';
 
-/** As `createConsumer`, with each call of the handler made by `runHandler`. */
-export function startHosted(options: object, runHandler: RunHandler): Promise<Consumer> {
-  return startConsumer({ ...resolveOptions(options as ConsumerOptions), runHandler });
+/** Starts a consumer as `createConsumer` does, except that `runHandler` makes each call of the handler. */
+export function startHosted(options: object, runHandler: RunHandler, start?: StartOptions): Promise<Consumer> {
+  return startConsumer({ ...resolveOptions(options as ConsumerOptions), runHandler }, start);
 }
 
-/** Starts a classic member on a connected transport. Of the options, those for handlers and commits have no effect. */
+/**
+ * Starts a member of a classic group on a connected transport. The driver handles the records and commits, so the options for handlers and
+ * commits have no effect.
+ */
 export function startDriven(
   options: Omit<ConsumerOptions, 'topics'>,
   topics: readonly string[],
   driver: Driver,
 ): Consumer {
-  // A driven consumer may have no topics.
+  // A driven consumer may have no topics, which `resolveOptions` refuses, so that gets a placeholder.
   const resolved = resolveOptions({ ...options, groupProtocol: 'classic', topics: ['none'], handle: () => {} });
   return new Consumer({ ...resolved, topics }, { commits: false, driver });
 }

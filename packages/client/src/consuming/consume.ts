@@ -18,9 +18,9 @@ import {
 import { clientSettings } from '@sendonce/consumer-dedup/internal';
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ClusterGuard } from '@sendonce/outbox/internal';
 import type { Producer } from '@sendonce/producer-core';
 import { GroupCalls } from '../calls/group-calls.ts';
-import { ignoreOutageAtStart } from '../kafka/outage.ts';
 import type { TopicPlan } from '../kafka/topics.ts';
 import type { KeyStore } from '../model/context.ts';
 import { mergedHooks } from '../model/hooks.ts';
@@ -41,9 +41,10 @@ export interface ConsumeParts {
   readonly publisher: Publisher;
   readonly findings: Findings;
   readonly store: DedupStore | null;
+  readonly guard: ClusterGuard | null;
   readonly log: Log;
   ensureTopics(names: readonly string[], plan: TopicPlan): Promise<void>;
-  /** Lets `@sendonce/nestjs` wrap the deduplicator and the failure policy, to reply once an outcome is known. */
+  /** Lets `@sendonce/nestjs` wrap the deduplicator and the failure policy, so that it can reply to a request once its outcome is known. */
   adapt<Options extends Pick<ConsumerOptions, 'transport'>>(options: Options): Options;
 }
 
@@ -80,17 +81,16 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
   const dedup = store === null ? undefined : deduplicatorFor(options, store, parts);
   try {
     await dedup?.ready().catch((error: unknown) => {
-      // createClient has reached Postgres, so this is an outage and no wrong setting. The consumer waits it out, and health() reports it.
+      // createClient has reached Postgres, so this is an outage rather than a wrong setting. The consumer waits, and health() reports it.
       if (!(store?.kind === 'transaction' && error instanceof StoreUnavailableError)) throw error;
     });
     const names = retryTopics.map(({ topic }) => topic);
     if (names.length > 0) await parts.ensureTopics(names, (admin) => topicsFor(retryTopics, options, admin));
-    if ((rest.waitForBrokersMs ?? waitForBrokersMs) === undefined) ignoreOutageAtStart(transport);
     const run = handlerRunner(publisher, calls, store !== null);
     const consumer = await startHosted(
       parts.adapt({
         ...rest,
-        // A shared transaction is not run again.
+        // `rerunHandlers` cannot roll back one handler of a shared transaction, so each message gets its own.
         ...(settings.rerunHandlers && Number(rest.messagesPerTransaction) > 1 && { messagesPerTransaction: 1 }),
         logger: rest.logger ?? logger,
         waitForBrokersMs: rest.waitForBrokersMs ?? waitForBrokersMs,
@@ -100,6 +100,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
         onFailure,
       }),
       settings.rerunHandlers ? withReruns(run, options.groupId, parts.findings) : run,
+      { startsDuringOutage: (rest.waitForBrokersMs ?? waitForBrokersMs) === undefined },
     );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);
@@ -113,17 +114,22 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
 function deduplicatorFor(
   { groupId, concurrency = 1, holdKeys, dedup = {}, deadLetterTopic, decode }: ConsumeOptions,
   store: DedupStore,
-  { settings, log }: ConsumeParts,
+  { settings, log, guard, store: ownStore }: ConsumeParts,
 ): Deduplicator<DedupStore, ConsumerMessage> {
   const ownHooks = dedup.onMissingKey === undefined ? positionWarning(groupId, log) : undefined;
+  const refusal = (): Error | null => guard?.refusal ?? null;
   return createDeduplicator({
     ...dedup,
     ...{
       [clientSettings]: {
         topics: topicRulesOf(decode),
-        // Without a dead-letter topic, a sender that resends under random record keys would block its partition.
+        // A repeated business key under another record key is refused only with a dead-letter topic. Without one, a sender that resends
+        // under random record keys would block its partition.
         refusesSharedKeys: deadLetterTopic !== undefined,
         refusesKeylessTombstones: dedup.onMissingKey === undefined,
+        // While the guard refuses, the database's keys and offsets belong to a deployment on another Kafka cluster, and a handler that
+        // publishes would fail into the dead-letter topic. So messages wait instead.
+        storeRefusal: store === ownStore ? refusal : undefined,
       },
     },
     store,

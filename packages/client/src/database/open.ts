@@ -26,18 +26,18 @@ export interface OpenPostgres {
   readonly outbox: Outbox;
   readonly probe: Probe;
   readonly watch: PostgresWatch;
-  /** Runs `work` with the kind of client that a handler gets. */
+  /** Runs `work` in a transaction, with the same kind of SQL client as a handler gets. */
   transaction<T>(work: (client: unknown) => T | Promise<T>): Promise<T>;
 }
 
 export interface Databases {
   readonly postgres: OpenPostgres | null;
   readonly redisProbe: Probe | null;
-  /** Holds the consumers' keys. */
+  /** The store for the consumers' deduplication keys, or `null` without Postgres and Redis. */
   readonly store: DedupStore | null;
 }
 
-/** Starts nothing in the background. `outboxDefaults` are overridden by the user's options; hooks are merged. */
+/** Creates the outbox and the key store, and starts no background work. The user's options override `outboxDefaults`, but hooks are merged. */
 export async function openDatabases(
   {
     postgres,
@@ -97,7 +97,7 @@ export async function openDatabases(
   };
 }
 
-/** The store's advice is for a message, which can simply be processed again. */
+/** Rewrites the error for a lost COMMIT response. The store's text advises processing the message again, which is safe only with a key. */
 function rethrowUnknownCommit(cause: unknown): never {
   if ((cause as { readonly commit?: unknown } | null)?.commit !== 'unknown') throw cause;
   throw new SendonceError(

@@ -29,18 +29,21 @@ interface Dependencies {
   readonly trace: HandlerTrace;
 }
 
-/** Wraps the steps that follow it. Returns `next` itself if the options leave it nothing to do. */
+/**
+ * A middleware wraps the steps that follow it, or returns `next` itself if the options leave it nothing to do. Its step must not end before
+ * `next` has: the worker would retry the message beside the running handler. docs/internals/architecture.md has the rules.
+ */
 type Middleware = (next: Step) => Step;
 
 /** How workers reach the application's handler and failure policy. */
 export interface Pipeline {
   readonly run: Step;
-  /** As `run` for one message, with the other fields from `template`. Without middleware, this calls the handler directly. */
+  /** Runs one message, with the delivery's other fields from `template`. If no middleware is active, this calls the handler directly. */
   readonly runOne: (message: ConsumerMessage, template: Delivery, following?: ConsumerMessage) => unknown;
   readonly callPolicy: PolicyCall;
-  /** With `messagesPerTransaction`. */
+  /** Runs several messages in one database transaction. It exists only with `messagesPerTransaction`. */
   readonly sharing: TransactionSharing | undefined;
-  /** With `transactions`: the consumer's own commits take their turn with the handlers' transactions. */
+  /** Runs Kafka transactions one at a time, both the handlers' and those for the consumer's own commits. It exists only with `transactions`. */
   readonly transactionQueue: TransactionQueue | undefined;
 }
 
@@ -50,17 +53,17 @@ export function createPipeline(deps: Dependencies): Pipeline {
   const transactionQueue =
     options.transactions && new TransactionQueue(options.transactions, { runtime, transport, cluster, partitions });
   const limit = new HandlerLimit(options.maxConcurrentHandlers);
-  /** An attempt's way to the handler, outermost first. */
+  /** The steps that an attempt passes on its way to the handler, outermost first. */
   const middleware: readonly Middleware[] = [
     (next) => handlerLimit(next, options, limit),
     (next) => ownDeadLetterCheck(next, options, subscription),
     (next) => attemptHooks(next, options),
-    // Another handler's message must not be decoded, or claim a key.
+    // A retry topic's message from a topic that this member does not consume is refused before it is decoded or claims a key.
     (next) => retryTopicCheck(next, options),
-    // Before a key is claimed or a transaction begins.
+    // Decoding comes first, so that an invalid value claims no key and begins no transaction.
     (next) => decoding(next, options),
     (next) => transactions(next, options, observer, transactionQueue),
-    // May run the rest several times, or not at all.
+    // Deduplication may run the remaining steps several times, after a transaction conflict, or not at all, for a duplicate.
     (next) => deduplication(next, options, cluster, observer, storeWatch),
     (next) => handlerTrace(next, options, trace),
     (next) => marks(next, options, observer),

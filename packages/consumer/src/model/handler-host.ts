@@ -2,26 +2,26 @@ import type { RunningItems } from '@sendonce/kafka-protocol/common';
 import type { ReadPosition } from './deduplicator.ts';
 import type { ConsumerMessage } from './message.ts';
 
-/** The consumer's side of one attempt, for the client. Not public. */
+/** What the consumer gives the client's runner for one attempt. This type is not public. */
 export interface HandlerHost {
-  /** As they were fetched, whatever the handler does to its copies. */
+  /** The messages as they were fetched, whatever the handler does to its copies. */
   readonly messages: readonly ConsumerMessage[];
-  /** Identifies the first message: the same object in all runs of its handler, until a seek or revocation. */
+  /** An identity for the first message. It is the same object in all runs of that message's handler, until a seek or revocation. */
   readonly fetched: object;
-  /** As the failure policy counts. Conflicts and waits run a handler again within one attempt. */
+  /** The attempt's number, as the failure policy counts it. A rerun after a transaction conflict or an outage keeps the number. */
   readonly attempt: number;
   readonly position: ReadPosition;
-  /** Aborted when the consumer has stopped waiting for the partition's handlers. */
+  /** Aborts when the consumer has stopped waiting for the partition's handlers. External calls observe this signal, not `context.signal`. */
   readonly abandoned: AbortSignal;
-  /** Of the retry topics; 0 without any. */
+  /** The longest delay of the retry topics, or 0 without any. */
   readonly longestDelayMs: number;
-  /** For `health()`: the partition's external calls that have not ended. */
+  /** The partition's external calls that have not ended, which `health()` reports. */
   readonly running: RunningItems<{ readonly description: string }>;
-  /** If the handler fails with this error, its message waits with back-off, for at least `leastWaitMs`, and uses no attempt. */
+  /** Marks an error as an outage. If the handler fails with it, the message waits for at least `leastWaitMs`, and no attempt is counted. */
   markAsOutage(error: object, leastWaitMs: number): void;
 }
 
-/** Runs the application's `handle` or `handleBatch` in the consumer's stead, and may extend its context. */
+/** Calls the application's `handle` or `handleBatch` for the consumer, and may add fields to the handler's context. */
 export type RunHandler = <Given, Context extends object>(
   handler: (given: Given, context: Context) => unknown,
   given: Given,
