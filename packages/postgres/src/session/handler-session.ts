@@ -13,7 +13,7 @@ import { RequestQueue } from './request-queue.ts';
 import { Request, type Sender } from './sender.ts';
 import type { SessionHost } from './session-host.ts';
 import { type RunnerSession, StatementRunner } from './statement-runner.ts';
-import { type Statement, statementsOf } from './transaction-control.ts';
+import { type ParsedStatement, statementsOf } from './transaction-control.ts';
 
 const rollbackTo = /\brollback\b.*\bto\b/is;
 
@@ -271,7 +271,7 @@ export class HandlerSession implements RunnerSession {
     this.fail(new StoreError(message, { code: 'TRANSACTION_CLOSED' }));
   }
 
-  async #splitAsServer(sql: string): Promise<readonly Statement[]> {
+  async #splitAsServer(sql: string): Promise<readonly ParsedStatement[]> {
     const [row] = await this.#host.exec('SHOW standard_conforming_strings').catch(() => []);
     return statementsOf(sql, row?.standard_conforming_strings === 'off');
   }
@@ -316,11 +316,11 @@ function closedError(): StoreError {
   );
 }
 
-function hasControl(statements: readonly Statement[]): boolean {
+function hasControl(statements: readonly ParsedStatement[]): boolean {
   return statements.some(({ control }) => control !== null);
 }
 
-function isRollback({ control, savepoint }: Statement): boolean {
+function isRollback({ control, savepoint }: ParsedStatement): boolean {
   return control?.kind === 'rollback' || savepoint?.action === 'rollback to';
 }
 

@@ -15,7 +15,7 @@
 import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
 import { isWithin, type Request, type Sender, tick } from './sender.ts';
 import { LocalSettings, type Step } from './settings.ts';
-import type { IsolationLevel, Modes, Statement } from './transaction-control.ts';
+import type { IsolationLevel, Modes, ParsedStatement } from './transaction-control.ts';
 
 /** A savepoint cannot raise the isolation level, so the whole transaction must start again at that level. */
 export class IsolationLevelRequired extends StoreError {
@@ -200,7 +200,7 @@ export class InnerTransactions {
    * Decides on the code's own SAVEPOINT, RELEASE or ROLLBACK TO. The statement is sent only if `isSent`, and `done` is called once it has succeeded.
    * @throws {StoreError} if a rollback would undo other work.
    */
-  savepointStep(owner: Owner, { action, name }: NonNullable<Statement['savepoint']>): SavepointStep {
+  savepointStep(owner: Owner, { action, name }: NonNullable<ParsedStatement['savepoint']>): SavepointStep {
     const stack = this.#stack;
     if (action === 'savepoint')
       return { isSent: true, done: () => name !== null && stack.push(newSavepoint(name, owner, false)) };

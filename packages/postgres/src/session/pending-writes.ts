@@ -4,11 +4,11 @@ import type { SavepointAction } from './transaction-control.ts';
 /** Turns rows that wait for the COMMIT into a statement. */
 export interface Writer<Item = unknown> {
   /** `isLast`: nothing but the COMMIT follows, and the transaction has written no such rows before. */
-  statementFor(items: readonly Item[], isLast: boolean): Explained;
+  statementFor(items: readonly Item[], isLast: boolean): ExplainedStatement;
 }
 
 /** A statement of ours, with the meaning of its errors. */
-export interface Explained extends Statement {
+export interface ExplainedStatement extends Statement {
   explain(error: unknown): unknown;
 }
 
@@ -46,7 +46,7 @@ export class PendingWrites {
   }
 
   /** The statements that write all that is pending, in order. */
-  take(isCommit: boolean): Explained[] {
+  take(isCommit: boolean): ExplainedStatement[] {
     const isLast = isCommit && !this.#state.hasWritten;
     const added = [];
     for (let { last } = this.#state; last !== null; last = last.before.last) added.push(last);

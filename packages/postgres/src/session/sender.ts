@@ -1,6 +1,6 @@
 import type { Row } from '../model/statement.ts';
 import { type Footprint, footprintOf, unknownWork } from './footprint.ts';
-import type { Statement } from './transaction-control.ts';
+import type { ParsedStatement } from './transaction-control.ts';
 
 /** Compares a joined pool with the connection that the session uses. `undefined` if there is nothing to compare. */
 export type DestinationCheck = (host: {
@@ -59,7 +59,7 @@ export class Request {
   readonly sender: Sender;
   readonly mark: CallbackMark | null;
   /** `null` for a statement of ours. */
-  readonly statements: readonly Statement[] | null;
+  readonly statements: readonly ParsedStatement[] | null;
   readonly values: unknown;
   readonly madeAt: number;
   /** Whether the request is the first under its mark. */
@@ -72,7 +72,7 @@ export class Request {
   constructor(
     sender: Sender,
     mark: CallbackMark | null,
-    statements: readonly Statement[] | null,
+    statements: readonly ParsedStatement[] | null,
     values?: unknown,
     whole?: Request,
   ) {
@@ -87,7 +87,7 @@ export class Request {
   }
 
   /** The same request, for some of its statements. */
-  with(statements: readonly Statement[]): Request {
+  with(statements: readonly ParsedStatement[]): Request {
     return statements === this.statements ? this : new Request(this.sender, this.mark, statements, this.values, this);
   }
 

@@ -1,8 +1,8 @@
 import type { StoreError } from '../model/errors.ts';
-import type { Statement as OwnStatement, Row, Value } from '../model/statement.ts';
+import type { Row, Statement, Value } from '../model/statement.ts';
 import type { PendingWrites } from './pending-writes.ts';
 import type { CallbackMark } from './sender.ts';
-import type { IsolationLevel, Statement } from './transaction-control.ts';
+import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
 
 /** What a statement may do besides setting a role for the transaction, which any function can do unseen. */
 export interface SettingChanges {
@@ -30,13 +30,13 @@ export interface SessionHost {
   /** Whether the caller is the function of an external call, which this transaction's statements wait for. */
   readonly isCallerInCall: boolean;
   /** What a request of the handler must wait for, until the transaction has its snapshot. */
-  before(statements: readonly Statement[]): Promise<void> | undefined;
+  before(statements: readonly ParsedStatement[]): Promise<void> | undefined;
   /** Called before each statement of the handler. */
   noteStatement(changes: SettingChanges): void;
   /** Runs statements on the handler's behalf, so without a timeout. Resolves to the rows of the last one. */
   exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]>;
   /** Runs a statement of ours. */
-  query(statement: OwnStatement): Promise<readonly Row[]>;
+  query(statement: Statement): Promise<readonly Row[]>;
   /** Waits for everything that was sent, and brings {@link fault} up to date. Never rejects. */
   verify(): Promise<void>;
   /** Gives up a connection that is blocked by the handler. `cause` becomes the {@link fault}. */

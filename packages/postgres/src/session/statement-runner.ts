@@ -14,7 +14,14 @@ import type { ReadLog } from './read-log.ts';
 import type { Request } from './sender.ts';
 import type { SessionHost, SettingChanges } from './session-host.ts';
 import { SessionSettings, type Step } from './settings.ts';
-import { type Control, isStricter, type Modes, ordinary, type Statement, statementsOf } from './transaction-control.ts';
+import {
+  type Control,
+  isStricter,
+  type Modes,
+  ordinary,
+  type ParsedStatement,
+  statementsOf,
+} from './transaction-control.ts';
 import { Turns } from './turns.ts';
 
 /** What the runner needs of its session. */
@@ -256,7 +263,7 @@ export class StatementRunner {
     else if (action === 'lock' && !wasRefused(result)) this.turns.lock(request);
   }
 
-  #followSavepoints(statements: readonly Statement[]): void {
+  #followSavepoints(statements: readonly ParsedStatement[]): void {
     const { writes } = this.#host;
     for (const { savepoint } of statements) {
       if (savepoint === undefined || writes.follow(savepoint.action, savepoint.name)) continue;

@@ -23,7 +23,7 @@ export type Control =
 
 export type SavepointAction = 'savepoint' | 'release' | 'rollback to';
 
-export interface Statement {
+export interface ParsedStatement {
   readonly sql: string;
   /** `null` for an ordinary statement. */
   readonly control: Control | null;
@@ -41,10 +41,10 @@ const createsRoutine = /^create (or replace )?(function|procedure)\b/;
  * Splits SQL text as PostgreSQL does, and recognises transaction control. Comments, literals, quoted names and routine bodies are
  * skipped. `backslashEscapes` is for a server with `standard_conforming_strings = off`.
  */
-export function statementsOf(sql: string, backslashEscapes = false): readonly Statement[] {
+export function statementsOf(sql: string, backslashEscapes = false): readonly ParsedStatement[] {
   const isSingle = !sql.includes(';');
   if (isSingle && ordinary.test(sql)) return [{ sql, control: null }];
-  const statements: Statement[] = [];
+  const statements: ParsedStatement[] = [];
   let leading: string[] = [];
   let start = 0;
   let parentheses = 0;
@@ -85,11 +85,11 @@ export function commandOf(sql: string): string {
 
 /** `text` is the statement's leading tokens, separated by spaces. A malformed statement is left for the server to reject. */
 function controlOf(text: string): Control | null {
-  const opening = /^(begin(?: work| transaction)?|start transaction|set(?: local| session)? transaction)( .*)?$/.exec(
+  const starting = /^(begin(?: work| transaction)?|start transaction|set(?: local| session)? transaction)( .*)?$/.exec(
     text,
   );
-  if (opening !== null) {
-    const modes = modesOf(opening[2] ?? '');
+  if (starting !== null) {
+    const modes = modesOf(starting[2] ?? '');
     return modes === null ? null : { kind: text.startsWith('set') ? 'set' : 'begin', modes };
   }
   const ending = /^(?:(commit|end)|rollback|abort)(?: work| transaction)?(?:( and chain)| and no chain)?$/.exec(text);
@@ -99,7 +99,7 @@ function controlOf(text: string): Control | null {
 }
 
 /** `last` is the statement's last token as it was written. */
-function savepointOf(text: string, last: string): Statement['savepoint'] {
+function savepointOf(text: string, last: string): ParsedStatement['savepoint'] {
   const [, verb, rest] =
     /^(savepoint|release|rollback)(?:(?<=rollback)(?: work| transaction)? to|(?<!rollback)) (.+)$/.exec(text) ?? [];
   if (rest === undefined) return undefined;

@@ -35,7 +35,7 @@ class Turn {
   readonly askedAt: number;
   readonly begunAt = tick();
   /** The tables and functions on which it excludes others. */
-  readonly claims = new Set<string>();
+  readonly lockedNames = new Set<string>();
   readonly lockRequests: Request[] = [];
   readonly overtakers = new Set<Sender>();
   hasTransaction = false;
@@ -132,8 +132,8 @@ export class Turns {
     }
     for (const [overtaker, used] of this.#used)
       if (isWithin(request.sender, overtaker)) for (const name of names) used.add(name);
-    this.#claim(request);
-    const overtakers = this.#around(request.sender).flatMap((turn) => [...turn.overtakers]);
+    this.#noteLocks(request);
+    const overtakers = this.#turnsAround(request.sender).flatMap((turn) => [...turn.overtakers]);
     return (
       passedLock ?? names.find((name) => overtakers.some((overtaker) => this.#used.get(overtaker)!.has(name))) ?? null
     );
@@ -158,7 +158,7 @@ export class Turns {
 
   lock(request: Request): void {
     this.#turnOf(request).advisoryLocks++;
-    this.#claim(request);
+    this.#noteLocks(request);
   }
 
   unlock(sender: Sender, isAll: boolean): void {
@@ -172,12 +172,12 @@ export class Turns {
 
   /** Gives the turn to the sender's transaction, whose rollback could otherwise undo the work of others. */
   take(sender: Sender): void {
-    for (const turn of this.#around(sender)) this.#holders.add(turn);
+    for (const turn of this.#turnsAround(sender)) this.#holders.add(turn);
   }
 
   noteFailure(sender: Sender): void {
     this.take(sender);
-    this.#aborted ??= this.#around(sender).find(({ hasTransaction }) => hasTransaction) ?? null;
+    this.#aborted ??= this.#turnsAround(sender).find(({ hasTransaction }) => hasTransaction) ?? null;
   }
 
   noteRollback(): void {
@@ -198,30 +198,32 @@ export class Turns {
   }
 
   /** The turns to which the sender's statements belong, its own first. */
-  #around(sender: Sender | null): Turn[] {
+  #turnsAround(sender: Sender | null): Turn[] {
     if (sender === null) return [];
     const turn = this.#turns.get(sender);
-    return turn === undefined ? this.#around(sender.parent) : [turn, ...this.#around(sender.parent)];
+    return turn === undefined ? this.#turnsAround(sender.parent) : [turn, ...this.#turnsAround(sender.parent)];
   }
 
-  #claimsOf({ sender, footprint }: Request): readonly string[] {
-    return this.#around(sender).some(({ isStrict }) => isStrict) ? footprint.reads : footprint.locks;
+  #namesLockedBy({ sender, footprint }: Request): readonly string[] {
+    return this.#turnsAround(sender).some(({ isStrict }) => isStrict) ? footprint.reads : footprint.locks;
   }
 
-  #claim(request: Request): void {
-    const claims = this.#claimsOf(request);
-    if (!request.footprint.isWork && claims.length === 0) return;
-    for (const turn of this.#around(request.sender)) {
+  #noteLocks(request: Request): void {
+    const lockedNames = this.#namesLockedBy(request);
+    if (!request.footprint.isWork && lockedNames.length === 0) return;
+    for (const turn of this.#turnsAround(request.sender)) {
       this.#holders.add(turn);
-      for (const name of claims) turn.claims.add(name);
-      if (claims.length > 0 && turn.lockRequests.length < maxLockRequests) turn.lockRequests.push(request);
+      for (const name of lockedNames) turn.lockedNames.add(name);
+      if (lockedNames.length > 0 && turn.lockRequests.length < maxLockRequests) turn.lockRequests.push(request);
     }
   }
 
   #conflicts(request: Request, holder: Turn): boolean {
     const { isWork, names } = request.footprint;
     // A strict holder must not see a row that is inserted into a table which it has read.
-    return (holder.isStrict && isWork ? names : this.#claimsOf(request)).some((name) => holder.claims.has(name));
+    return (holder.isStrict && isWork ? names : this.#namesLockedBy(request)).some((name) =>
+      holder.lockedNames.has(name),
+    );
   }
 
   /** The table at the top of this file. */
@@ -234,7 +236,7 @@ export class Turns {
     const isParallel =
       holder.mark !== null ||
       request.madeAt < holder.begunAt ||
-      this.#around(request.sender).some(
+      this.#turnsAround(request.sender).some(
         (own) => !isWithin(holder.sender, own.sender) && own.askedAt < holder.begunAt && holder.askedAt < own.begunAt,
       );
     if (isParallel) return conflicts ? conflictMs : parallelMs;

@@ -24,7 +24,7 @@ export interface Opening {
   readonly inAdvance?: (() => Opening) | undefined;
 }
 
-interface Plan {
+interface BeginPlan {
   readonly database: { readonly isRemote: boolean };
   readonly isolationLevel: IsolationLevel | null;
   readonly timeouts: {
@@ -60,7 +60,10 @@ const defaultLevels = new WeakMap<object, unknown>();
 const keepsSnapshot = (level: unknown): boolean => level === 'repeatable read' || level === 'serializable';
 
 /** They take a snapshot. */
-export function beginStatements({ database, isolationLevel, timeouts }: Plan, opening: Opening | null): Statement[] {
+export function beginStatements(
+  { database, isolationLevel, timeouts }: BeginPlan,
+  opening: Opening | null,
+): Statement[] {
   const begin = begins.get(isolationLevel)!;
   const setUp = setUpFor(database.isRemote ? timeouts.leaseMs : 0);
   return opening === null
@@ -68,7 +71,7 @@ export function beginStatements({ database, isolationLevel, timeouts }: Plan, op
     : [begin, opening.lock, setUp, opening.statement, declareGuard];
 }
 
-function bareBeginStatements({ isolationLevel, timeouts }: Plan): Statement[] {
+function bareBeginStatements({ isolationLevel, timeouts }: BeginPlan): Statement[] {
   return [
     begins.get(isolationLevel)!,
     { sql: `SET LOCAL idle_in_transaction_session_timeout = ${timeouts.leaseMs}` },
@@ -87,7 +90,7 @@ export class Beginning {
   /** The server process, or `null` if it is not known yet. */
   processId: number | null = null;
   readonly #connection: Connection<unknown>;
-  readonly #plan: Plan;
+  readonly #plan: BeginPlan;
   /**
    * - `opened`: the opening has taken the snapshot.
    * - `guessed`: begun as for READ COMMITTED, and begins again if that was wrong.
@@ -101,7 +104,7 @@ export class Beginning {
   #hasSavepoint = false;
   #hadGuard = false;
 
-  constructor(connection: Connection<unknown>, plan: Plan) {
+  constructor(connection: Connection<unknown>, plan: BeginPlan) {
     this.#connection = connection;
     this.#plan = plan;
   }
@@ -110,11 +113,11 @@ export class Beginning {
     return keepsSnapshot(this.#level);
   }
 
-  /** Resolves to the rows of the opening's statement. `handed` is the response, if it was sent in advance. */
-  async begin(opening: Opening | null, handed: Results | undefined): Promise<readonly Row[]> {
+  /** Resolves to the rows of the opening's statement. `resultsInAdvance` is the response, if it was sent in advance. */
+  async begin(opening: Opening | null, resultsInAdvance: Results | undefined): Promise<readonly Row[]> {
     const plan = this.#plan;
     if (opening !== null) {
-      const results = handed ?? (await this.#send(beginStatements(plan, opening)));
+      const results = resultsInAdvance ?? (await this.#send(beginStatements(plan, opening)));
       this.#noteSetUp(results[2]?.[0]);
       if (keepsSnapshot(this.#level)) this.#state = 'opened';
       return results.at(-2)!;

@@ -20,17 +20,17 @@ export interface Suspendable {
   readonly session: HandlerSession;
   readonly tables: readonly string[];
   /** Runs our last statements, rolls back, and gives up the connection and the pool slot. Resolves to the rows of the last one. */
-  leave(last: readonly Statement[]): Promise<readonly Row[]>;
-  enter(): Promise<void>;
+  rollBack(last: readonly Statement[]): Promise<readonly Row[]>;
+  beginAgain(): Promise<void>;
   /** Makes the application's statements reject with `fault`. */
   fail(fault: StoreError): void;
 }
 
 /** A time in which calls overlap. */
-interface Gap {
-  running: number;
+interface CallPeriod {
+  runningCalls: number;
   /** Resolves to whether the handler had only read. */
-  readonly left: Promise<boolean>;
+  readonly suspended: Promise<boolean>;
   end(): void;
 }
 
@@ -41,9 +41,9 @@ export class Suspension {
   readonly #transaction: Suspendable;
   #isOpen: boolean;
   #isOver = false;
-  #gap: Gap | null = null;
+  #period: CallPeriod | null = null;
   /** The last change of the connection. Never rejects. */
-  #change: Promise<unknown> | undefined;
+  #transition: Promise<unknown> | undefined;
 
   constructor(transaction: Suspendable, isOpen: boolean) {
     this.#transaction = transaction;
@@ -52,7 +52,7 @@ export class Suspension {
 
   get runningWrites(): Promise<void> | null {
     const { session } = this.#transaction;
-    return this.#gap === null && session.reads!.obstacle !== null ? session.running : null;
+    return this.#period === null && session.reads!.obstacle !== null ? session.running : null;
   }
 
   admit(name: string): void {
@@ -63,18 +63,18 @@ export class Suspension {
 
   /** Runs a call after the statements that were sent before it, and before later ones. */
   async during<T>(name: string, work: () => Promise<T>): Promise<T> {
-    this.#gap ??= this.#openGap();
-    const gap = this.#gap;
-    gap.running++;
+    this.#period ??= this.#startPeriod();
+    const period = this.#period;
+    period.runningCalls++;
     try {
-      if (await gap.left) return await work();
+      if (await period.suspended) return await work();
       const error = tooLate(name, 'a write or a lock');
       this.#stop(error);
       throw error;
     } finally {
-      if (--gap.running === 0) {
-        this.#gap = null;
-        gap.end();
+      if (--period.runningCalls === 0) {
+        this.#period = null;
+        period.end();
       }
     }
   }
@@ -83,9 +83,9 @@ export class Suspension {
   resume(): Promise<unknown> | undefined {
     if (!this.#isOpen && !this.#isOver) {
       this.#isOpen = true;
-      this.#change = this.#enter().catch((error: unknown) => this.fail(error));
+      this.#transition = this.#beginAgain().catch((error: unknown) => this.fail(error));
     }
-    return this.#change;
+    return this.#transition;
   }
 
   /** Resolves once the connection, if there is one, no longer changes. Never rejects. */
@@ -93,7 +93,7 @@ export class Suspension {
     // A statement that comes now would be sent on a connection that is back in the pool.
     if (!this.#isOpen) this.#stop();
     this.#isOver = true;
-    return this.#change;
+    return this.#transition;
   }
 
   /** The transaction rejects with `cause`, whatever the handler makes of it. */
@@ -110,28 +110,28 @@ export class Suspension {
     );
   }
 
-  #openGap(): Gap {
+  #startPeriod(): CallPeriod {
     const { promise, resolve } = Promise.withResolvers<void>();
-    const left = this.#transaction.session.pause(promise).then(() => {
+    const suspended = this.#transaction.session.pause(promise).then(() => {
       if (!this.#isOpen || this.#isOver) return true;
-      const leaving = this.#leave();
-      this.#change = leaving.catch((error: unknown) => this.fail(error));
-      return leaving;
+      const rollingBack = this.#rollBack();
+      this.#transition = rollingBack.catch((error: unknown) => this.fail(error));
+      return rollingBack;
     });
-    return { running: 0, left, end: resolve };
+    return { runningCalls: 0, suspended, end: resolve };
   }
 
-  async #leave(): Promise<boolean> {
-    const { session, tables, leave } = this.#transaction;
+  async #rollBack(): Promise<boolean> {
+    const { session, tables, rollBack } = this.#transaction;
     this.#isOpen = false;
-    return (await leave(session.reads!.isEmpty ? [] : selectLocks(tables))).length === 0;
+    return (await rollBack(session.reads!.isEmpty ? [] : selectLocks(tables))).length === 0;
   }
 
-  async #enter(): Promise<void> {
-    const { session, enter } = this.#transaction;
-    await enter();
+  async #beginAgain(): Promise<void> {
+    const { session, beginAgain } = this.#transaction;
+    await beginAgain();
     const reads = session.reads!;
-    // In a new run the calls are recorded, and leave the transaction whole. A failed statement also fails there, for the handler to see.
+    // In a new run the calls are recorded, and rollBack the transaction whole. A failed statement also fails there, for the handler to see.
     if (!reads.isEmpty && !(await reads.repeat().catch(() => false))) throw readsChanged();
   }
 }

@@ -7,7 +7,7 @@ import { Attempt } from '../session/attempt.ts';
 import { closeGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, PoolSlots, SlotWaiter, SqlDatabase, Successor } from '../session/connection.ts';
 import { HandlerSession } from '../session/handler-session.ts';
-import { type Explained, PendingWrites } from '../session/pending-writes.ts';
+import { type ExplainedStatement, PendingWrites } from '../session/pending-writes.ts';
 import { ReadLog } from '../session/read-log.ts';
 import type { CallbackMark } from '../session/sender.ts';
 import type { SessionHost, SettingChanges } from '../session/session-host.ts';
@@ -72,16 +72,16 @@ export class Transaction<Client> implements SessionHost {
   #connection: Connection<Client> | null = null;
   #beginning: Beginning | undefined;
   /** Of the call of the application's code that is running. */
-  #loan: { readonly session: HandlerSession; readonly client: Client } | null = null;
+  #handler: { readonly session: HandlerSession; readonly client: Client } | null = null;
   /** What the application's statements so far may have changed; `null` before its first. */
   #changes: SettingChanges | null = null;
-  #ended: StoreError | null = null;
+  #endCause: StoreError | null = null;
   #retryCause: unknown = null;
-  readonly #closings: Explained[] = [];
-  #next: Opening | null = null;
+  readonly #commitStatements: ExplainedStatement[] = [];
+  #nextOpening: Opening | null = null;
   /** Gets this transaction's pool slot. */
-  #waiter: SlotWaiter | null = null;
-  #limit: NodeJS.Timeout | undefined;
+  #reservedWaiter: SlotWaiter | null = null;
+  #limitTimer: NodeJS.Timeout | undefined;
   #expire: ((error: unknown) => void) | undefined;
   #suspension: Suspension | null = null;
   #onEnd: ((isCommitted: boolean) => Promise<void>) | undefined;
@@ -101,15 +101,15 @@ export class Transaction<Client> implements SessionHost {
     let isCommitted = false;
     try {
       const result = await work(this);
-      if (this.#loan !== null) await this.endHandler();
-      clearTimeout(this.#limit);
+      if (this.#handler !== null) await this.endHandler();
+      clearTimeout(this.#limitTimer);
       if (this.#connection !== null) await this.#commit(this.#connection);
       isCommitted = true;
       return result;
     } catch (error) {
       if (this.#suspension !== null) await this.#suspension.end();
-      clearTimeout(this.#limit);
-      await this.#endLoan();
+      clearTimeout(this.#limitTimer);
+      await this.#closeSession();
       await this.#connection?.rollback(this.#cleanUp);
       throw this.#rootCauseOf(error);
     } finally {
@@ -129,27 +129,27 @@ export class Transaction<Client> implements SessionHost {
   }
 
   #giveUpSlot(): void {
-    if (this.#waiter !== null) this.#waiter.admit();
+    if (this.#reservedWaiter !== null) this.#reservedWaiter.admit();
     else if (this.holdsPoolSlot) this.#plan.slots!.giveUp();
     this.holdsPoolSlot = false;
     // Otherwise whatever retains this transaction would retain all its successors.
-    this.#waiter = null;
+    this.#reservedWaiter = null;
   }
 
   /** Resolves to the rows of the opening's statement. Rejects with the driver's error. */
   async begin(opening: Opening | null): Promise<readonly Row[]> {
     const { database, slots, handovers, timeouts, maxTransactionMs } = this.#plan;
-    const turn = this.holdsPoolSlot
+    const waitingForSlot = this.holdsPoolSlot
       ? undefined
       : slots?.take(opening?.inAdvance ? this.#asSuccessor(opening, opening.inAdvance) : null);
-    if (turn !== undefined) await turn;
+    if (waitingForSlot !== undefined) await waitingForSlot;
     this.holdsPoolSlot = slots !== undefined;
-    const handed = opening?.id == null ? null : handovers.take(this.#idOf(opening));
-    const connection = handed?.connection ?? (await database.connect(timeouts.timeoutMs, timeouts.waitMs));
+    const begun = opening?.id == null ? null : handovers.take(this.#idOf(opening));
+    const connection = begun?.connection ?? (await database.connect(timeouts.timeoutMs, timeouts.waitMs));
     this.#connection = connection;
-    connection.keepAlive(timeouts.leaseMs, () => this.#loan?.session.busy === true);
+    connection.keepAlive(timeouts.leaseMs, () => this.#handler?.session.busy === true);
     this.#beginning = new Beginning(connection, this.#plan);
-    const rows = await this.#beginning.begin(opening, handed?.results);
+    const rows = await this.#beginning.begin(opening, begun?.results);
     if (maxTransactionMs !== null) this.#startLimit(maxTransactionMs);
     return rows;
   }
@@ -175,41 +175,44 @@ export class Transaction<Client> implements SessionHost {
   }
 
   #startLimit(maxTransactionMs: number): void {
-    this.#limit = setTimeout(() => {
+    this.#limitTimer = setTimeout(() => {
       const message = `the transaction took longer than maxTransactionMs (${maxTransactionMs}), and was rolled back. Give slow calls a timeout, or make them outside the transaction`;
       this.abandon(new StoreError(message, { code: 'TRANSACTION_TIMEOUT' }));
-      this.#expire!(this.#ended);
+      this.#expire!(this.#endCause);
     }, maxTransactionMs);
   }
 
   /** What the application's code uses, until `endHandler`. */
   get client(): Client {
-    if (this.#loan !== null) return this.#loan.client;
+    if (this.#handler !== null) return this.#handler.client;
     const { reopening } = this;
     const level = this.#plan.isolationLevel ?? reopening?.defaultLevel;
     const session = new HandlerSession(this, reopening && new ReadLog(level !== 'read committed'));
-    const isEarly = reopening !== null && this.#connection === null;
-    this.#loan = { session, client: (isEarly ? this.database.lastConnection! : this.#opened()).clientFor(session) };
-    if (isEarly) {
+    const startsSuspended = reopening !== null && this.#connection === null;
+    this.#handler = {
+      session,
+      client: (startsSuspended ? this.database.lastConnection! : this.#requireConnection()).clientFor(session),
+    };
+    if (startsSuspended) {
       session.link.detach();
-      this.#suspension = this.#suspend();
+      this.#suspension = this.#newSuspension();
     }
-    return this.#loan.client;
+    return this.#handler.client;
   }
 
   /** For the external calls of the running handler. `maxTransactionMs` counts from its next statement. */
   get suspension(): Suspension {
-    this.#suspension ??= this.#suspend();
+    this.#suspension ??= this.#newSuspension();
     return this.#suspension;
   }
 
-  #suspend(): Suspension {
-    if (this.#loan === null) throw this.fault ?? transactionEnded(endedEarly);
-    const { session } = this.#loan;
+  #newSuspension(): Suspension {
+    if (this.#handler === null) throw this.fault ?? transactionEnded(endedEarly);
+    const { session } = this.#handler;
     const { begin, tables } = this.reopening!;
-    const leave = async (last: readonly Statement[]): Promise<readonly Row[]> => {
-      const connection = this.#opened();
-      clearTimeout(this.#limit);
+    const rollBack = async (last: readonly Statement[]): Promise<readonly Row[]> => {
+      const connection = this.#requireConnection();
+      clearTimeout(this.#limitTimer);
       this.#connection = null;
       session.link.detach();
       const role = this.#changes === null ? [] : restoreRole(this.#role, { ...this.#changes, mayOutlast: false });
@@ -220,14 +223,14 @@ export class Transaction<Client> implements SessionHost {
       if (error !== null) throw explain(error);
       return results.at(-1) ?? [];
     };
-    const enter = async (): Promise<void> => {
+    const beginAgain = async (): Promise<void> => {
       await begin();
-      this.#opened().clientFor(session);
+      this.#requireConnection().clientFor(session);
     };
     const fail = (fault: StoreError): void => {
-      this.#ended ??= fault;
+      this.#endCause ??= fault;
     };
-    return new Suspension({ session, tables, leave, enter, fail }, this.#connection !== null);
+    return new Suspension({ session, tables, rollBack, beginAgain, fail }, this.#connection !== null);
   }
 
   resume(): Promise<unknown> | undefined {
@@ -235,7 +238,7 @@ export class Transaction<Client> implements SessionHost {
   }
 
   get isCallerInCall(): boolean {
-    return this.#suspension !== null && this.#loan !== null && Attempt.isInCallOf(this.#loan.session);
+    return this.#suspension !== null && this.#handler !== null && Attempt.isInCallOf(this.#handler.session);
   }
 
   get callerMark(): CallbackMark | null {
@@ -248,16 +251,16 @@ export class Transaction<Client> implements SessionHost {
 
   /** What the application is doing with the connection; `null` while it has none. */
   get activity(): Activity | null {
-    if (this.#connection === null || this.#loan === null) return null;
-    const { idleMs, statementMs } = this.#loan.session;
+    if (this.#connection === null || this.#handler === null) return null;
+    const { idleMs, statementMs } = this.#handler.session;
     return { idleMs, statementMs, processId: this.#beginning?.processId ?? null };
   }
 
   /** Ends the use of the client, and rejects if its work must not commit. With `isShared`, also if earlier work may have been undone. */
   async endHandler(isShared = false): Promise<void> {
     if (this.#suspension !== null) await this.#suspension.resume();
-    const session = this.#loan?.session;
-    const failure = await this.#endLoan();
+    const session = this.#handler?.session;
+    const failure = await this.#closeSession();
     if (failure !== null) throw failure;
     session?.reportKeptLock();
     if (!isShared) return;
@@ -268,11 +271,11 @@ export class Transaction<Client> implements SessionHost {
   }
 
   /** Resolves to why the application's work must not commit, or `null`. */
-  async #endLoan(): Promise<unknown> {
-    if (this.#loan === null) return null;
-    const { session } = this.#loan;
+  async #closeSession(): Promise<unknown> {
+    if (this.#handler === null) return null;
+    const { session } = this.#handler;
     await session.close(this.#plan.timeouts.timeoutMs);
-    this.#loan = null;
+    this.#handler = null;
     this.#retryCause = session.retryCause;
     this.changesSettings ||= session.changesSettings;
     return session.failure;
@@ -283,7 +286,10 @@ export class Transaction<Client> implements SessionHost {
     if (this.fault !== null) throw this.fault;
     await this.#beginning?.beforeOwn();
     const [before, after] = this.#changes === null ? [[], []] : aroundOwn(this.#role, this.#changes);
-    const response = await this.#opened().send([...before, statement, ...after], this.#plan.timeouts.timeoutMs);
+    const response = await this.#requireConnection().send(
+      [...before, statement, ...after],
+      this.#plan.timeouts.timeoutMs,
+    );
     return resultsOf(response)[before.length]!;
   }
 
@@ -300,7 +306,7 @@ export class Transaction<Client> implements SessionHost {
       await command('release');
       return result;
     } catch (caught) {
-      await this.#endLoan();
+      await this.#closeSession();
       const error = this.#retryCause ?? caught;
       if (!willRestart(error)) await command('rollback to');
       throw error;
@@ -308,13 +314,13 @@ export class Transaction<Client> implements SessionHost {
   }
 
   async #command(sql: string): Promise<void> {
-    const error = this.fault ?? (await this.#opened().send([{ sql }], this.#plan.timeouts.timeoutMs)).error;
+    const error = this.fault ?? (await this.#requireConnection().send([{ sql }], this.#plan.timeouts.timeoutMs)).error;
     if (error !== null) throw explain(error);
   }
 
   /** Sends a statement in the request that commits. If it fails, the transaction rejects with what `explainError` returns. */
   withCommit({ sql, values, isFrequent }: Statement, explainError: (error: unknown) => unknown): void {
-    this.#closings.push({ sql, values, isFrequent, explain: explainError });
+    this.#commitStatements.push({ sql, values, isFrequent, explain: explainError });
   }
 
   /**
@@ -323,24 +329,24 @@ export class Transaction<Client> implements SessionHost {
    */
   expectNext(opening: Opening): void {
     // A later attempt may have another isolation level than the next transaction.
-    if (this.attempt === 1) this.#next = opening;
+    if (this.attempt === 1) this.#nextOpening = opening;
   }
 
   /** A transaction that waits for a pool slot comes before the one that is only expected. */
   #chooseSuccessor(): Successor | null {
     const { database, slots } = this.#plan;
     if (database.limiter?.hasWaiting) {
-      this.#waiter = slots?.reserveNext() ?? null;
-      return this.#waiter?.successor ?? null;
+      this.#reservedWaiter = slots?.reserveNext() ?? null;
+      return this.#reservedWaiter?.successor ?? null;
     }
-    return this.#next !== null && this.#suspension === null ? this.#asSuccessor(this.#next) : null;
+    return this.#nextOpening !== null && this.#suspension === null ? this.#asSuccessor(this.#nextOpening) : null;
   }
 
   async #commit(connection: Connection<Client>): Promise<void> {
     if (this.fault !== null) throw this.fault;
     const guarding = this.#beginning!.beforeOwn();
     if (guarding !== undefined) await guarding;
-    const own = this.#closings.concat(this.writes.take(true));
+    const own = this.#commitStatements.concat(this.writes.take(true));
     const changes = own.length > 0 || this.#changes?.mayOutlast ? this.#changes : null;
     const statements = changes === null ? [] : [runDeferred].concat(restoreRole(this.#role, changes));
     if (this.mayHoldSessionLocks) statements.push(keepLocksUntilEnd, releaseSessionLocks);
@@ -373,14 +379,14 @@ export class Transaction<Client> implements SessionHost {
 
   /** What the application or its ORM threw may only be a consequence of what happened to the connection. */
   #rootCauseOf(error: unknown): unknown {
-    if (this.#ended?.code === 'TRANSACTION_TIMEOUT') return this.#ended;
+    if (this.#endCause?.code === 'TRANSACTION_TIMEOUT') return this.#endCause;
     if (this.#suspension?.failure) return this.#suspension.failure;
     if (this.#connection?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
     if (error instanceof StoreUnavailableError) return error;
     return this.#connection?.outage ?? this.#retryCause ?? error;
   }
 
-  #opened(): Connection<Client> {
+  #requireConnection(): Connection<Client> {
     if (this.#connection !== null) return this.#connection;
     throw new StoreError('the transaction was used before it began', { code: 'INTERNAL' });
   }
@@ -394,8 +400,8 @@ export class Transaction<Client> implements SessionHost {
   }
 
   get fault(): StoreError | null {
-    if (this.#connection?.isOutsideTransaction) this.#ended ??= endedByHandler();
-    return this.#connection?.outage ?? this.#ended;
+    if (this.#connection?.isOutsideTransaction) this.#endCause ??= endedByHandler();
+    return this.#connection?.outage ?? this.#endCause;
   }
 
   noteStatement(changes: SettingChanges): void {
@@ -414,15 +420,15 @@ export class Transaction<Client> implements SessionHost {
 
   async exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]> {
     await this.#beginning?.before(statementsOf(sql), true);
-    return resultsOf(await this.#opened().send([{ sql, values }], null)).at(-1)!;
+    return resultsOf(await this.#requireConnection().send([{ sql, values }], null)).at(-1)!;
   }
 
   async verify(): Promise<void> {
-    if (this.fault === null) await this.#opened().verify();
+    if (this.fault === null) await this.#requireConnection().verify();
   }
 
   abandon(cause: StoreError): void {
-    this.#ended ??= cause;
+    this.#endCause ??= cause;
     this.#connection?.release(true);
   }
 }

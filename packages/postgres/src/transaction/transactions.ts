@@ -16,13 +16,19 @@ export interface TransactionRules {
   readonly maxTransactionMs: number | null;
 }
 
-interface Run extends Timeouts {
+interface RunOptions extends Timeouts {
   /** For a handler. A request's transaction must not wait behind those, which has no timeout. */
   readonly takesPoolSlot: boolean;
   onRetry(attempt: number, error: unknown): void;
 }
 
-const ofRequest: Run = { timeoutMs: 30_000, waitMs: 30_000, leaseMs: 30_000, takesPoolSlot: false, onRetry: () => {} };
+const withClientOptions: RunOptions = {
+  timeoutMs: 30_000,
+  waitMs: 30_000,
+  leaseMs: 30_000,
+  takesPoolSlot: false,
+  onRetry: () => {},
+};
 const retryBackoffMs = 5;
 const retryBackoffMaxMs = 500;
 
@@ -58,7 +64,7 @@ export class Transactions<Client> {
 
   /** A transaction that sends nothing with its BEGIN. */
   withClient<T>(work: (client: Client) => T | Promise<T>): Promise<T> {
-    return this.run(ofRequest, async (transaction) => {
+    return this.run(withClientOptions, async (transaction) => {
       await transaction.begin(null).catch((error: unknown) => Promise.reject(explain(error)));
       const working = work(transaction.client);
       return transaction.expiry === null ? working : Promise.race([working, transaction.expiry]);
@@ -66,14 +72,14 @@ export class Transactions<Client> {
   }
 
   /** `work` must begin the transaction. */
-  run<T>(timeouts: Run, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
+  run<T>(timeouts: RunOptions, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
     if (!this.handlersTakeTurns || !timeouts.takesPoolSlot) return this.#run(timeouts, work);
     const running = this.#lastTurn.then(() => this.#run(timeouts, work));
     this.#lastTurn = running.catch(() => {});
     return running;
   }
 
-  async #run<T>(timeouts: Run, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
+  async #run<T>(timeouts: RunOptions, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
     const { database } = this;
     const { maxAttempts, maxTransactionMs } = this.#rules;
     let { isolationLevel } = this.#rules;
