@@ -10,6 +10,7 @@ import { onPrimary, type Statement } from '../model/statement.ts';
 const take = (key: string): string =>
   `CASE mode WHEN 'ShareLock' THEN pg_catalog.pg_try_advisory_xact_lock_shared(${key}) ELSE pg_catalog.pg_try_advisory_xact_lock(${key}) END`;
 
+/** Takes every advisory lock that the backend holds once more, as a lock that lasts until the transaction ends. */
 export const keepLocksUntilEnd: Statement = {
   sql: `${onPrimary} SELECT CASE objsubid WHEN 1 THEN ${take('classid::int8 << 32 | objid::int8')} ELSE ${take('classid::int4, objid::int4')} END
 FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND granted AND pid = pg_catalog.pg_backend_pid()`,
@@ -17,7 +18,10 @@ FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND granted AND pid = pg_ca
 
 export const releaseSessionLocks: Statement = { sql: `${onPrimary} SELECT pg_catalog.pg_advisory_unlock_all()` };
 
-/** Whether this is the result of a `pg_try_advisory_lock` that did not get its lock. Prisma's adapter and `pg` both read a boolean as one. */
+/**
+ * Whether `result` comes from a `pg_try_advisory_lock` that did not get its lock. Both `pg` and Prisma's adapter return that as the
+ * JavaScript value `false`.
+ */
 export function wasRefused(result: unknown): boolean {
   const { rows = [] } = Object([result].flat().at(-1)) as { readonly rows?: readonly object[] };
   return rows.every((row) => Object.values(row).includes(false));

@@ -1,4 +1,4 @@
-/** The forms of `query` that `pg` has beyond text and values. */
+/** Sends a query through `pg`, in any form that its `query` method accepts: text, a config object or a query object. */
 export type Send = (query: unknown, values?: unknown) => Promise<unknown>;
 
 type Methods = Readonly<Record<PropertyKey, (...args: readonly unknown[]) => unknown>>;
@@ -8,12 +8,13 @@ const listenerMethods = new Set<PropertyKey>(
 );
 
 /**
- * The driver's client behind those that a handler is given. It changes when a suspended transaction begins again, and the handler's listeners
- * move with it: Prisma adds one before its first statement, and removes it after its last.
+ * Links the SQL clients that a handler is given to the driver's real client. The real client changes when a suspended transaction begins
+ * again on another connection. The handler's event listeners then move to the new client, because they must outlast a suspension: Prisma
+ * adds one before its first statement, and removes it after its last.
  */
 export class ClientLink {
   client!: object;
-  /** Only with `pg`. */
+  /** Sends a query on the current connection. It is set for `pg`, and `undefined` for PGlite. */
   send: Send | undefined;
   #isDetached = false;
   #listenerCalls: (readonly [method: PropertyKey, args: readonly unknown[]])[] | undefined;
@@ -30,13 +31,13 @@ export class ClientLink {
     for (const [method, args] of this.#listenerCalls) (client as Methods)[method]!(...args);
   }
 
-  /** The client is going back to the pool. */
+  /** Removes the handler's listeners from the real client, which is going back to the pool. */
   detach(): void {
     this.#isDetached = true;
     for (const [, args] of this.#listenerCalls ?? []) (this.client as Methods).removeListener!(...args);
   }
 
-  /** Calls a method other than `query`. */
+  /** Calls a method of the real client other than `query`. Calls that add or remove a listener are recorded for the next client. */
   invoke(method: PropertyKey, args: readonly unknown[]): unknown {
     if (listenerMethods.has(method)) {
       this.#listenerCalls = [...(this.#listenerCalls ?? []), [method, args]];

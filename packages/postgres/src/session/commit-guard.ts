@@ -13,7 +13,7 @@ import { onPrimary, type Statement } from '../model/statement.ts';
  */
 export const guardCursor = 'sendonce_commit_guard';
 
-/** Takes a snapshot, so it must follow the epoch's lock. */
+/** Declaring the cursor takes the transaction's snapshot, so this must follow the deduplicator's table lock (`Opening.lock`). */
 export const declareGuard: Statement = {
   sql: `DECLARE ${guardCursor} NO SCROLL CURSOR WITH HOLD FOR SELECT pg_catalog.current_setting('sendonce: only sendonce may commit this transaction')`,
   isFrequent: true,
@@ -22,7 +22,7 @@ export const closeGuard: Statement = { sql: `CLOSE ${guardCursor}`, isFrequent: 
 export const findGuard: Statement = {
   sql: `${onPrimary} SELECT 1 FROM pg_catalog.pg_cursors WHERE name = '${guardCursor}'`,
 };
-/** Does nothing, and fails where the guard is gone. */
+/** A statement without effect that fails if the guard's transaction is over or aborted. */
 export const touchGuard: Statement = { sql: `MOVE 0 FROM ${guardCursor}` };
 
 /** Whether a statement on the guard failed because its transaction is over. */

@@ -4,36 +4,48 @@ import type { HandlerSession } from './handler-session.ts';
 
 /** A `pg` pool or a PGlite database. */
 export interface SqlDatabase<Client> {
-  /** For events and messages. */
+  /** The name of the kind of database, `postgres` or `pglite`, as it appears in hook events and error messages. */
   readonly name: string;
-  /** Whether a transaction could outlive this process. */
+  /** Whether the database is a separate server, on which a transaction could outlive this process. False for PGlite. */
   readonly isRemote: boolean;
-  /** `waitMs` is for another transaction of this process to end, where there can be only one. */
+  /**
+   * Checks out a connection. A pool waits up to `timeoutMs` for one. PGlite runs one transaction at a time, and waits up to `waitMs` for
+   * the current one to end.
+   */
   connect(timeoutMs: number, waitMs: number): Promise<Connection<Client>>;
   /**
    * Runs a script as one request and one transaction, and resolves to the rows of each statement. `timeoutMs` applies to getting a
-   * connection, and again to the response. Rejects with the driver's error, or the one of `check`; either ends the connection.
+   * connection, and again to the response. Rejects with the driver's error or with what `check` throws, and then closes the connection.
    */
   script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
-  /** It has ended or is somebody else's, and only shows what the driver's client looks like. */
+  /**
+   * The connection that was checked out last. Nothing may be sent on it, since it has been released or belongs to another transaction. It
+   * only serves as the model for the client of a handler that starts without a connection.
+   */
   readonly lastConnection?: Connection<Client> | undefined;
   readonly limiter?: PoolSlots;
   /** Runs `work`, and calls `onUse` whenever it asks the pool for a connection. An error from `onUse` fails that request. */
   watchPool?<T>(onUse: () => Error | null, work: () => T): T;
 }
 
-/** A slot is the right to hold a connection while a handler runs. */
+/** Limits how many of a pool's connections handlers hold at once. A slot is the right to hold one while a handler runs. */
 export interface PoolSlots {
   readonly hasWaiting: boolean;
+  /** Takes a slot. Returns `undefined` if one was free, and otherwise a promise that resolves when the caller has one. */
   take(successor: Successor | null): Promise<void> | undefined;
-  /** Removes the first waiter if it is a successor. The caller must `admit` it instead of giving up its own slot. */
+  /**
+   * Removes the first waiter from the queue and returns it, provided that a COMMIT request can begin its transaction. The caller must then
+   * pass its slot on with the waiter's `admit`, instead of calling `giveUp`.
+   */
   reserveNext(): SlotWaiter | null;
   giveUp(): void;
 }
 
-/** A transaction that the request of another's COMMIT may begin. */
+/** A transaction that the previous transaction's COMMIT request can begin in advance (see transaction/handovers.ts). */
 export interface Successor {
+  /** Returns the statements that begin the transaction, to be sent after the COMMIT. */
   statements(): readonly Statement[];
+  /** Hands over the connection on which those statements have run, with their results. */
   offer(connection: Connection<unknown>, results: Results): void;
 }
 
@@ -42,32 +54,44 @@ export interface SlotWaiter {
   admit(): void;
 }
 
-/** One checkout, which ends with `release`. */
+/** A database connection, from its checkout until `release`. */
 export interface Connection<Client> {
-  /** Set when the connection is known to be dead. */
+  /** The error that says why the connection is dead, or `null` if it is not known to be. */
   readonly outage: StoreError | null;
   /** Whether the database is known to have aborted the transaction for inactivity. */
   readonly isLeaseLost: boolean;
-  /** Whether the transaction that was begun on it is known to be over. */
+  /** Whether the transaction that was begun on this connection is known to be over. */
   readonly isOutsideTransaction: boolean;
   /** Whether the request that commits may begin the next transaction, instead of the connection going back to the pool. */
   readonly mayBeKept: boolean;
-  /** Takes the result of `pg_backend_pid()`. */
+  /** Tells the connection the result of `pg_backend_pid()`, which shows whether a pooler sits between us and Postgres. */
   noteBackend?(processId: unknown): void;
   /** Sends the statements in as few requests as the driver allows. Never rejects. */
   send(statements: readonly Statement[], timeoutMs: number | null): Promise<Response>;
-  /** Has the statements precede the next ones in their request, if that is safe, in place of any that wait. Their failure becomes the {@link outage}. */
+  /**
+   * Holds the statements back, and sends them at the start of the next request. They replace any that are already held back, and if they
+   * fail, the error becomes the {@link outage}. Returns `false` if holding them back is not safe; the caller must then send them itself.
+   */
   sendWithNext(statements: readonly Statement[], onResults: (results: Results) => void): boolean;
   /** Keeps the database from aborting the transaction while this process is alive. */
   keepAlive(leaseMs: number, isBusy: () => boolean): void;
-  /** Waits for everything that was sent, and brings the fields up to date. Never rejects. */
+  /** Waits for everything that was sent, and brings `outage`, `isLeaseLost` and `isOutsideTransaction` up to date. Never rejects. */
   verify(): Promise<void>;
-  /** The driver's own kind of client, whose statements all pass through the session. The session's earlier clients move to this connection. */
+  /**
+   * Returns a client that looks like the driver's own, but passes all statements through `session`. Clients that were created for the
+   * session earlier move to this connection.
+   */
   clientFor(session: HandlerSession): Client;
-  /** As {@link rollback}, after a failed COMMIT. False if the session has ended, so that the error may be a pooler's or a crash's. */
+  /**
+   * Rolls back and releases the connection after a COMMIT request has failed. Resolves to `false` if the server no longer responds on it.
+   * The error may then have come from a pooler or a crash, and does not prove that nothing was committed.
+   */
   confirmRefusal?(cleanUp: readonly Statement[]): Promise<boolean>;
-  /** Rolls back whatever is open, runs `cleanUp` in the same request if the connection returns to a pool, and releases it. Never rejects. */
+  /**
+   * Rolls back any open transaction, and releases the connection. If that returns to a pool, `cleanUp` runs in the same request as the
+   * ROLLBACK. Never rejects.
+   */
   rollback(cleanUp?: readonly Statement[]): Promise<void>;
-  /** With `isBroken` the connection ends, and so does a statement that the server is running for it. */
+  /** Gives the connection back. With `isBroken` it is closed instead, and a statement that the server is running for it is cancelled. */
   release(isBroken: boolean): void;
 }

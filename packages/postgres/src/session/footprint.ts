@@ -1,13 +1,17 @@
 /**
- * Says from a statement's text what it may do. Only a query that calls no function but those listed here counts as a read; everything else is
- * work. What a view, a trigger or a function does inside is not seen, so a function stands for itself, as if it were a table that it locks.
+ * Estimates from a statement's text what the statement may read, write, lock and set: its "footprint". turns.ts and inner-transactions.ts
+ * use that to keep a handler's inner transactions apart.
+ *
+ * The estimate is cautious. A query counts as a read only if it calls no function but the harmless ones listed here. Everything else counts
+ * as "work", which a rollback would undo. The text does not show what a view, a trigger or a function does inside, so a call of an unknown
+ * function is treated as a lock on a table with the function's name.
  */
 import { nameOf, type Token, tokensOf } from './sql-tokens.ts';
 
 export interface Setting {
-  /** `null` if the text and its parameters do not show the name. */
+  /** The name of the setting, or `null` if the statement's text and parameters do not show it. */
   readonly name: string | null;
-  /** Whether the value ends with the transaction. */
+  /** Whether the value lasts only until the transaction ends, as with SET LOCAL. */
   readonly isLocal: boolean;
 }
 
@@ -16,12 +20,12 @@ export interface Footprint {
   readonly isWork: boolean;
   /** The tables and unknown functions that the statement names, without their schemas. */
   readonly names: readonly string[];
-  /** The names, apart from a table into which the statement only inserts. */
+  /** The entries of `names` that the statement may read: all except the target table of a plain INSERT. */
   readonly reads: readonly string[];
-  /** The names on which the statement may take a lock that blocks another transaction. A plain INSERT has none. */
+  /** The entries of `names` on which the statement may take a lock that blocks another transaction. A plain INSERT has none. */
   readonly locks: readonly string[];
   readonly settings: readonly Setting[];
-  /** What the statement does to an advisory lock of the session. */
+  /** What the statement does to a session-level advisory lock, or `null` if it neither takes nor releases one. */
   readonly sessionLock: 'lock' | 'unlock' | 'unlock all' | null;
 }
 
@@ -34,7 +38,7 @@ export const unknownWork: Footprint = {
   settings: [],
   sessionLock: null,
 };
-/** The name that stands for all advisory locks. */
+/** All advisory locks appear in a footprint under this one name, whatever their keys. */
 const advisoryLock = 'an advisory lock';
 
 const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(/\s+/));
@@ -59,7 +63,7 @@ const settingAliases: Readonly<Record<string, string | null>> = {
   xml: null,
 };
 
-/** `values` are the parameters of the statements. */
+/** Returns the combined footprint of the statements of one request. `values` are the request's parameters. */
 export function footprintOf(statements: readonly string[], values: unknown): Footprint {
   const parts = statements.map((sql) => footprintOfOne(tokensOf(sql), Array.isArray(values) ? values : []));
   if (parts.length === 1) return parts[0]!;
@@ -110,7 +114,7 @@ function tablesIn(tokens: readonly Token[]): string[] {
   const tables: string[] = [];
   let isInList = false;
   for (const [at, { kind }] of tokens.entries()) {
-    // These are the UPDATE of a row lock, and of an upsert.
+    // In FOR UPDATE, FOR NO KEY UPDATE and an upsert's DO UPDATE, no table name follows the word UPDATE.
     if (kind === 'update' && ['for', 'key', 'do'].includes(tokens[at - 1]?.kind ?? '')) continue;
     isInList = beforeTable.has(kind) || (isInList && !afterTables.has(kind) && kind !== '(');
     if (!beforeTable.has(kind) && !(isInList && kind === ',')) continue;
@@ -122,7 +126,10 @@ function tablesIn(tokens: readonly Token[]): string[] {
   return tables;
 }
 
-/** The functions that are not known to be harmless. An INSERT's table with its columns looks like one too. */
+/**
+ * Returns the names of the called functions that are not known to be harmless. The table in `INSERT INTO t (a, b)` looks like a call, and
+ * is returned too.
+ */
 function callsIn(tokens: readonly Token[]): string[] {
   return tokens.flatMap((token, at) => {
     const name = tokens[at + 1]?.kind === '(' ? nameOf(token) : null;
@@ -145,12 +152,12 @@ function settingsIn(tokens: readonly Token[], values: readonly unknown[]): Setti
   return tokens.flatMap((token, at) => {
     if (nameOf(token) !== 'set_config' || tokens[at + 1]?.kind !== '(') return [];
     const [name, , isLocal] = argumentsAt(tokens, at + 2).map((argument) => constantOf(argument, values));
-    // A flag that is not shown counts as true, so that the value cannot reach another transaction.
+    // If the `is_local` argument cannot be read, the setting counts as local, so that its value is kept from other inner transactions.
     return { name: name?.toLowerCase() ?? null, isLocal: !/^f(alse)?$/i.test(isLocal ?? '') };
   });
 }
 
-/** The tokens of each argument of the call whose first argument starts at `start`. */
+/** Returns the tokens of each argument of a function call. `start` is the index of the first token after the opening parenthesis. */
 function argumentsAt(tokens: readonly Token[], start: number): Token[][] {
   const list: Token[][] = [[]];
   let depth = 0;
@@ -163,7 +170,7 @@ function argumentsAt(tokens: readonly Token[], start: number): Token[][] {
   return list;
 }
 
-/** The text of a plain literal or a parameter, with or without a cast; otherwise `null`. */
+/** Returns the argument's value as text if it is a plain literal or a parameter, with or without a cast; otherwise `null`. */
 function constantOf(argument: readonly Token[], values: readonly unknown[]): string | null {
   const written = argument.map(({ text }) => text).join('');
   const [, literal, position, flag] = /^(?:'([^'\\]*)'|\$(\d+)|(true|false))(?:::\w+)?$/i.exec(written) ?? [];

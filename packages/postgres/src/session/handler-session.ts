@@ -17,33 +17,42 @@ import { type ParsedStatement, statementsOf } from './transaction-control.ts';
 
 const rollbackTo = /\brollback\b.*\bto\b/is;
 
-/** SQL text from the handler, in a driver's terms. */
+/** A request of the handler that consists of SQL text, with the driver-specific functions that send it and build its result. */
 export interface TextRequest<Result> {
   readonly sql: string;
   readonly values?: unknown;
-  /** Sends the request as it is, or only one statement of its text. */
+  /** Sends the whole request unchanged or, if `statement` is given, only that part of its text. */
   send(statement?: string): Promise<Result>;
-  /** The result of a transaction control statement with this command tag. */
+  /** Builds the driver's result for a statement that we handle instead of sending it, such as BEGIN. `command` is its command tag. */
   emulate(command: string): Result;
-  /** The result of the request, from those of its statements. */
+  /** Builds the result of the whole request from the results of its statements. */
   combine(results: readonly Result[]): Result;
 }
 
-/** One handler call's use of the transaction. Runs its requests one at a time, and knows at the end whether its work may commit. */
+/**
+ * A session is one handler's use of a transaction. Every request of the handler's SQL clients passes through it. It runs them one at a time
+ * on the transaction's connection, and knows at the end whether the handler's work may commit.
+ */
 export class HandlerSession implements RunnerSession {
-  /** Whether a statement failed, or its result is not known. */
+  /** Whether the Postgres transaction may be aborted, because a statement has failed or its result is not known. */
   mayHaveAborted = false;
-  /** By its own statement, not through an inner transaction. Errs on the side of `true`. */
+  /**
+   * Whether the handler's SQL text may have contained a ROLLBACK TO. An inner transaction's plain ROLLBACK does not count. The check is a
+   * simple pattern, which errs on the side of `true`.
+   */
   hasRolledBackToSavepoint = false;
   /** Whether a statement looked like SET, RESET or `set_config`. */
   changesSettings = false;
-  /** How many statements that may roll something back were queued, by all senders. */
+  /**
+   * How many requests with a ROLLBACK or ROLLBACK TO the handler has made, on all its connections. `publish` compares this count to detect
+   * a rollback while it validates events.
+   */
   rollbacks = 0;
   /** Whether the transaction has stopped waiting for the handler's statements. */
   isOver = false;
-  /** Whether its work was not allowed to commit when it closed. */
+  /** Whether the session closed with a failure, so that the handler's work does not commit. */
   isRefused = false;
-  /** `null` unless the handler can make external calls. */
+  /** The statements to repeat after an external call, or `null` if the handler cannot make such calls. */
   readonly reads: ReadLog | null;
   readonly link: ClientLink = new ClientLink();
   /** Called when a statement or an event is refused because the session is closed. */
@@ -53,11 +62,11 @@ export class HandlerSession implements RunnerSession {
   readonly #host: SessionHost;
   readonly #runner: StatementRunner;
   readonly #queue: RequestQueue;
-  /** When a request last got the connection, or gave it up. */
+  /** The time at which a request last started or ended. */
   #changedAtMs = performance.now();
   #closed = false;
   #failure: unknown = null;
-  /** A serialization failure or a deadlock. */
+  /** The serialization failure or deadlock that a statement has met, or `null`. */
   #conflict: unknown = null;
 
   constructor(host: SessionHost, reads: ReadLog | null = null) {
@@ -80,7 +89,10 @@ export class HandlerSession implements RunnerSession {
     return this.#host.database === database && this.#host.holdsPoolSlot;
   }
 
-  /** Resolves when the statements so far have ended, apart from those that wait for their turn; `null` if they have. */
+  /**
+   * A promise that resolves when the requests made so far have ended, or `null` if none is running. It does not wait for requests that are
+   * held back behind another inner transaction.
+   */
   get running(): Promise<void> | null {
     return this.busy ? Promise.resolve(this.#queue.enter(null)).then(() => this.#queue.leave(null)) : null;
   }
@@ -89,7 +101,7 @@ export class HandlerSession implements RunnerSession {
     return this.#closed;
   }
 
-  /** Whether two of its connections have had transactions at once. */
+  /** Whether two of the handler's connections have had inner transactions open at the same time. */
   get hasOverlapped(): boolean {
     return this.#runner.turns.hasOverlapped;
   }
@@ -103,7 +115,10 @@ export class HandlerSession implements RunnerSession {
     return this.#host.fault ?? this.#conflict ?? this.#failure ?? this.#runner.unfinished;
   }
 
-  /** What calls for a new transaction if this one fails, or `null`. The session sees it first, so it does not matter how an ORM wraps it. */
+  /**
+   * The error that requires running the handler again in a new transaction, or `null`. The session records it before an ORM sees it, so it
+   * does not matter how the ORM wraps it.
+   */
   get retryCause(): unknown {
     return this.#failure instanceof IsolationLevelRequired ? this.#failure : this.#conflict;
   }
@@ -113,6 +128,7 @@ export class HandlerSession implements RunnerSession {
     return this.#queue.isTaken;
   }
 
+  /** Queues a request of the handler. Transaction control in its text, such as BEGIN or COMMIT, is turned into savepoints. */
   run<Result>(sender: Sender, text: TextRequest<Result>): Promise<Result> {
     const refusal = this.#refusalOf(sender);
     if (refusal !== null) return Promise.reject(refusal);
@@ -148,8 +164,8 @@ export class HandlerSession implements RunnerSession {
   }
 
   /**
-   * Runs a request that cannot be rewritten, such as a cursor, and checks afterwards that the transaction survived it. `sql` is its text,
-   * as far as known. Throws at once if it must not be sent.
+   * Runs a request that cannot be rewritten, such as a cursor, and checks afterwards that the transaction is still open. `sql` is the
+   * request's text, as far as it is known. Throws synchronously if the request must not be sent.
    */
   runOpaque<Result>(sender: Sender, sql: string, send: () => Promise<Result>): Promise<Result> {
     const refusal = this.#refusalOf(sender);
@@ -163,8 +179,8 @@ export class HandlerSession implements RunnerSession {
   }
 
   /**
-   * Has rows written with the COMMIT. They take their turn among the handler's statements, so a savepoint covers them as it would an INSERT.
-   * `writerFor` may run statements of ours.
+   * Adds rows that will be written with the COMMIT. Adding them is queued like one of the handler's statements, so a rollback to an earlier
+   * savepoint discards them as it would undo an INSERT. `writerFor` may run statements of ours.
    */
   defer<Item>(
     sender: Sender,
@@ -178,7 +194,10 @@ export class HandlerSession implements RunnerSession {
     });
   }
 
-  /** Runs statements of ours in their turn among the handler's, so a savepoint covers them. Rejects with the driver's error. */
+  /**
+   * Queues `work`, which runs statements of ours, like one of the handler's statements, so that the handler's savepoints cover them.
+   * Rejects with the driver's error.
+   */
   runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result> {
     const refusal = this.#refusalOf(sender);
     if (refusal !== null) return Promise.reject(refusal);
@@ -191,7 +210,10 @@ export class HandlerSession implements RunnerSession {
     });
   }
 
-  /** Resolves when the earlier statements have ended, or rejects if the work cannot commit. Later ones wait for `until`. */
+  /**
+   * Holds back later statements until `until` resolves. The result resolves when the earlier statements have ended, or rejects if the
+   * handler's work can no longer commit.
+   */
   pause(until: Promise<void>): Promise<void> {
     if (this.#closed) return Promise.reject(this.#lateStatement());
     const earlier = Promise.resolve(this.#queue.enter(null));
@@ -210,7 +232,7 @@ export class HandlerSession implements RunnerSession {
     this.isOver = true;
   }
 
-  /** Called when the handler has succeeded. */
+  /** Reports a session-level advisory lock that the handler has taken and not released. Called when the handler has succeeded. */
   reportKeptLock(): void {
     if (this.#host.mayHoldSessionLocks && this.#runner.turns.hasAdvisoryLock)
       this.report('session-lock', 'pg_advisory_lock without an unlock');
@@ -218,9 +240,9 @@ export class HandlerSession implements RunnerSession {
 
   async #awaitStatements(timeoutMs: number): Promise<void> {
     try {
-      // A transaction that was given up has no statement worth waiting for.
+      // If the transaction has already ended or lost its connection, the statement's result no longer matters.
       if (this.#host.fault === null) await withTimeout(this.running!, timeoutMs, 'a statement');
-      // Code that awaited one of them may send the next one now, which shows that the handler's work is incomplete.
+      // Code that awaited the last statement may now send another. Give it time to, since that shows the handler's work to be incomplete.
       await setImmediate();
     } catch {
       this.#host.abandon(
@@ -249,7 +271,8 @@ export class HandlerSession implements RunnerSession {
         if (wantsRetry(error)) this.#noteConflict(error);
         reject(error);
       }
-      // Nothing may be sent outside the transaction, where it would commit by itself.
+      // A failed or opaque request may have ended the transaction. We find out before the next statement is sent, because outside a
+      // transaction that statement would commit by itself.
       this.mayHaveAborted ||= verify;
       if (verify) await this.#host.verify();
       this.#changedAtMs = performance.now();
@@ -261,8 +284,9 @@ export class HandlerSession implements RunnerSession {
   }
 
   /**
-   * A retry in a savepoint keeps the snapshot and the locks that have caused the conflict, so the whole attempt runs again, even if the code catches
-   * the error. Its later statements get another error, which ends a retry loop of its own.
+   * Records a serialization failure or deadlock, so that the whole attempt runs again even if the handler catches the error. A retry by the
+   * handler itself would run in a savepoint, and keep the snapshot and the locks that caused the conflict. So its later statements fail
+   * with a different error, which ends such a retry loop.
    */
   #noteConflict(conflict: unknown): void {
     this.#conflict = conflict;
@@ -271,6 +295,7 @@ export class HandlerSession implements RunnerSession {
     this.fail(new StoreError(message, { code: 'TRANSACTION_CLOSED' }));
   }
 
+  /** Splits the text into statements as the server would, after asking it whether a backslash escapes a quote. */
   async #splitAsServer(sql: string): Promise<readonly ParsedStatement[]> {
     const [row] = await this.#host.exec('SHOW standard_conforming_strings').catch(() => []);
     return statementsOf(sql, row?.standard_conforming_strings === 'off');
@@ -291,7 +316,7 @@ export class HandlerSession implements RunnerSession {
     this.attempt?.report?.({ kind, what, site: () => null });
   }
 
-  /** The error for a request that comes after its handler or its nested `sendonce.transaction` has ended; otherwise `null`. */
+  /** Returns the error for a request that is made after its handler or its nested `sendonce.transaction` has ended; otherwise `null`. */
   #refusalOf(sender: Sender): unknown {
     if (this.#closed) return this.#lateStatement();
     for (let outer = sender.parent; outer !== null; outer = outer.parent) {
@@ -324,7 +349,10 @@ function isRollback({ control, savepoint }: ParsedStatement): boolean {
   return control?.kind === 'rollback' || savepoint?.action === 'rollback to';
 }
 
-/** Whether finding the transaction control in this text takes knowing the server's `standard_conforming_strings`. */
+/**
+ * Whether we must know the server's `standard_conforming_strings` to find the transaction control in this text. That setting decides
+ * whether `\'` ends a string literal.
+ */
 function dependsOnEscapes(sql: string): boolean {
   return sql.includes("\\'") && (hasControl(statementsOf(sql)) || hasControl(statementsOf(sql, true)));
 }

@@ -1,16 +1,29 @@
 /**
- * Maps the transactions that a handler's code begins to savepoints of the handler's transaction.
+ * Maps inner transactions to savepoints. An inner transaction is one that a handler's code begins itself, usually through an ORM, while it
+ * already runs in the handler's transaction. A real COMMIT would store the message's key with half an effect, so BEGIN becomes SAVEPOINT,
+ * COMMIT becomes RELEASE, and ROLLBACK becomes ROLLBACK TO.
  *
- * Savepoints form one stack, but inner transactions may overlap, and a rollback undoes everything since its savepoint, whoever sent it. So each
- * savepoint records whose work it covers:
+ * That plain mapping fails when inner transactions overlap, as under `Promise.all`. The code believes that each has its own connection, but
+ * their savepoints form one stack. A rollback undoes everything since its savepoint, whoever sent it, and a release also releases all later
+ * savepoints. So each savepoint records whose *work* (writes and locks, see footprint.ts) it covers. One that covers no work of its own
+ * transaction is *lifted* when another transaction's statement is next: it is released, and set again when its transaction continues.
  *
- * - One that covers no work is *lifted* when another transaction's statement is next: it is released, and set again before its own next
- *   statement. A transaction that has only read can therefore roll back at any time, and its READ ONLY binds nobody else.
- * - A rollback to one that covers another's work fails the attempt.
- * - One that is released below another transaction's savepoint stays on the stack, since Postgres would release both.
+ * 1. Transaction A begins and reads. We send SAVEPOINT a, and the query.
+ * 2. Transaction B begins. A has done no work, so we lift its savepoint: RELEASE a; SAVEPOINT b.
+ * 3. B inserts a row and commits: the INSERT, then RELEASE b.
+ * 4. A reads again. We set its savepoint again first: SAVEPOINT a, and the query.
+ * 5. A rolls back: ROLLBACK TO a; RELEASE a. B's row survives, because it was written before that savepoint.
+ *
+ * So a transaction that has only read can roll back at any time, and its READ ONLY mode and local settings (settings.ts) affect no other.
+ * Once it has done work, its savepoint must stay, and turns.ts makes the other transactions wait. If one runs nevertheless:
+ *
+ * - A rollback to a savepoint that covers another transaction's work fails the whole attempt, instead of silently losing that work.
+ * - A savepoint that is released below another transaction's savepoint stays on the stack, since Postgres would release both.
  *
  * The savepoints that the code sets itself, as ORMs do for nested transactions, follow the same rules. One that is set outside any inner
- * transaction belongs to the handler's, and covers all that begins after it.
+ * transaction belongs to the handler's transaction, and covers every inner transaction that begins after it.
+ *
+ * This file sends nothing. It returns the statements to send as `Step`s, which statement-runner.ts runs.
  */
 import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
 import { isWithin, type Request, type Sender, tick } from './sender.ts';
@@ -30,41 +43,55 @@ export class IsolationLevelRequired extends StoreError {
   }
 }
 
+/**
+ * The savepoint that confines a SET TRANSACTION READ ONLY outside any inner transaction. It is released when the handler ends, so that we
+ * can write again.
+ */
 export const readOnlySavepoint = 'sendonce_read_only';
-/** It lasts until the savepoint is released. */
+/** Inside a savepoint, this mode lasts only until the savepoint is released. */
 const setReadOnly = 'SET TRANSACTION READ ONLY';
 
 export interface InnerTransaction {
   readonly sender: Sender;
-  /** The transaction that it is part of; `null` for the handler's. */
+  /** The inner transaction in which this one is nested, or `null` if it is directly in the handler's transaction. */
   readonly parent: InnerTransaction | null;
   readonly begunAt: number;
   modes: Modes;
   settings: LocalSettings | null;
-  /** On one connection, nested transactions look the same as concurrent ones, so nobody knows whose a ROLLBACK is. */
+  /**
+   * Whether concurrent code may share this transaction's connection, as after a second BEGIN on it. Nested and concurrent transactions look
+   * the same there, so we cannot tell which one a ROLLBACK means, and it fails the attempt.
+   */
   isAmbiguous: boolean;
 }
 
-/** The transaction that a statement belongs to; `null` for the handler's. */
+/** The inner transaction that a statement or savepoint belongs to, or `null` for the handler's own transaction. */
 export type Owner = InnerTransaction | null;
 
 interface Savepoint {
   readonly name: string;
   readonly owner: Owner;
-  /** Whether it stands for its owner's BEGIN. Otherwise the code has set it. */
+  /** True if we set this savepoint in place of its owner's BEGIN, and false if the code sent the SAVEPOINT itself. */
   readonly isBegin: boolean;
   readonly setAt: number;
+  /** Whether the code has released the savepoint, although Postgres still has it because another transaction's savepoint is above it. */
   isReleased: boolean;
+  /** Whether a rollback to the savepoint would undo work of its owner. Such a savepoint cannot be lifted. */
   hasOwnWork: boolean;
+  /** Whether a rollback to the savepoint would undo work of another transaction. Such a rollback fails the attempt. */
   hasOtherWork: boolean;
 }
 
 export class InnerTransactions {
   #open: InnerTransaction[] = [];
-  /** The savepoints as Postgres has them. */
+  /** The savepoints that exist in Postgres, the oldest first. */
   readonly #stack: Savepoint[] = [];
+  /** The savepoints that do not exist in Postgres at present, and must be set before their owner's next statement. */
   #lifted: Savepoint[] = [];
-  /** The transactions whose local settings are in effect, the outermost first. The last may have ended. */
+  /**
+   * The transactions whose local settings are in effect, the outermost first. The last one may have committed, since its settings outlive
+   * its savepoint until we restore the old values.
+   */
   #applied: InnerTransaction[] = [];
   #lastOwner: Owner = null;
   #started = 0;
@@ -82,12 +109,12 @@ export class InnerTransactions {
     return sender === null ? null : (this.transactionOf(sender) ?? this.ownerOf(sender.parent));
   }
 
-  /** The transaction that the sender's COMMIT would end. */
+  /** Returns the open inner transaction that the sender's COMMIT would end, if any. */
   transactionOf(sender: Sender): InnerTransaction | undefined {
     return this.#open.findLast((inner) => inner.sender === sender);
   }
 
-  /** The new transaction's savepoint is set by the steps towards it. */
+  /** Registers a new inner transaction. Its savepoint starts out lifted, so {@link stepTowards} returns the statement that sets it. */
   begin(sender: Sender, modes: Modes): InnerTransaction {
     const earlier = this.transactionOf(sender);
     if (earlier !== undefined) earlier.isAmbiguous = true;
@@ -98,17 +125,17 @@ export class InnerTransactions {
     return inner;
   }
 
-  /** The step for SET TRANSACTION, if it needs one. */
+  /** Records the modes of a SET TRANSACTION. Returns the step to send for it, or `null` if none is needed. */
   setModes(owner: Owner, { isolationLevel, readOnly }: Modes): Step | null {
     if (owner !== null) {
       const { modes } = owner;
       owner.modes = { isolationLevel: isolationLevel ?? modes.isolationLevel, readOnly: readOnly || modes.readOnly };
     }
-    // Only the end of a savepoint makes a transaction writable again.
+    // Only the end of a savepoint makes a transaction writable again, so outside an inner transaction we set one for that purpose.
     return readOnly ? { sql: owner === null ? `SAVEPOINT ${readOnlySavepoint}; ${setReadOnly}` : setReadOnly } : null;
   }
 
-  /** The next step that gives the connection the owner's savepoints and settings, or `null` once it has them. */
+  /** Returns the next step that gives the connection the savepoints and settings of the transaction `owner`, or `null` once it has them. */
   stepTowards(owner: Owner): Step | null {
     if (this.#open.length + this.#applied.length > 0) {
       const step = this.#leaveSettings(owner) ?? this.#moveSavepoints(owner) ?? this.#enterSettings(owner);
@@ -118,7 +145,7 @@ export class InnerTransactions {
     return null;
   }
 
-  /** Whether the owner's statement would run under another transaction's setting that cannot be taken back. */
+  /** Whether a statement of `owner` would run under another transaction's setting, which we cannot restore because its name is unknown. */
   inheritsUnknownSetting(owner: Owner): boolean {
     return this.#applied.some((inner) => inner.settings!.hasUnknown && !isWithin(owner, inner));
   }
@@ -142,7 +169,8 @@ export class InnerTransactions {
   #moveSavepoints(owner: Owner): Step | null {
     const stays = (each: Savepoint): boolean => !each.isReleased && (each.hasOwnWork || isWithin(owner, each.owner));
     const lifting = this.#stack.slice(this.#stack.findLastIndex(stays) + 1).reverse();
-    // A transaction's settings come after its BEGIN, and before the savepoints that it has set since.
+    // The original order must be rebuilt: a transaction's BEGIN savepoint, then its settings, then its later savepoints. So those later
+    // savepoints stay lifted until the settings have been applied.
     const unapplied = this.#firstUnapplied(owner);
     const setting = this.#lifted
       .filter((each) => isWithin(owner, each.owner))
@@ -173,7 +201,8 @@ export class InnerTransactions {
     if (isWork && !isReadOnly) this.noteWork(owner);
     if (local.length === 0) return null;
     for (const savepoint of this.#stack) {
-      // Setting a lifted savepoint again restores the settings only as of its transaction's BEGIN.
+      // A savepoint that the code set before this setting can no longer be lifted. It would be set again after the transaction's settings
+      // are applied, and a rollback to it would then not undo this one.
       if (savepoint.owner === owner) savepoint.hasOwnWork ||= !savepoint.isBegin;
       else savepoint.hasOtherWork ||= isWithin(savepoint.owner, owner);
     }
@@ -183,12 +212,15 @@ export class InnerTransactions {
     return owner.settings.beforeSetting(local);
   }
 
-  /** Whether one of the owner's savepoints cannot be lifted. */
+  /** Whether the transaction `owner` has done work under one of its savepoints, which therefore cannot be lifted. */
   hasWork(owner: Owner): boolean {
     return this.#stack.some((savepoint) => savepoint.owner === owner && savepoint.hasOwnWork);
   }
 
-  /** A statement that has failed counts as work too, since only a rollback makes the transaction usable again. */
+  /**
+   * Records in every savepoint on the stack that `owner` has done work. A failed statement counts as work too, since its savepoint is
+   * needed for the rollback that makes the transaction usable again.
+   */
   noteWork(owner: Owner): void {
     for (const savepoint of this.#stack) {
       if (covers(savepoint, owner)) savepoint.hasOwnWork = true;
@@ -197,8 +229,9 @@ export class InnerTransactions {
   }
 
   /**
-   * Decides on the code's own SAVEPOINT, RELEASE or ROLLBACK TO. The statement is sent only if `isSent`, and `done` is called once it has succeeded.
-   * @throws {StoreError} if a rollback would undo other work.
+   * Decides how to carry out a SAVEPOINT, RELEASE or ROLLBACK TO that the code has sent itself. The caller sends the statement only if the
+   * result has `isSent`, and calls `done` once it has succeeded.
+   * @throws {StoreError} if a rollback would undo another transaction's work.
    */
   savepointStep(owner: Owner, { action, name }: NonNullable<ParsedStatement['savepoint']>): SavepointStep {
     const stack = this.#stack;
@@ -207,7 +240,8 @@ export class InnerTransactions {
     const index = stack.findLastIndex((each) => each.name === name && each.owner === owner && !each.isReleased);
     const savepoint = stack[index];
     if (savepoint === undefined) {
-      // Postgres rejects the name, or finds a savepoint that may be anywhere on the stack.
+      // We know no such savepoint of this transaction. Postgres will either reject the name, or find a savepoint that may be anywhere on
+      // the stack, so a rollback is allowed only if it cannot affect another transaction.
       const isShared = stack.some((each) => each.hasOtherWork || (each.name === name && !each.isReleased));
       if (action === 'rollback to' && isShared) throw rolledBackShared();
       return { isSent: true, done: () => {} };
@@ -225,14 +259,17 @@ export class InnerTransactions {
     };
   }
 
-  /** Whether a rollback of this transaction must first take back the savepoints and settings of another. */
+  /**
+   * Whether another transaction has used the connection since this one's last statement, while this one's savepoint stayed on the stack.
+   * The other's savepoints and settings must then be removed before this one can roll back.
+   */
   isInterrupted(inner: InnerTransaction): boolean {
     return !isWithin(this.#lastOwner, inner) && this.#stack.some((each) => isBeginOf(each, inner));
   }
 
   /**
-   * The step for a COMMIT or ROLLBACK. Its `sql` is empty if nothing needs to be sent.
-   * @throws {StoreError} if the handler's work must not commit any more.
+   * Returns the step that carries out an inner transaction's COMMIT or ROLLBACK. Its `sql` is empty if nothing needs to be sent.
+   * @throws {StoreError} if a COMMIT leaves a nested transaction open, or a ROLLBACK may undo another transaction's work.
    */
   end(inner: InnerTransaction, kind: 'commit' | 'rollback'): Step {
     const isOwn = (owner: Owner): boolean => isWithin(owner, inner);
@@ -272,13 +309,16 @@ function isBeginOf({ isBegin, owner }: Savepoint, inner: InnerTransaction): bool
   return isBegin && owner === inner;
 }
 
-/** Whether a rollback to the savepoint is meant to undo the owner's work: it is the savepoint's owner, or was begun in it since. */
+/**
+ * Whether a rollback to the savepoint is meant to undo the work of `owner`. That is so if `owner` has set the savepoint, or was begun
+ * afterwards inside the transaction that has.
+ */
 function covers(savepoint: Savepoint, owner: Owner): boolean {
   if (owner === savepoint.owner) return true;
   return owner !== null && owner.begunAt > savepoint.setAt && covers(savepoint, owner.parent);
 }
 
-/** Adds to what a step does when it has succeeded. Without a step there is nothing to send. */
+/** Returns a step that also calls `next` when it has succeeded. If `step` is `null`, the result sends nothing and only calls `next`. */
 function andThen(step: Step | null, next: () => unknown): Step {
   const done: Step['done'] = (rows) => {
     step?.done?.(rows);

@@ -1,11 +1,12 @@
-/** `Use` is the session's `SessionUse`. */
+/** Runs in place of an intercepted statement. `use` is the `SessionUse` of the client through which the statement was sent. */
 type Interceptor<Use> = (use: Use) => Promise<void>;
 
 const intercepted = new Map<unknown, Interceptor<never>>();
 
 /**
- * ORMs hide their connection, so only a statement shows that one of them is in our transaction. If one whose first parameter is `mark` reaches
- * a session while `send` runs, `instead` takes its turn there.
+ * Finds out whether an ORM's client is in one of our transactions. An ORM hides its connection, so the only way is to send a statement and
+ * see where it arrives. `send` sends one whose first parameter is the unique value `mark`. If that statement reaches a handler's session,
+ * the session does not send it, and calls `instead`.
  */
 export async function intercept<T, Use>(mark: string, send: () => Promise<T>, instead: Interceptor<Use>): Promise<T> {
   intercepted.set(mark, instead);
@@ -16,7 +17,7 @@ export async function intercept<T, Use>(mark: string, send: () => Promise<T>, in
   }
 }
 
-/** What {@link intercept} has registered for a statement with these parameters. */
+/** Returns the function that {@link intercept} has registered for a statement with these parameters, if any. */
 export function interceptorOf(values: unknown): Interceptor<unknown> | undefined {
   if (intercepted.size === 0) return undefined;
   return intercepted.get((values as unknown[] | undefined)?.[0]) as Interceptor<unknown> | undefined;

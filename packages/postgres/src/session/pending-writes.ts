@@ -3,16 +3,19 @@ import type { SavepointAction } from './transaction-control.ts';
 
 /** Turns rows that wait for the COMMIT into a statement. */
 export interface Writer<Item = unknown> {
-  /** `isLast`: nothing but the COMMIT follows, and the transaction has written no such rows before. */
+  /**
+   * Returns the statement that writes `items`. `isLast` is true if it goes with the COMMIT, and the transaction has not written any pending
+   * rows earlier.
+   */
   statementFor(items: readonly Item[], isLast: boolean): ExplainedStatement;
 }
 
-/** A statement of ours, with the meaning of its errors. */
+/** A statement of ours, with a function that turns its driver error into the error that the application gets. */
 export interface ExplainedStatement extends Statement {
   explain(error: unknown): unknown;
 }
 
-/** Never changed, so a savepoint is a reference to one. */
+/** The pending rows, as a linked list with the newest first. A state is immutable, so a savepoint only needs to keep a reference to one. */
 interface State {
   readonly last: { readonly writer: Writer; readonly items: readonly unknown[]; readonly before: State } | null;
   readonly bytes: number;
@@ -22,12 +25,18 @@ interface State {
 const nothing: State = { last: null, bytes: 0, hasWritten: false };
 const written: State = { ...nothing, hasWritten: true };
 
-/** Above this, rows are written at once. Each open savepoint may keep as much again. */
+/**
+ * When the pending rows exceed this size, they are written at once instead of with the COMMIT. Each open savepoint may keep up to as many
+ * bytes in memory again.
+ */
 const maxBytes = 1_048_576;
 /** PostgreSQL truncates names to this many bytes. */
 const maxNameBytes = 63;
 
-/** The rows that a transaction writes with its COMMIT. They follow its savepoints, as if they were in the database. */
+/**
+ * The rows that a transaction will write with its COMMIT, such as published events. A rollback to a savepoint discards the rows that were
+ * added since, as if they had already been in the database.
+ */
 export class PendingWrites {
   #state: State = nothing;
   readonly #savepoints: { readonly name: string; readonly state: State }[] = [];
@@ -45,7 +54,7 @@ export class PendingWrites {
     this.#state = { last: { writer, items, before }, bytes: before.bytes + bytes, hasWritten: before.hasWritten };
   }
 
-  /** The statements that write all that is pending, in order. */
+  /** Removes all pending rows, and returns the statements that write them in the order in which they were added. */
   take(isCommit: boolean): ExplainedStatement[] {
     const isLast = isCommit && !this.#state.hasWritten;
     const added = [];
@@ -61,7 +70,7 @@ export class PendingWrites {
     return Array.from(byWriter, ([writer, items]) => writer.statementFor(items, isLast));
   }
 
-  /** Follows a statement that has succeeded. False if the savepoint is not known. */
+  /** Mirrors a SAVEPOINT, RELEASE or ROLLBACK TO that has succeeded in Postgres. Returns `false` if the savepoint's name is not known. */
   follow(action: SavepointAction, given: string | null): boolean {
     if (given === null || (action !== 'savepoint' && this.#savepoints.length === 0)) return false;
     const name = Buffer.from(given)
@@ -78,7 +87,10 @@ export class PendingWrites {
 
 const watchedTables = new Set<string>();
 
-/** Pending rows are written before any statement that names this table, which may read them or add rows behind them. */
+/**
+ * Registers a table that gets pending rows. Those rows are written before any statement of the application that names the table, because
+ * that statement may read them, or insert rows that must come after them.
+ */
 export function watchTable(name: string): void {
   watchedTables.add(name.toLowerCase());
 }

@@ -1,13 +1,19 @@
-/** They are sent again after each call, so the cost grows with their square. */
+/**
+ * The most statements that may precede an external call. All of them are sent again after each call, so the cost can grow quadratically.
+ */
 const maxStatements = 100;
 const plainWrite = /^\s*(?:insert|update|delete|merge)\s/i;
 
 /**
- * A handler's statements up to its first plain write. An external call rolls their transaction back, and sending them again gives the next one
- * the same settings, savepoints and predicate locks, also those that a function has set unseen.
+ * Records a handler's statements up to its first INSERT, UPDATE, DELETE or MERGE. An external call rolls the transaction back (see
+ * transaction/suspension.ts). Sending the statements again gives the new transaction the same settings, savepoints and predicate locks,
+ * including those that were set inside a function.
  */
 export class ReadLog {
-  /** Why the transaction can no longer be given up; `null` if only the database can tell. */
+  /**
+   * What the handler has done that rules out an external call, in words for the error message, such as "a write". `null` if the SQL text
+   * has shown nothing of the kind, although a function may still have written.
+   */
   obstacle: string | null = null;
   readonly #comparesRows: boolean;
   readonly #sent: { send(): Promise<unknown>; readonly rows: string | null }[] = [];
@@ -21,7 +27,10 @@ export class ReadLog {
     return this.#count === 0;
   }
 
-  /** When a statement is queued: whether a call may still follow, so that it must go through {@link run}. */
+  /**
+   * Notes a statement as it is queued. Returns whether an external call may still follow it. If so, the statement must be sent through
+   * {@link run}, which records it.
+   */
   admit(sql: string): boolean {
     if (this.obstacle !== null) return false;
     if (plainWrite.test(sql)) this.end('a write');
@@ -39,7 +48,7 @@ export class ReadLog {
     return result;
   }
 
-  /** False if rows are compared, and some have changed. */
+  /** Sends the recorded statements again. Resolves to `false` if this log compares rows and a statement returns different ones. */
   async repeat(): Promise<boolean> {
     for (const { send, rows } of this.#sent) {
       const result = await send();
@@ -49,7 +58,7 @@ export class ReadLog {
   }
 }
 
-/** As text, since the handler may change the objects. */
+/** Returns a result's rows as JSON. The row objects themselves cannot be kept for comparison, since the handler may change them. */
 function rowsOf(result: unknown): string {
   const rows = [result].flat().map((each) => (each as { readonly rows?: unknown } | null)?.rows);
   return JSON.stringify(rows, (_, value: unknown) => (typeof value === 'bigint' ? String(value) : value));

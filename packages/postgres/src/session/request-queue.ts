@@ -2,14 +2,17 @@ import type { Request, Sender } from './sender.ts';
 import type { Turns } from './turns.ts';
 
 interface Waiter {
-  /** `null` for a step of ours, which waits for no turn. */
+  /** The waiting request, or `null` if the session itself wants the connection, which no inner transaction can hold up. */
   readonly request: Request | null;
   start(): void;
 }
 
-/** Gives a session's connection to one request at a time, in order, except that a request which waits for its turn lets other senders pass. */
+/**
+ * Gives a session's connection to one request at a time, in the order in which they were made. The exception is a request that must wait
+ * for another sender's inner transaction (see turns.ts): requests of other senders may pass it.
+ */
 export class RequestQueue {
-  /** `null` once requests no longer wait for their turn. */
+  /** Decides which requests must wait for an inner transaction. `null` after {@link stopWaiting}. */
   #turns: Turns | null;
   readonly #waiting: Waiter[] = [];
   #isTaken = false;
@@ -22,14 +25,17 @@ export class RequestQueue {
     return this.#isTaken;
   }
 
-  /** For a handler that has ended or failed, whose transactions may never end. */
+  /** Stops holding requests back for inner transactions. Called when the handler has ended or failed, since those may then never end. */
   stopWaiting(): void {
     this.#turns?.stop();
     this.#turns = null;
     this.#advance();
   }
 
-  /** `undefined` if the caller has the connection at once. It must call {@link leave}. The caller resumes in its own async context. */
+  /**
+   * Asks for the connection. Returns `undefined` if the caller has it at once, and otherwise a promise to await, so that the caller
+   * continues in its own async context. The caller must call {@link leave} afterwards.
+   */
   enter(request: Request | null): Promise<void> | undefined {
     if (request !== null) this.#turns?.noteActivity(request);
     if (!this.#isTaken && this.#waiting.length === 0 && !this.#mustWait(request)) {
@@ -55,7 +61,8 @@ export class RequestQueue {
   #advance(): void {
     if (this.#isTaken || this.#waiting.length === 0) return;
     const held: Request[] = [];
-    // A sender's requests keep their order, and a transaction does not end before the requests that were made in it.
+    // Once a request is held back, so are the later ones of its sender, to keep their order. So are those of the sender's parents, whose
+    // COMMIT must not end a transaction before the requests that were made in it have run.
     const heldSenders = new Set<Sender>();
     for (const [index, { request, start }] of this.#waiting.entries()) {
       if (request === null || !heldSenders.has(request.sender)) {

@@ -2,22 +2,35 @@ import type { Row } from '../model/statement.ts';
 import { type Footprint, footprintOf, unknownWork } from './footprint.ts';
 import type { ParsedStatement } from './transaction-control.ts';
 
-/** Compares a joined pool with the connection that the session uses. `undefined` if there is nothing to compare. */
+/**
+ * Checks that a pool which was passed to `joined` leads to the same database as the handler's connection, on which its statements really
+ * run. Returns `undefined` if no check is needed.
+ */
 export type DestinationCheck = (host: {
   readonly database: object;
   exec(sql: string): Promise<readonly Row[]>;
 }) => Promise<void> | undefined;
 
-/** What the application takes for one connection: the handler's client, or a connection of a joined pool. All share the handler's session. */
+/**
+ * A sender is what the application believes to be one connection: the handler's client, or a connection from a joined pool. In fact all
+ * senders of a handler share its session, and so one real connection.
+ */
 export class Sender {
-  /** The sender that began the nested `sendonce.transaction` in which this one was opened. Its statements belong to that transaction. */
+  /**
+   * If this sender was created inside a nested `sendonce.transaction`, the sender that began that transaction; otherwise `null`. This
+   * sender's statements then belong to that transaction.
+   */
   readonly parent: Sender | null;
-  /** Set for a connection of a joined object. */
+  /** The check to run before this sender's queries if it is a connection of a joined pool or ORM; otherwise `null`. */
   checkDestination: DestinationCheck | null = null;
-  /** Set when the function of the nested `sendonce.transaction` that this sender began has ended. It is called for each refused statement. */
+  /**
+   * `null` unless this sender has begun a nested `sendonce.transaction` whose function has ended. From then on, statements that belong to
+   * that transaction are refused, and this is called with the error of each.
+   */
   onLateUse: ((error: Error) => void) | null = null;
+  /** How many of this sender's requests contain a BEGIN and have not ended yet. */
   queuedBegins = 0;
-  /** How many of its statements may have rolled something back. */
+  /** How many requests with a ROLLBACK or ROLLBACK TO this sender has made. */
   rollbacks = 0;
   /** Whether this sender's last statement ended a transaction. */
   hasJustEnded = false;
@@ -27,7 +40,7 @@ export class Sender {
   }
 }
 
-/** Whether `item` is `outer`, or descends from it. `null` is the root of all. */
+/** Whether `item` is `outer` or one of its descendants. `null` stands for the root, so every item is within `null`. */
 export function isWithin<Item extends { readonly parent: Item | null }>(
   item: Item | null,
   outer: Item | null,
@@ -37,8 +50,9 @@ export function isWithin<Item extends { readonly parent: Item | null }>(
 }
 
 /**
- * Marks the async context of a transaction's function, where we can wrap that function. Code with the mark is nested in the transaction, and
- * code without it runs beside the transaction.
+ * Marks the async context in which an inner transaction's callback runs, for the APIs whose callback we can wrap, such as Prisma's
+ * `$transaction`. A request that carries the mark was made inside the callback, so the transaction may be awaiting it. A request without
+ * the mark comes from code that runs in parallel. turns.ts decides by this how long a request waits.
  */
 export interface CallbackMark {
   readonly id: number;
@@ -49,26 +63,29 @@ export interface CallbackMark {
 
 let clock = 0;
 
-/** A number that orders the events of a session. */
+/** Returns the next value of a logical clock, which tells which of two events in a session came first. */
 export function tick(): number {
   return ++clock;
 }
 
-/** One request of the application, from the moment it is made. */
+/** One request of the application, with what was known at the moment it was made. It may run much later. */
 export class Request {
   readonly sender: Sender;
   readonly mark: CallbackMark | null;
-  /** `null` for a statement of ours. */
+  /** The statements in the request's text, or `null` if the request runs statements of ours, as for a `publish`. */
   readonly statements: readonly ParsedStatement[] | null;
   readonly values: unknown;
   readonly madeAt: number;
-  /** Whether the request is the first under its mark. */
+  /** Whether this is the first request with its callback mark. If it is a BEGIN, the mark belongs to the transaction that it begins. */
   readonly opensMark: boolean;
-  /** Whether its sender had not awaited an earlier BEGIN, so that the request may not belong to that transaction. */
+  /**
+   * Whether the request was made while a BEGIN of the same sender was still pending. The request may then come from concurrent code, and
+   * not belong to that transaction.
+   */
   readonly isAmbiguous: boolean;
   #footprint: Footprint | undefined;
 
-  /** `whole` is the script of which this request is one statement. */
+  /** If this request is one statement of a longer script, `whole` is the request for that script. */
   constructor(
     sender: Sender,
     mark: CallbackMark | null,
@@ -86,12 +103,15 @@ export class Request {
     if (mark !== null) mark.isUsed = true;
   }
 
-  /** The same request, for some of its statements. */
+  /** Returns a request with the same origin and time, but with these statements. */
   with(statements: readonly ParsedStatement[]): Request {
     return statements === this.statements ? this : new Request(this.sender, this.mark, statements, this.values, this);
   }
 
-  /** It is read from the text only when needed, which it is not in a handler without inner transactions. */
+  /**
+   * What the request may read, write, lock and set. It is computed on first use, since most handlers have no inner transaction and never
+   * need it.
+   */
   get footprint(): Footprint {
     if (this.statements === null || this.statements.length === 0) return unknownWork;
     this.#footprint ??= footprintOf(

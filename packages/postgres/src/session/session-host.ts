@@ -4,41 +4,54 @@ import type { PendingWrites } from './pending-writes.ts';
 import type { CallbackMark } from './sender.ts';
 import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
 
-/** What a statement may do besides setting a role for the transaction, which any function can do unseen. */
+/**
+ * How far a statement of the application may have changed the role. A change for the rest of the transaction is always assumed, since any
+ * function can make one without the SQL text showing it.
+ */
 export interface SettingChanges {
+  /** Whether the change may outlast the transaction, as SET ROLE without LOCAL does. */
   readonly mayOutlast: boolean;
+  /** Whether the statement may have changed the session's user, as SET SESSION AUTHORIZATION does. */
   readonly mayChangeUser: boolean;
 }
 
 /** What a handler's session needs of its transaction. */
 export interface SessionHost {
-  /** The same for all transactions on one pool. */
+  /** Identifies the database: all transactions on one pool have the same object here. */
   readonly database: object;
   readonly writes: PendingWrites;
   readonly holdsPoolSlot: boolean;
-  /** Why nothing more may be sent: the connection is dead, or the transaction is over. */
+  /** The error that says why nothing more may be sent (the connection is dead, or the transaction is over), or `null`. */
   readonly fault: StoreError | null;
-  /** Whether the transaction runs above READ COMMITTED. It is known once a statement has run. */
+  /** Whether the transaction runs above READ COMMITTED, and so keeps one snapshot. The value is reliable only once a statement has run. */
   readonly keepsSnapshot: boolean;
-  /** Set by the session. The transaction then releases the connection's advisory locks when it ends. */
+  /**
+   * The session sets this when the handler uses a session-level advisory lock. The transaction then releases all such locks when it ends.
+   */
   mayHoldSessionLocks: boolean;
-  /** The innermost mark in the caller's async context. */
+  /** The innermost {@link CallbackMark} in the caller's async context, or `null` if there is none. */
   readonly callerMark: CallbackMark | null;
   isolationLevel(): Promise<IsolationLevel>;
-  /** What a statement must wait for if the transaction was suspended. Never rejects. */
+  /** Begins the transaction again if an external call has suspended it. A statement must await the result, which never rejects. */
   resume(): Promise<unknown> | undefined;
-  /** Whether the caller is the function of an external call, which this transaction's statements wait for. */
+  /** Whether the calling code runs inside one of this handler's external calls, during which the transaction is suspended. */
   readonly isCallerInCall: boolean;
-  /** What a request of the handler must wait for, until the transaction has its snapshot. */
+  /**
+   * Sends what must precede these statements at the start of a transaction, such as the commit guard (see transaction/beginning.ts).
+   * Returns a promise that the request must await, or `undefined` if it can be sent at once.
+   */
   before(statements: readonly ParsedStatement[]): Promise<void> | undefined;
-  /** Called before each statement of the handler. */
+  /** Records how a statement of the handler may change the role. Called before each one is sent. */
   noteStatement(changes: SettingChanges): void;
-  /** Runs statements on the handler's behalf, so without a timeout. Resolves to the rows of the last one. */
+  /**
+   * Runs SQL on the handler's behalf, such as the SAVEPOINT for its BEGIN. Like the handler's own statements, it has no timeout. Resolves
+   * to the rows of the last statement.
+   */
   exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]>;
-  /** Runs a statement of ours. */
+  /** Runs a statement of ours, with our timeout and under the role that began the transaction. */
   query(statement: Statement): Promise<readonly Row[]>;
   /** Waits for everything that was sent, and brings {@link fault} up to date. Never rejects. */
   verify(): Promise<void>;
-  /** Gives up a connection that is blocked by the handler. `cause` becomes the {@link fault}. */
+  /** Closes the connection, which a statement or cursor of the handler may still be blocking. `cause` becomes the {@link fault}. */
   abandon(cause: StoreError): void;
 }

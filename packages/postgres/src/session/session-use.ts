@@ -2,25 +2,27 @@ import type { HandlerSession } from './handler-session.ts';
 import type { Sender } from './sender.ts';
 
 /**
- * The method of a handler's client that gives a further one, in the form of `pg`'s, for the same handler call. The inner transactions of
- * these clients are kept apart.
+ * The key of a method on a handler's client that returns another client for the same session, with `pg`'s interface. Each such client acts
+ * as a connection of its own, so their inner transactions are kept apart.
  */
 export const connectKey: unique symbol = Symbol('connect');
 /** The property of a handler's client that holds its {@link ClientUse}. */
 export const sessionKey: unique symbol = Symbol('session');
 
-/** One client's use of a session. */
+/** The session behind one of a handler's SQL clients, and the sender that stands for that client in the session. */
 export interface SessionUse {
   readonly session: HandlerSession;
   readonly sender: Sender;
 }
 
 export interface ClientUse extends SessionUse {
-  /** Gives a client of the same kind for another sender. */
+  /** Returns a client of the same driver and session, whose requests come from `sender`. */
   clientFor(sender: Sender): unknown;
 }
 
-/** `undefined` unless the client is one of our own transactions. */
+/**
+ * Returns the session and sender behind a SQL client, or `undefined` if the client does not belong to a transaction that sendonce began.
+ */
 export function sessionOf(client: unknown): ClientUse | undefined {
   return (client as { readonly [sessionKey]?: ClientUse } | null | undefined)?.[sessionKey];
 }

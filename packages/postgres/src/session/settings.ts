@@ -1,9 +1,10 @@
 /**
- * Keeps the settings of a handler's connections apart.
+ * Keeps the settings of a handler's inner transactions apart.
  *
- * A value from SET LOCAL outlives a released savepoint, so the next inner transaction would write under the previous one's tenant or role. Before
- * an inner transaction first sets a name, we therefore read the value that it replaces. Whenever another transaction's statement is next, one
- * statement exchanges the values in Postgres with the ones that we hold, and the same statement brings them back.
+ * Inner transactions are savepoints, and a value from SET LOCAL outlives a released savepoint. So the next inner transaction would write
+ * under the previous one's tenant or role. Before an inner transaction first changes a setting, we therefore read and keep the old value.
+ * When another transaction's statement is next, one query exchanges the values in Postgres with the ones that we keep. The same query
+ * exchanges them back before the first transaction continues.
  */
 import type { Row, Statement } from '../model/statement.ts';
 import type { Setting } from './footprint.ts';
@@ -17,23 +18,27 @@ export interface Step extends Statement {
 
 /** The local settings of one inner transaction. */
 export class LocalSettings {
-  /** Whether it has changed a setting whose name we could not read, which therefore stays. */
+  /** Whether the transaction has changed a setting whose name its SQL text does not show. We cannot restore such a setting. */
   hasUnknown = false;
-  /** For each name, the value that is not in Postgres now: the outer one while the transaction runs, and otherwise its own. */
+  /**
+   * For each changed setting, the value that is not in effect in Postgres: the outer value while this transaction's statements run, and
+   * this transaction's value while another's run.
+   */
   readonly #held = new Map<string, string | null>();
 
-  /** The step that must precede a statement with these settings, if any. */
+  /** Returns the step that saves the current values of these settings before a statement changes them, or `null` if none needs saving. */
   beforeSetting(settings: readonly Setting[]): Step | null {
     this.hasUnknown ||= settings.some(({ name }) => name === null);
     const names = settings.flatMap(({ name }) => (name === null || this.#held.has(name) ? [] : name));
     if (names.length === 0) return null;
     const done = this.#holdFirstColumns(names);
-    // SHOW takes no snapshot, which would defeat a later LOCK TABLE. It fails for a custom name that was never set.
+    // We prefer SHOW, because a SELECT takes the snapshot, and a later LOCK TABLE would then protect no read. But SHOW fails for a custom
+    // setting that was never set, so it serves only for built-in names, which have no dot.
     if (names.length === 1 && /^[a-z_]+$/.test(names[0]!)) return { sql: `SHOW "${names[0]}"`, done };
     return { sql: `SELECT ${names.map(selectCurrent).join(', ')}`, values: names, done };
   }
 
-  /** `null` if there is nothing to exchange. */
+  /** Returns the step that swaps the values in Postgres with the ones kept here, or `null` if none are kept. */
   exchange(): Step | null {
     const names = [...this.#held.keys()];
     if (names.length === 0) return null;
@@ -57,7 +62,10 @@ function selectCurrent(_: string, at: number): string {
   return `pg_catalog.current_setting($${at + 1}, true) AS value${at}`;
 }
 
-/** Settings without LOCAL are shared by all of a handler's connections. This finds a connection whose value another one has replaced. */
+/**
+ * Detects when one of a handler's connections overwrites a setting that another has made without LOCAL. They share one real connection, so
+ * the first would then run with the other's value.
+ */
 export class SessionSettings {
   readonly #setters = new Map<string, Sender>();
   readonly #replaced = new Map<Sender, Set<string>>();

@@ -4,7 +4,7 @@ const word = new RegExp(`[${letter}][${letter}0-9$]*`, 'y');
 const dollarTag = new RegExp(String.raw`\$(?:[${letter}][${letter}0-9]*)?\$`, 'y');
 const blank = /[ \t\n\r\f\v]+|--[^\n\r]*/y;
 
-/** The {@link Token.kind} of the token that starts at `at`, and where that token ends. */
+/** Returns the {@link Token.kind} of the token that starts at `at`, and the index at which that token ends. */
 export function tokenAt(sql: string, at: number, backslashEscapes: boolean): readonly [token: string, end: number] {
   const first = sql[at]!;
   if (first === "'" || first === '"') return [first, endOfQuoted(sql, at, first === "'" && backslashEscapes)];
@@ -40,7 +40,7 @@ export function skipBlanks(sql: string, start: number): number {
   }
 }
 
-/** Block comments nest. */
+/** Returns the index after the block comment that begins at `start`. In PostgreSQL, block comments can be nested. */
 function endOfComment(sql: string, start: number): number {
   let depth = 0;
   for (let at = start; at < sql.length; at++) {

@@ -39,13 +39,14 @@ const anySetting = /(?:^|;|\*\/|--.*\n)\s*(?:re)?set\s|\bset_config\b/i;
 const setConfig = /\bset_config\b/i;
 const sessionSetting = /\bset\s+(?:session\s+)?(?:role|authorization)\b|\breset\s|\bset_config\b/i;
 const sessionLock = /advisory_(?:un)?lock/i;
-/** These may precede a transaction's snapshot, which a query of ours would take. */
+/** Statements that take no snapshot. We send no query of our own ahead of them, since that would take the snapshot too early. */
 const beforeSnapshot = /^\s*(?:lock|set|savepoint|release|rollback)\b/i;
 const noChanges: SettingChanges = { mayOutlast: false, mayChangeUser: false };
 
 /**
- * Sends one statement of the application once it has the connection, with all that its inner transaction needs. `log` records what must be sent
- * again after an external call.
+ * Runs a request of the application once the queue has given it the connection. It first sends the savepoints and settings that the
+ * request's inner transaction needs. In all methods, `log` records the statements that must be repeated after an external call, and is
+ * `null` if no call can follow.
  */
 export class StatementRunner {
   readonly turns: Turns = new Turns();
@@ -73,7 +74,8 @@ export class StatementRunner {
   ): Promise<Result> {
     const statements = request.statements!;
     const savepoint = statements[0]?.savepoint;
-    // Everything will be rolled back. An error here would replace the one that the handler is about to throw.
+    // The whole transaction will be rolled back anyway. An error from this ROLLBACK TO would hide the one that the handler is about to
+    // throw.
     if (savepoint?.action === 'rollback to' && this.#session.hasFailed && emulate) return emulate('ROLLBACK');
     const preparing = this.prepare(request, log);
     if (preparing !== undefined) await preparing;
@@ -96,7 +98,10 @@ export class StatementRunner {
     return result;
   }
 
-  /** Gives the connection the state of the request's transaction. `undefined` if the handler has no inner transaction, and nothing is needed. */
+  /**
+   * Gives the connection the savepoints and settings of the request's inner transaction, and checks a joined pool's destination. Returns
+   * `undefined` if there is nothing to wait for, as in most handlers.
+   */
   prepare(request: Request, log: ReadLog | null): Promise<void> | undefined {
     this.#throwIfRefused(request);
     request.sender.hasJustEnded = false;
@@ -119,7 +124,7 @@ export class StatementRunner {
     if (step !== null) await this.#exec(step, log);
   }
 
-  /** Called when a request has failed. */
+  /** Records that a request has failed. An error from Postgres aborts the transaction until the request's sender rolls back. */
   noteFailure(request: Request, error: unknown): void {
     if (sqlState(error) === null) return;
     this.#inner.noteWork(this.#ownerOf(request));
@@ -131,7 +136,9 @@ export class StatementRunner {
       await this.#host.query(statement).catch((error: unknown) => Promise.reject(statement.explain(error)));
   }
 
-  /** Runs transaction control, and resolves to its command tag. */
+  /**
+   * Carries out the application's BEGIN, SET TRANSACTION, COMMIT or ROLLBACK with savepoints. Resolves to the command tag of its result.
+   */
   async control(request: Request, control: Control, log: ReadLog | null): Promise<string> {
     if (control.kind === 'rollback' && this.#session.hasFailed) return 'ROLLBACK';
     this.#throwIfRefused(request);
@@ -177,7 +184,8 @@ export class StatementRunner {
     const { sender } = request;
     const inner = this.#inner.transactionOf(sender);
     if (inner === undefined) {
-      // The store commits when the handler has succeeded. A ROLLBACK in a `finally` after a COMMIT has nothing to undo.
+      // The sender has no open inner transaction. A COMMIT is ignored, since we commit when the handler has succeeded. A ROLLBACK fails the
+      // attempt, unless it directly follows the end of a transaction, as one in a `finally` block does.
       if (kind === 'rollback' && !sender.hasJustEnded) this.#session.fail(rolledBackAll());
       return;
     }
@@ -187,7 +195,7 @@ export class StatementRunner {
       step = this.#inner.end(inner, kind);
     } catch (error) {
       this.#session.fail(error);
-      // A ROLLBACK succeeds regardless, so that it hides no error of the handler.
+      // The attempt has failed, but the ROLLBACK itself reports success, so that it does not hide the error that the handler is throwing.
       if (kind === 'rollback') return;
       throw error;
     }
@@ -218,6 +226,7 @@ export class StatementRunner {
     }
   }
 
+  /** Sends the steps that give the connection the savepoints and settings of the transaction `owner`. */
   async #moveTo(owner: Owner, log: ReadLog | null): Promise<void> {
     if (this.#inner.inheritsUnknownSetting(owner))
       this.#session.report('setting', 'a local setting whose name is computed in SQL');

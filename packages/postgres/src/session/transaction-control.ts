@@ -2,7 +2,7 @@ import { guardCursor } from './commit-guard.ts';
 import { skipBlanks, tokenAt } from './sql-tokens.ts';
 
 export type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';
-/** The weakest first. */
+/** The isolation levels, from the weakest to the strictest. */
 export const isolationLevels: readonly IsolationLevel[] = ['read committed', 'repeatable read', 'serializable'];
 
 export function isStricter(level: IsolationLevel, than: IsolationLevel): boolean {
@@ -23,17 +23,18 @@ export type Control =
 
 export type SavepointAction = 'savepoint' | 'release' | 'rollback to';
 
+/** One statement of a SQL text, with what it does to the transaction or its savepoints. */
 export interface ParsedStatement {
   readonly sql: string;
-  /** `null` for an ordinary statement. */
+  /** What the statement does to the transaction, or `null` if it is not transaction control. */
   readonly control: Control | null;
-  /** `name` is `null` if it cannot be read. */
+  /** Present for SAVEPOINT, RELEASE and ROLLBACK TO. `name` is `null` if the savepoint's name cannot be read from the text. */
   readonly savepoint?: { readonly action: SavepointAction; readonly name: string | null } | undefined;
 }
 
-/** More than the longest transaction control statement has. */
+/** How many tokens at the start of a statement are kept to classify it. No transaction control statement has this many. */
 const maxLeadingTokens = 24;
-/** Most statements need no closer look. */
+/** Matches a plain query or write. Most statements do, and need not be tokenized, since they cannot be transaction control. */
 export const ordinary: RegExp = /^\s*(?:select|insert|update|delete|with)\s/i;
 const createsRoutine = /^create (or replace )?(function|procedure)\b/;
 
@@ -78,12 +79,15 @@ export function statementsOf(sql: string, backslashEscapes = false): readonly Pa
   return statements;
 }
 
-/** The statement's first token, in lower case. */
+/** Returns the statement's first token in lower case, such as `select`. */
 export function commandOf(sql: string): string {
   return tokenAt(sql, skipBlanks(sql, 0), false)[0];
 }
 
-/** `text` is the statement's leading tokens, separated by spaces. A malformed statement is left for the server to reject. */
+/**
+ * Recognises transaction control in `text`, the statement's leading tokens separated by spaces. Returns `null` for any other statement, and
+ * for a malformed one, which is left for the server to reject.
+ */
 function controlOf(text: string): Control | null {
   const starting = /^(begin(?: work| transaction)?|start transaction|set(?: local| session)? transaction)( .*)?$/.exec(
     text,
@@ -98,7 +102,10 @@ function controlOf(text: string): Control | null {
   return name === undefined ? null : { kind: 'unsupported', name: name.toUpperCase() };
 }
 
-/** `last` is the statement's last token as it was written. */
+/**
+ * Recognises SAVEPOINT, RELEASE and ROLLBACK TO in a statement's leading tokens. `last` is its last token as it was written, which is the
+ * savepoint's name.
+ */
 function savepointOf(text: string, last: string): ParsedStatement['savepoint'] {
   const [, verb, rest] =
     /^(savepoint|release|rollback)(?:(?<=rollback)(?: work| transaction)? to|(?<!rollback)) (.+)$/.exec(text) ?? [];

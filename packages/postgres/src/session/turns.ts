@@ -1,48 +1,57 @@
 /**
- * Makes the transactions of one handler exclude each other, as they do on connections of their own.
+ * Decides which of a handler's connections may send next, so that its inner transactions exclude each other as they would on real
+ * connections.
  *
- * They share one Postgres transaction, in which a lock blocks nobody: two that lock a row, read it and write it would lose an update. So a
- * connection takes the turn with its transaction's first write or lock, or with an advisory lock, and the requests of other connections wait
- * until it ends. Above READ COMMITTED a read takes the turn too.
+ * The handler's code believes that it has several connections (each is a `Sender`), but all share one Postgres transaction, in which a lock
+ * blocks nobody. If requests simply ran in the order of their arrival, two inner transactions could both lock a row, read it and write it,
+ * and one update would be lost. So they take turns:
  *
- * The holder may itself be waiting for such a request, as when it awaits `repository.save`. Then both would wait for ever, so a request gives
- * up once the holder has been idle for some time. That time depends on what is known:
+ * 1. Connection A begins a transaction. As long as it only reads, it holds nobody up.
+ * 2. A writes or locks, or takes an advisory lock. That makes it a *holder* of the turn. Above READ COMMITTED, a read does too.
+ * 3. Connection B makes a request. It waits in request-queue.ts, while A's requests pass.
+ * 4. A commits or rolls back, or releases its advisory lock. B's request runs.
  *
- * | The request is                                              | It waits for an idle holder                    |
- * | ----------------------------------------------------------- | ---------------------------------------------- |
- * | nested: made in the holder's function (see `CallbackMark`)  | not at all                                     |
- * | parallel: made elsewhere, or before the holder had begun    | 1 s, and 10 s if both lock one table           |
- * | of unknown origin, as on a bare pool                        | one turn of the event loop                     |
- * | the holder's own lock again, which would block it outside   | at least 1 s                                   |
+ * But A may itself be awaiting B's request, as when its callback awaits `repository.save`, which uses another connection. Then both would
+ * wait for ever. So a request stops waiting once the holder has been idle for some time, which depends on where the request was made:
  *
- * A request that passes the holder at a table which both lock has overtaken it. That still equals a serial order, holder first, unless the holder
- * then uses a table that the overtaker has used. That is reported, and so is passing the holder's own lock, which may guard work on any connection.
+ * | The request                                                       | How long it waits for an idle holder  |
+ * | ----------------------------------------------------------------- | ------------------------------------- |
+ * | is nested: made in the holder's callback (see `CallbackMark`)     | not at all                            |
+ * | is parallel: made outside that callback, or before the BEGIN ran  | 1 s, or 10 s if both lock one table   |
+ * | is of unknown origin, as on a bare pool                           | one iteration of the event loop       |
+ * | repeats the holder's own lock, which Postgres would have blocked  | at least 1 s                          |
+ *
+ * A request that stops waiting, and locks a table that the holder has locked, has *overtaken* the holder. The result still equals a serial
+ * order, holder first, unless the holder then uses a table that the overtaker has used. That case is reported as a warning. So is a request
+ * that repeats the holder's own lock and passes it, since that lock may guard work on any connection.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type CallbackMark, isWithin, type Request, type Sender, tick } from './sender.ts';
 
+/** `noWait` and `loopTurn` are special waiting times: none at all, and one iteration of the event loop. */
 const noWait = -1;
 const loopTurn = 0;
 const parallelMs = 1_000;
 const conflictMs = 10_000;
-/** A holder remembers this many of its locking requests. Later ones still count by their tables. */
+/** How many locking requests a holder remembers, to recognise a repeat of one. Of later requests, it records only the locked tables. */
 const maxLockRequests = 100;
 
-/** The time in which one sender has a transaction or an advisory lock. */
+/** The state of one sender for as long as it has an inner transaction or an advisory lock. It holds others up only while it is a holder. */
 class Turn {
   readonly sender: Sender;
   readonly mark: CallbackMark | null;
+  /** The logical time at which the BEGIN or lock request was made. `begunAt` is the time at which it had run. */
   readonly askedAt: number;
   readonly begunAt = tick();
-  /** The tables and functions on which it excludes others. */
+  /** The tables and functions that this sender counts as having locked. */
   readonly lockedNames = new Set<string>();
   readonly lockRequests: Request[] = [];
   readonly overtakers = new Set<Sender>();
   hasTransaction = false;
   advisoryLocks = 0;
-  /** Whether its isolation level is above READ COMMITTED. */
+  /** Whether the inner transaction's isolation level is above READ COMMITTED. */
   isStrict = false;
-  /** The longest wait that has run out. Requests that would wait no longer than this pass. */
+  /** The longest waiting time that has elapsed while this holder was idle. Requests that would wait no longer than this run at once. */
   expiredMs = noWait;
   timer: { readonly waitMs: number; cancel(): void } | null = null;
 
@@ -52,7 +61,7 @@ class Turn {
     this.askedAt = madeAt;
   }
 
-  /** Whether it has locked with the same text and values. */
+  /** Whether this sender has already sent a locking request with the same text and values. */
   hasSent({ statements, values }: Request): boolean {
     return this.lockRequests.some((own) => isDeepStrictEqual([own.statements, own.values], [statements, values]));
   }
@@ -60,7 +69,8 @@ class Turn {
   noteActivity(): void {
     this.timer?.cancel();
     this.timer = null;
-    // A holder that has let a long wait run out awaits other code, and would stall it again.
+    // Only the shortest wait starts anew. A holder that was idle for a whole longer wait evidently awaits other connections, and each of
+    // their requests would be delayed for that long again.
     if (this.expiredMs === loopTurn) this.expiredMs = noWait;
   }
 }
@@ -70,12 +80,12 @@ export class Turns {
   hasOverlapped = false;
   readonly #turns = new Map<Sender, Turn>();
   readonly #holders = new Set<Turn>();
-  /** The names that each overtaker has used since it overtook a holder. */
+  /** For each sender that has overtaken a holder, the tables and functions that it has used since. */
   readonly #used = new Map<Sender, Set<string>>();
-  /** The holder whose failed statement has aborted the Postgres transaction, until it rolls back. */
+  /** The holder whose failed statement has aborted the Postgres transaction, or `null` once it has rolled back. */
   #aborted: Turn | null = null;
 
-  /** Whether an advisory lock of the session was taken and not unlocked. */
+  /** Whether the handler has taken a session-level advisory lock and not released it. */
   get hasAdvisoryLock(): boolean {
     return [...this.#holders].some(({ advisoryLocks }) => advisoryLocks > 0);
   }
@@ -85,7 +95,10 @@ export class Turns {
     return false;
   }
 
-  /** Called when nothing can run. `wake` is called when the request's shortest wait for a holder has run out. */
+  /**
+   * Starts the idle timer of each holder that `request` waits for, and calls `wake` whenever one of them expires. The queue calls this when
+   * none of its requests can run.
+   */
   startWaiting(request: Request, wake: () => void): void {
     for (const holder of this.#holders) {
       const waitMs = this.#waitMs(request, holder);
@@ -100,12 +113,14 @@ export class Turns {
     }
   }
 
-  /** Ends all waits. */
+  /** Cancels the idle timers of all holders. */
   stop(): void {
     for (const holder of this.#holders) holder.noteActivity();
   }
 
-  /** A request that is made or has ended shows that its transaction, and those around it, are not idle. */
+  /**
+   * Called when a request is made and when it ends. Cancels the idle timers of the holders in whose transaction or callback it was made.
+   */
   noteActivity({ sender, mark }: Request): void {
     for (const holder of this.#holders)
       if (isWithin(sender, holder.sender) || (holder.mark !== null && isWithin(mark, holder.mark)))
@@ -117,7 +132,10 @@ export class Turns {
     return this.#aborted !== null && !isRelated(sender, this.#aborted);
   }
 
-  /** Records a statement that is about to run. Returns the name at which its transaction was overtaken with harm, or `null`. */
+  /**
+   * Records a request that is about to run. Returns the name of a table or lock if the request shows that overtaking may have changed the
+   * result (see the top of this file); otherwise `null`.
+   */
   record(request: Request): string | null {
     if (this.#turns.size === 0) return null;
     const { names, locks } = request.footprint;
@@ -139,7 +157,7 @@ export class Turns {
     );
   }
 
-  /** Called after a BEGIN, and after SET TRANSACTION. */
+  /** Records that the request's sender has an inner transaction. Called after a BEGIN, and again after a SET TRANSACTION. */
   begin(request: Request, isStrict: boolean): void {
     const turn = this.#turnOf(request);
     this.hasOverlapped ||= this.#turns.size > 1;
@@ -147,7 +165,7 @@ export class Turns {
     turn.isStrict = isStrict;
   }
 
-  /** The sender has no transaction any more, and neither have the senders that were opened in it. */
+  /** Records that the sender's transaction has ended, along with those of the senders that were created inside it. */
   end(sender: Sender): void {
     for (const turn of this.#turns.values()) {
       if (!isWithin(turn.sender, sender)) continue;
@@ -163,14 +181,14 @@ export class Turns {
 
   unlock(sender: Sender, isAll: boolean): void {
     const locking = [...this.#holders].filter(({ advisoryLocks }) => advisoryLocks > 0);
-    // A pool's `query` unlocks on another sender than it has locked on.
+    // Each `pool.query` has a sender of its own, so an unlock may come from another sender than the lock did.
     const turn = locking.find((each) => each.sender === sender) ?? locking.at(-1);
     if (turn === undefined) return;
     turn.advisoryLocks = isAll ? 0 : turn.advisoryLocks - 1;
     this.#dropIfOver(turn);
   }
 
-  /** Gives the turn to the sender's transaction, whose rollback could otherwise undo the work of others. */
+  /** Makes the sender's transaction a holder, so that others wait instead of doing work that its rollback would undo. */
   take(sender: Sender): void {
     for (const turn of this.#turnsAround(sender)) this.#holders.add(turn);
   }
@@ -197,13 +215,14 @@ export class Turns {
     if (this.#aborted === turn) this.#aborted = null;
   }
 
-  /** The turns to which the sender's statements belong, its own first. */
+  /** Returns the turns to which the sender's statements belong: its own, followed by those of its parents. */
   #turnsAround(sender: Sender | null): Turn[] {
     if (sender === null) return [];
     const turn = this.#turns.get(sender);
     return turn === undefined ? this.#turnsAround(sender.parent) : [turn, ...this.#turnsAround(sender.parent)];
   }
 
+  /** Returns the names that the request counts as locking. Above READ COMMITTED, these include all that it reads. */
   #namesLockedBy({ sender, footprint }: Request): readonly string[] {
     return this.#turnsAround(sender).some(({ isStrict }) => isStrict) ? footprint.reads : footprint.locks;
   }
@@ -220,13 +239,13 @@ export class Turns {
 
   #conflicts(request: Request, holder: Turn): boolean {
     const { isWork, names } = request.footprint;
-    // A strict holder must not see a row that is inserted into a table which it has read.
+    // Above READ COMMITTED, a holder must not see new rows in a table that it has read, so even a plain INSERT conflicts with it.
     return (holder.isStrict && isWork ? names : this.#namesLockedBy(request)).some((name) =>
       holder.lockedNames.has(name),
     );
   }
 
-  /** The table at the top of this file. */
+  /** Returns how long the request waits for this holder while the holder is idle. See the table at the top of this file. */
   #waitMs(request: Request, holder: Turn): number {
     if (isRelated(request.sender, holder)) return noWait;
     const conflicts = this.#conflicts(request, holder);
@@ -244,12 +263,15 @@ export class Turns {
   }
 }
 
-/** Whether the sender works in the holder's transaction, or is the one that ends it along with its own. */
+/**
+ * Whether the sender must never wait for this holder: its statements belong to the holder's transaction, or the holder's transaction is
+ * nested in the sender's.
+ */
 function isRelated(sender: Sender, holder: Turn): boolean {
   return isWithin(sender, holder.sender) || isWithin(holder.sender, sender);
 }
 
-/** Returns how to cancel the call. */
+/** Calls `callback` after `waitMs`, and returns a function that cancels the call. */
 function schedule(waitMs: number, callback: () => void): () => void {
   if (waitMs === loopTurn) {
     const immediate = setImmediate(callback);

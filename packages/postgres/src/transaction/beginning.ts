@@ -1,3 +1,27 @@
+/**
+ * Begins a transaction without a round trip of its own for BEGIN, and without taking the transaction's snapshot too early.
+ *
+ * Every transaction needs BEGIN, a query that sets it up, and the commit guard (session/commit-guard.ts). Sending and awaiting them first
+ * would cost each transaction a round trip. It would also be wrong above READ COMMITTED, where the first query takes the snapshot for the
+ * whole transaction. An application that starts with LOCK TABLE expects to see all that was committed before it got the lock, but our query
+ * and the guard would already have taken an older snapshot.
+ *
+ * A transaction that claims no key, as in `sendonce.transaction`, therefore begins like this:
+ *
+ * 1. `begin` sends nothing. It leaves our statements with the connection, which puts them in front of the next request. If the connection
+ *    cannot do that safely, for example because it has been idle and may be dead, they are sent at once.
+ * 2. If the application's first statement is a query, it would take the snapshot anyway. BEGIN, the set-up, the guard and that query go out
+ *    together, in one request where the driver allows.
+ * 3. If the first statement takes no snapshot (LOCK, SET, SAVEPOINT) and the level is above READ COMMITTED, only a bare BEGIN precedes it.
+ *    The guard is declared just before the first query. If that happens inside a savepoint, a rollback may close the guard, so after one we
+ *    look for the guard and declare it again.
+ * 4. Unless the level is configured, we know it only from the response to BEGIN. So we assume the database's last known default, at first
+ *    READ COMMITTED. If that proves wrong in step 3, we roll back and begin again before the application's statement is sent.
+ *
+ * A message's transaction sends its claim (the {@link Opening}) with BEGIN, and awaits the response, because that decides whether the
+ * handler runs. The claim takes the snapshot, so a handler's late LOCK TABLE can only be reported. Such a transaction saves its round trip
+ * in another way: the previous message's COMMIT request begins it (see handovers.ts).
+ */
 import { explain } from '../model/classification.ts';
 import { sqlState, transactionAborted } from '../model/sql-state.ts';
 import {
@@ -13,14 +37,18 @@ import { declareGuard, findGuard } from '../session/commit-guard.ts';
 import type { Connection } from '../session/connection.ts';
 import { commandOf, type IsolationLevel, isolationLevels } from '../session/transaction-control.ts';
 
-/** What is sent with BEGIN. */
+/** An opening is the pair of statements that the deduplicator sends in the same request as BEGIN, to claim a message's key. */
 export interface Opening {
-  /** Runs before the transaction has a snapshot. */
+  /** A table lock. It runs before the transaction has a snapshot, so that the snapshot is newer than the lock. */
   readonly lock: Statement;
+  /** The claim itself. `Transaction.begin` resolves to its rows. */
   readonly statement: Statement;
-  /** Equal for openings that do the same; `null` for one that is never sent in advance. */
+  /** Two openings have the same ID if they make the same claim. `null` if this opening is never sent in advance (see handovers.ts). */
   readonly id: string | null;
-  /** The same, waiting only briefly for locks. With it, a transaction that waits for a pool slot can be begun by another's COMMIT. */
+  /**
+   * Returns a variant of this opening that waits only briefly for locks. If it is given, another transaction's COMMIT request can begin
+   * this transaction while it waits for a pool slot.
+   */
   readonly inAdvance?: (() => Opening) | undefined;
 }
 
@@ -42,7 +70,10 @@ const begins = new Map<IsolationLevel | null, Statement>(
   ]),
 );
 
-/** A host that disappears closes no connection, so only the database's idle timeout can release its locks. */
+/**
+ * The statement that reads the transaction's role, process ID and isolation level, and sets its idle timeout. If this process's host
+ * disappears, nothing closes the connection, so only that timeout releases the transaction's locks.
+ */
 const setUpFor = memoized(
   (idleMs: number): Statement => ({
     sql: `${onPrimary} SELECT pg_catalog.current_setting('role') AS role, pg_catalog.pg_backend_pid() AS pid,
@@ -54,12 +85,13 @@ pg_catalog.set_config('idle_in_transaction_session_timeout', '${idleMs}', true)`
 
 /** The commands that Postgres runs without a snapshot. */
 const withoutSnapshot = new Set('lock set reset show savepoint release rollback unlisten notify'.split(' '));
-/** The last default isolation level seen. A wrong guess costs round trips only. */
+/** The default isolation level that each database last reported. It serves as a guess, and a wrong guess costs only round trips. */
 const defaultLevels = new WeakMap<object, unknown>();
 
+/** Whether a transaction at this isolation level uses the snapshot of its first query until it ends. */
 const keepsSnapshot = (level: unknown): boolean => level === 'repeatable read' || level === 'serializable';
 
-/** They take a snapshot. */
+/** Returns the statements that begin a transaction and declare its commit guard. Running them takes the transaction's snapshot. */
 export function beginStatements(
   { database, isolationLevel, timeouts }: BeginPlan,
   opening: Opening | null,
@@ -71,6 +103,7 @@ export function beginStatements(
     : [begin, opening.lock, setUp, opening.statement, declareGuard];
 }
 
+/** Returns statements that begin a transaction without taking its snapshot, and therefore without the commit guard. */
 function bareBeginStatements({ isolationLevel, timeouts }: BeginPlan): Statement[] {
   return [
     begins.get(isolationLevel)!,
@@ -80,26 +113,26 @@ function bareBeginStatements({ isolationLevel, timeouts }: BeginPlan): Statement
   ];
 }
 
-/**
- * Takes a transaction from BEGIN to the application's first query. Above READ COMMITTED the first snapshot lasts, so one of ours would
- * defeat the application's LOCK TABLE. There the commit guard, which takes one, waits for that query. An opening cannot wait.
- */
+/** Takes a transaction from BEGIN to the application's first query, as the top of this file describes. */
 export class Beginning {
   /** The role that began the transaction. */
   role = 'none';
-  /** The server process, or `null` if it is not known yet. */
+  /** The ID of the Postgres backend process that runs the transaction, or `null` if it is not known yet. */
   processId: number | null = null;
   readonly #connection: Connection<unknown>;
   readonly #plan: BeginPlan;
   /**
-   * - `opened`: the opening has taken the snapshot.
-   * - `guessed`: begun as for READ COMMITTED, and begins again if that was wrong.
-   * - `unguarded`: the guard may be missing.
-   * - `nested`: the guard may be in a savepoint, whose rollback would close it.
+   * What still has to be checked before the application's next request:
+   * - `opened`: the claim has taken a lasting snapshot, so a LOCK TABLE before the first query is reported as too late.
+   * - `guessed`: we have assumed READ COMMITTED. If that is wrong, the transaction may have to begin again without a snapshot.
+   * - `unguarded`: the commit guard may be missing, and must be declared before the next query.
+   * - `nested`: the guard may have been declared inside a savepoint, so a rollback to that savepoint would close it.
+   * - `done`: nothing.
    */
   #state: 'opened' | 'guessed' | 'unguarded' | 'nested' | 'done' = 'done';
-  /** `null` while BEGIN waits for the next request. */
+  /** The isolation level that Postgres has reported, or `null` while BEGIN still waits to be sent with the next request. */
   #level: unknown = null;
+  /** The statements that went out with a BEGIN in state `guessed`. They are sent again if the transaction has to begin again. */
   #sentWithBegin: readonly Statement[] = [];
   #hasSavepoint = false;
   #hadGuard = false;
@@ -113,7 +146,10 @@ export class Beginning {
     return keepsSnapshot(this.#level);
   }
 
-  /** Resolves to the rows of the opening's statement. `resultsInAdvance` is the response, if it was sent in advance. */
+  /**
+   * Begins the transaction, and resolves to the rows of `opening.statement`. If a previous COMMIT request has already begun it,
+   * `resultsInAdvance` holds the results of that, and nothing is sent.
+   */
   async begin(opening: Opening | null, resultsInAdvance: Results | undefined): Promise<readonly Row[]> {
     const plan = this.#plan;
     if (opening !== null) {
@@ -122,7 +158,7 @@ export class Beginning {
       if (keepsSnapshot(this.#level)) this.#state = 'opened';
       return results.at(-2)!;
     }
-    // Otherwise no other transaction runs beside this one.
+    // PGlite runs one transaction at a time, so there an early snapshot cannot miss another transaction's writes.
     if (plan.database.isRemote)
       this.#state = keepsSnapshot(plan.isolationLevel ?? defaultLevels.get(plan.database)) ? 'unguarded' : 'guessed';
     const statements = this.#state === 'unguarded' ? bareBeginStatements(plan) : beginStatements(plan, null);
@@ -130,7 +166,11 @@ export class Beginning {
     return [];
   }
 
-  /** What a request with these statements must wait for; none stands for any query. One that `isRepeatable` has no effect but on the transaction's state. */
+  /**
+   * Prepares the transaction for a request with these statements. Returns a promise that the request must await, or `undefined` if it can
+   * be sent at once. An empty list stands for any query. `isRepeatable` says that the statements change only the transaction's own state,
+   * as SAVEPOINT does, so that they can be sent again if the transaction has to begin again.
+   */
   before(parts: readonly Statement[], isRepeatable = false): Promise<void> | undefined {
     if (this.#state === 'done') return undefined;
     const commands = parts.length === 0 ? ['unknown'] : parts.map(({ sql }) => commandOf(sql));
@@ -160,11 +200,12 @@ export class Beginning {
     return undefined;
   }
 
-  /** What a statement of ours must wait for. */
+  /** Like {@link before}, for a statement of ours, which always counts as a query. */
   beforeOwn(): Promise<void> | undefined {
     return this.#state === 'opened' ? undefined : this.before([]);
   }
 
+  /** Learns the isolation level. If it is above READ COMMITTED, our statements took the snapshot too early, so this begins again. */
   async #checkGuess(): Promise<void> {
     if (this.#level === null) await this.#send([]);
     if (!keepsSnapshot(this.#level)) return;
@@ -179,7 +220,7 @@ export class Beginning {
   }
 
   readonly #fail = (error: unknown): void => {
-    // The application's statement gets the same error, as it would without us.
+    // The transaction was already aborted. The application's statement is sent anyway, and gets that error from Postgres itself.
     if (sqlState(error) === transactionAborted) return;
     this.#connection.release(true);
     throw this.#connection.outage ?? explain(error);

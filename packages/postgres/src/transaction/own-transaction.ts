@@ -2,12 +2,14 @@ import { commit, onPrimary, type Query, type Row, resultsOf, type Statement } fr
 import type { SqlDatabase } from '../session/connection.ts';
 
 const ownTimeoutMs = 30_000;
-/** These transactions never wait for application code, and may hold contended locks. */
+/**
+ * The idle timeout of our own transactions. It is short, because they never wait for application code, and may hold locks that others need.
+ */
 const ownLeaseMs = 5_000;
 
 /**
- * Runs a transaction without application code. `preamble` is sent with its BEGIN, and `work` gets the rows of the last statement there. Rejects
- * with the driver's error.
+ * Runs a transaction of ours, in which no application code takes part. `preamble` is sent with BEGIN, and `work` gets the rows of the
+ * preamble's last statement. Rejects with the driver's error.
  */
 export async function ownTransaction<T>(
   database: SqlDatabase<unknown>,
@@ -34,7 +36,9 @@ export async function ownTransaction<T>(
 
 const beginOwn: Statement = { sql: 'BEGIN ISOLATION LEVEL READ COMMITTED', isFrequent: true };
 
-/** As {@link ownTransaction}, in one request where the driver allows. Resolves to the rows of the last statement. */
+/**
+ * Runs the statements in a transaction of ours, as a single request where the driver allows. Resolves to the rows of the last statement.
+ */
 export async function ownRequest(
   database: SqlDatabase<unknown>,
   statements: readonly Statement[],

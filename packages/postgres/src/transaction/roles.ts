@@ -7,18 +7,24 @@ const setLocalRole = memoized(
   (role: string): Statement => ({ sql: `SET LOCAL ROLE ${quoted(role)}`, isFrequent: true }),
 );
 
-/** For the rest of the transaction; for the rest of the session if the application's change may last as long. */
+/**
+ * Returns the statements that switch back to `role`. They last until the transaction ends, or for the whole Postgres session if the
+ * application's change may have been made for the session too.
+ */
 export function restoreRole(role: string, { mayOutlast, mayChangeUser }: SettingChanges): Statement[] {
-  // RDS Proxy pins a session that runs SET without LOCAL.
+  // We use SET LOCAL where possible, because RDS Proxy pins a session to its connection once it runs a plain SET.
   const restore = mayOutlast ? { sql: `SET ROLE ${quoted(role)}` } : setLocalRole(role);
   return mayChangeUser
     ? [{ sql: `SET${mayOutlast ? '' : ' LOCAL'} SESSION AUTHORIZATION DEFAULT` }, restore]
     : [restore];
 }
 
-/** The statements to send before and after ours, so that the application keeps its role. */
+/**
+ * Returns the statements to send before and after one of ours. The first list saves the application's role and switches to `role`, and the
+ * second switches back.
+ */
 export function aroundOwn(role: string, changes: SettingChanges): readonly [Statement[], Statement[]] {
-  // Setting the first resets the second.
+  // Setting `session_authorization` resets `role`, so it must be restored first.
   const settings = changes.mayChangeUser ? ['session_authorization', 'role'] : ['role'];
   const copy = (from: string, to: string): Statement[] =>
     settings.map((name) => ({

@@ -1,3 +1,24 @@
+/**
+ * Suspends a handler's transaction while the handler makes an external call (`call`), such as a request to a payment provider.
+ *
+ * If the transaction simply stayed open, a slow provider would hold a connection, a pool slot and the lock on the message's key for each
+ * waiting handler. Committing it first would store the key before the effect is complete. Postgres cannot pause a transaction, but one in
+ * which the handler has only read can be rolled back and rebuilt:
+ *
+ * 1. Until the handler first writes, its session records its statements in a `ReadLog`.
+ * 2. The handler starts a call. `admit` refuses it if the log already shows a write, a publish or anything else that cannot be repeated.
+ * 3. `during` waits for the statements that were already sent, and holds back later ones. It asks Postgres whether the handler has written
+ *    or locked after all, for example in a function. Then it rolls back, which also undoes the claim of the key, and gives up the
+ *    connection and the pool slot. If there was a write or a lock, the call and the transaction fail.
+ * 4. The call runs. Calls that start meanwhile share the same suspension.
+ * 5. When no call is running, the handler's next statement, or its end, triggers `resume`. That begins a new transaction, possibly on
+ *    another connection, and claims the key again. This fails if another consumer has processed the message meanwhile.
+ * 6. The recorded statements are sent again, which restores their role, settings and savepoints. Above READ COMMITTED, the handler relies
+ *    on a single snapshot, so if the statements return other rows this time, the handler runs again from its start.
+ *
+ * If a handler is expected to make calls, the deduplicator may not begin the transaction at all. It then starts out suspended, and step 5
+ * begins it for the first time.
+ */
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { StoreError } from '../model/errors.ts';
 import { onPrimary, type Row, type Statement } from '../model/statement.ts';
@@ -5,44 +26,50 @@ import { safeSearchPath } from '../schema/names.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import type { IsolationLevel } from '../session/transaction-control.ts';
 
-/** How a transaction whose handler may make external calls begins again after them. */
+/** What the deduplicator provides so that a transaction can begin again ("reopen") after its handler's external calls. */
 export interface Reopening {
-  /** Calls the transaction's `begin`, and rejects if it must not go on. */
+  /** Claims the message's key, which calls `Transaction.begin`. Rejects if the handler must not go on, as when the key is no longer new. */
   begin(): Promise<void>;
-  /** Those that `begin` writes. */
+  /** The tables that the claim writes. Locks on them are ours, and do not count as the handler's writes. */
   readonly tables: readonly string[];
-  /** The database's. */
+  /** The isolation level that applies if the transaction asks for none, or `null` if it is not known. */
   readonly defaultLevel: IsolationLevel | null;
 }
 
-/** What a suspension does to its transaction. */
+/** What a {@link Suspension} needs of its transaction. */
 export interface Suspendable {
   readonly session: HandlerSession;
   readonly tables: readonly string[];
-  /** Runs our last statements, rolls back, and gives up the connection and the pool slot. Resolves to the rows of the last one. */
+  /**
+   * Runs the statements in `last`, rolls back, and gives up the connection and the pool slot. Resolves to the rows of the last statement.
+   */
   rollBack(last: readonly Statement[]): Promise<readonly Row[]>;
+  /** Begins a new transaction, and moves the handler's clients to its connection. */
   beginAgain(): Promise<void>;
   /** Makes the application's statements reject with `fault`. */
   fail(fault: StoreError): void;
 }
 
-/** A time in which calls overlap. */
+/**
+ * The time from the start of an external call until no call is running. Calls that overlap share one period, and the handler's statements
+ * wait until it ends.
+ */
 interface CallPeriod {
   runningCalls: number;
-  /** Resolves to whether the handler had only read. */
+  /** Resolves once the transaction is rolled back: to `true` if the handler had only read, and to `false` if it had written or locked. */
   readonly suspended: Promise<boolean>;
   end(): void;
 }
 
-/** Lets a handler that has only read do without its transaction, from an external call to its next statement or its end. */
+/** Suspends and resumes the transaction of one handler, as the top of this file describes. */
 export class Suspension {
-  /** Why the transaction has not begun again; `null` if nothing has failed. */
+  /** The error that keeps the transaction from beginning again, or `null` if nothing has failed. */
   failure: unknown = null;
   readonly #transaction: Suspendable;
   #isOpen: boolean;
   #isOver = false;
   #period: CallPeriod | null = null;
-  /** The last change of the connection. Never rejects. */
+  /** The latest rollback or new BEGIN, which may still be in progress. This promise never rejects. */
   #transition: Promise<unknown> | undefined;
 
   constructor(transaction: Suspendable, isOpen: boolean) {
@@ -50,18 +77,25 @@ export class Suspension {
     this.#isOpen = isOpen;
   }
 
+  /**
+   * While the handler is writing and no call is running, a promise that resolves when its statements so far have ended; otherwise `null`.
+   */
   get runningWrites(): Promise<void> | null {
     const { session } = this.#transaction;
     return this.#period === null && session.reads!.obstacle !== null ? session.running : null;
   }
 
+  /** Throws if the call must not start, because the handler has failed or is known to have done something that a rollback would lose. */
   admit(name: string): void {
     const { session } = this.#transaction;
     session.throwIfFailed();
     if (session.reads!.obstacle !== null) throw tooLate(name, session.reads!.obstacle);
   }
 
-  /** Runs a call after the statements that were sent before it, and before later ones. */
+  /**
+   * Runs the external call `work` while the transaction is suspended. The call starts when the handler's earlier statements have ended, and
+   * its later statements wait for the call.
+   */
   async during<T>(name: string, work: () => Promise<T>): Promise<T> {
     this.#period ??= this.#startPeriod();
     const period = this.#period;
@@ -79,7 +113,7 @@ export class Suspension {
     }
   }
 
-  /** Resolves when the transaction is open, or has a fault. Never rejects. */
+  /** Begins the transaction again if it is suspended. The result never rejects: a failure becomes the transaction's `fault`. */
   resume(): Promise<unknown> | undefined {
     if (!this.#isOpen && !this.#isOver) {
       this.#isOpen = true;
@@ -88,15 +122,15 @@ export class Suspension {
     return this.#transition;
   }
 
-  /** Resolves once the connection, if there is one, no longer changes. Never rejects. */
+  /** Keeps the transaction from being suspended or resumed again, and waits for a rollback or BEGIN that is in progress. Never rejects. */
   end(): Promise<unknown> | undefined {
-    // A statement that comes now would be sent on a connection that is back in the pool.
+    // A suspended transaction has returned its connection to the pool, so any further statement of the handler must be refused.
     if (!this.#isOpen) this.#stop();
     this.#isOver = true;
     return this.#transition;
   }
 
-  /** The transaction rejects with `cause`, whatever the handler makes of it. */
+  /** Makes the transaction reject with `cause`, even if the handler catches the error or throws another. */
   fail(cause: unknown): void {
     this.failure ??= cause;
     this.#stop(cause);
@@ -131,12 +165,16 @@ export class Suspension {
     const { session, beginAgain } = this.#transaction;
     await beginAgain();
     const reads = session.reads!;
-    // In a new run the calls are recorded, and rollBack the transaction whole. A failed statement also fails there, for the handler to see.
+    // If a repeated statement returns other rows or fails, the handler runs again. That run gets the calls' recorded results without a
+    // suspension, so it reads in a single transaction, and sees the error itself if the statement still fails.
     if (!reads.isEmpty && !(await reads.repeat().catch(() => false))) throw readsChanged();
   }
 }
 
-/** Postgres judges what was only a read: a write or a row lock, also in a function, has taken a stronger lock on its table. */
+/**
+ * Returns statements that find a row if the handler has done more than read. SQL text cannot show that, since a function may write. But any
+ * write or row lock takes a stronger table lock than a read does, so we look for such a lock, or an advisory one, in `pg_locks`.
+ */
 function selectLocks(ownTables: readonly string[]): Statement[] {
   const sql = `${onPrimary} SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND mode NOT IN ('AccessShareLock', 'SIReadLock')
 AND (locktype = 'advisory' OR relation <> ALL ('{${ownTables.map((name) => JSON.stringify(name))}}'::regclass[])
@@ -151,7 +189,7 @@ function tooLate(name: string, obstacle: string): SendonceError {
   );
 }
 
-/** In the form of Postgres's serialization failure, after which the handler runs again. */
+/** Returns an error that looks like Postgres's serialization failure, so that the handler runs again in a new transaction. */
 function readsChanged(): Error {
   const error = new Error('rows that the handler read before a call have changed');
   return Object.assign(error, { code: '40001', severity: 'ERROR' });

@@ -1,3 +1,24 @@
+/**
+ * The life of a transaction in which the application's code runs: a handler, or the function of `sendonce.transaction`. Both are called
+ * "the handler" here, and statements that sendonce itself sends are called "ours".
+ *
+ * The message's key, the handler's writes and the events that it publishes must commit together or not at all. Handing the handler a plain
+ * connection between BEGIN and COMMIT would not ensure that. Its ORM could send a COMMIT and store the key with half an effect, a query
+ * that was not awaited could run after the transaction, and the handler could catch an error that has aborted it. So only this class
+ * commits:
+ *
+ * 1. `begin` takes a connection, and for a message also a pool slot. It sends BEGIN, the deduplicator's claim of the key if there is one,
+ *    and the commit guard, which makes any COMMIT but ours fail. See beginning.ts and session/commit-guard.ts.
+ * 2. The handler gets `client`. Its statements pass through a `HandlerSession`, which turns its BEGIN and COMMIT into savepoints. Published
+ *    events wait in `writes`. An external call rolls the transaction back, and the next statement repeats step 1 (see suspension.ts).
+ * 3. `endHandler` closes the session. It refuses later statements, waits for running ones, and rejects if the work must not commit.
+ * 4. One request runs the application's deferred triggers, restores our role, runs the statements from `withCommit` and `writes`, closes
+ *    the guard and commits. The same request may begin the next transaction (see handovers.ts).
+ * 5. The connection and the pool slot go back to the pool, or on to that next transaction.
+ *
+ * An error in steps 1 to 4 rolls everything back. The exception is a lost response to COMMIT: then the outcome is unknown, and the error
+ * says so. An instance serves one attempt, and transactions.ts creates another for each retry.
+ */
 import { endedEarly, explain, leaseLost } from '../model/classification.ts';
 import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
@@ -18,68 +39,78 @@ import { aroundOwn, restoreRole } from './roles.ts';
 import { type Reopening, Suspension } from './suspension.ts';
 
 export interface Timeouts {
-  /** For getting a connection, and for each response to a statement of ours. */
+  /** The limit for getting a connection, and for each response to a statement of ours. */
   readonly timeoutMs: number;
-  /** For a lock that the opening needs. */
+  /** How long beginning a transaction may wait for another one: for a lock that the claim needs, or for PGlite's only connection. */
   readonly waitMs: number;
   /** A remote database aborts the transaction after this long without a sign of life from this process. */
   readonly leaseMs: number;
-  /** The application locks a table before its first query, but the opening has taken a snapshot that lasts. */
+  /**
+   * Called when the application's LOCK TABLE comes too late to protect its reads, because the claim has already taken the snapshot that the
+   * whole transaction uses.
+   */
   readonly onLateLock?: (() => void) | undefined;
 }
 
+/** What the application is doing with an open transaction. The client's watch reads this to report idle and blocked transactions. */
 export interface Activity {
   /** How long the application has left the transaction idle. */
   readonly idleMs: number;
-  /** How long its current statement has been running. */
+  /** How long the application's current statement has been running; 0 if there is none. */
   readonly statementMs: number;
-  /** The server process, or `null` if it is not known. */
+  /** The ID of the Postgres backend process that runs the transaction, or `null` if it is not known. */
   readonly processId: number | null;
 }
 
-/** One attempt at a transaction. */
+/** The dependencies and settings of one attempt at a transaction. */
 interface Plan<Client> {
   readonly slots: PoolSlots | undefined;
   readonly database: SqlDatabase<Client>;
   readonly handovers: Handovers<Client>;
   readonly timeouts: Timeouts;
-  /** 1 for the first. */
+  /** The number of this attempt, starting at 1. */
   readonly attempt: number;
-  /** `null`: the database's default. */
+  /** The isolation level to begin with, or `null` for the database's default. */
   readonly isolationLevel: IsolationLevel | null;
   readonly maxTransactionMs: number | null;
 }
 
-/** The application's deferred triggers run under its role, and take their locks before our rows get their IDs. */
+/**
+ * Runs the application's deferred triggers before our last statements instead of at COMMIT. The triggers then still run under the
+ * application's role, and take their locks before the outbox's rows get their IDs (rule O3).
+ */
 const runDeferred: Statement = { sql: 'SET CONSTRAINTS ALL IMMEDIATE', isFrequent: true };
 
-/**
- * A transaction that the application's code runs in, and that only this class commits. The deduplicator and the outbox take part by what
- * they send with BEGIN (`begin`, `expectNext`) and with COMMIT (`withCommit`, `writes`).
- */
+/** One attempt at a transaction in which the application's code runs. The top of this file describes its life. */
 export class Transaction<Client> implements SessionHost {
   readonly attempt: number;
   readonly writes: PendingWrites = new PendingWrites();
-  /** Rejects when `maxTransactionMs` is over; `null` without that limit. */
+  /** A promise that rejects when the transaction has exceeded `maxTransactionMs`, or `null` if there is no such limit. */
   expiry: Promise<never> | null = null;
-  /** Whether a call of the application's code that has ended may have changed the role or a setting. */
+  /** Whether a handler that has finished in this transaction may have changed the role or a setting. */
   changesSettings = false;
   holdsPoolSlot = false;
   mayHoldSessionLocks = false;
-  /** Set before a handler that can make external calls, which may then start before the transaction has begun. */
+  /**
+   * How to begin the transaction again after an external call, or `null` if the handler cannot make calls. The deduplicator sets this
+   * before the handler runs, and may then start the handler without calling `begin` first.
+   */
   reopening: Reopening | null = null;
   readonly #plan: Plan<Client>;
   #connection: Connection<Client> | null = null;
   #beginning: Beginning | undefined;
-  /** Of the call of the application's code that is running. */
+  /** The session and the SQL client of the running handler, or `null` if no handler is using the transaction. */
   #handler: { readonly session: HandlerSession; readonly client: Client } | null = null;
-  /** What the application's statements so far may have changed; `null` before its first. */
+  /** The role changes that the application's statements may have made so far, or `null` if it has sent no statement yet. */
   #changes: SettingChanges | null = null;
+  /** Why the transaction ended before its COMMIT, or `null` if it has not. */
   #endCause: StoreError | null = null;
   #retryCause: unknown = null;
+  /** The statements that `withCommit` has added to the request that commits. */
   readonly #commitStatements: ExplainedStatement[] = [];
+  /** The opening of the transaction that is expected to follow this one (see `expectNext`). */
   #nextOpening: Opening | null = null;
-  /** Gets this transaction's pool slot. */
+  /** The waiting transaction that our COMMIT request begins, and that therefore inherits our pool slot. */
   #reservedWaiter: SlotWaiter | null = null;
   #limitTimer: NodeJS.Timeout | undefined;
   #expire: ((error: unknown) => void) | undefined;
@@ -96,7 +127,7 @@ export class Transaction<Client> implements SessionHost {
     this.expiry.catch(() => {});
   }
 
-  /** Runs `work` and commits, or rolls back. */
+  /** Runs `work` and commits. If either fails, rolls back and rejects with the root cause. */
   async run<T>(work: (transaction: this) => Promise<T>): Promise<T> {
     let isCommitted = false;
     try {
@@ -118,12 +149,12 @@ export class Transaction<Client> implements SessionHost {
     }
   }
 
-  /** `listener` is awaited when the transaction is over and its connection is free. */
+  /** Registers a listener that `run` calls and awaits once the transaction is over and its connection is free. */
   onEnd(listener: (isCommitted: boolean) => Promise<void>): void {
     this.#onEnd = listener;
   }
 
-  /** What must follow a rollback before the connection returns to its pool. */
+  /** The statements that must follow a rollback before the connection returns to its pool. */
   get #cleanUp(): readonly Statement[] {
     return this.mayHoldSessionLocks ? [releaseSessionLocks] : [];
   }
@@ -132,11 +163,14 @@ export class Transaction<Client> implements SessionHost {
     if (this.#reservedWaiter !== null) this.#reservedWaiter.admit();
     else if (this.holdsPoolSlot) this.#plan.slots!.giveUp();
     this.holdsPoolSlot = false;
-    // Otherwise whatever retains this transaction would retain all its successors.
+    // The waiter refers to the next transaction. If we kept it, one retained transaction would keep all later ones in memory.
     this.#reservedWaiter = null;
   }
 
-  /** Resolves to the rows of the opening's statement. Rejects with the driver's error. */
+  /**
+   * Takes a pool slot and a connection, and begins the transaction, unless a previous COMMIT request has already begun it (see
+   * handovers.ts). Resolves to the rows of `opening.statement`. Rejects with the driver's error.
+   */
   async begin(opening: Opening | null): Promise<readonly Row[]> {
     const { database, slots, handovers, timeouts, maxTransactionMs } = this.#plan;
     const waitingForSlot = this.holdsPoolSlot
@@ -162,6 +196,7 @@ export class Transaction<Client> implements SessionHost {
     return this.#beginning?.before(statements);
   }
 
+  /** The key under which a transaction that was begun in advance is handed over. It includes all that the BEGIN request depends on. */
   #idOf({ id }: Opening): string {
     return `${this.#plan.isolationLevel} ${this.#plan.timeouts.leaseMs} ${id}`;
   }
@@ -182,12 +217,14 @@ export class Transaction<Client> implements SessionHost {
     }, maxTransactionMs);
   }
 
-  /** What the application's code uses, until `endHandler`. */
+  /** The SQL client for the application's code. The first access creates a session, which lasts until `endHandler`. */
   get client(): Client {
     if (this.#handler !== null) return this.#handler.client;
     const { reopening } = this;
     const level = this.#plan.isolationLevel ?? reopening?.defaultLevel;
     const session = new HandlerSession(this, reopening && new ReadLog(level !== 'read committed'));
+    // If the handler starts before `begin`, there is no connection yet. Its client is then modelled on the pool's last connection, but
+    // stays detached from it, and the handler's first statement begins the transaction.
     const startsSuspended = reopening !== null && this.#connection === null;
     this.#handler = {
       session,
@@ -200,7 +237,10 @@ export class Transaction<Client> implements SessionHost {
     return this.#handler.client;
   }
 
-  /** For the external calls of the running handler. `maxTransactionMs` counts from its next statement. */
+  /**
+   * Suspends the transaction around the running handler's external calls. After a call, `maxTransactionMs` counts anew from the handler's
+   * next statement.
+   */
   get suspension(): Suspension {
     this.#suspension ??= this.#newSuspension();
     return this.#suspension;
@@ -256,7 +296,10 @@ export class Transaction<Client> implements SessionHost {
     return { idleMs, statementMs, processId: this.#beginning?.processId ?? null };
   }
 
-  /** Ends the use of the client, and rejects if its work must not commit. With `isShared`, also if earlier work may have been undone. */
+  /**
+   * Closes the handler's session, and rejects if the handler's work must not commit. `isShared` says that earlier messages have used the
+   * same transaction. Then this also rejects if the handler may have undone their work, or has aborted the transaction.
+   */
   async endHandler(isShared = false): Promise<void> {
     if (this.#suspension !== null) await this.#suspension.resume();
     const session = this.#handler?.session;
@@ -264,13 +307,13 @@ export class Transaction<Client> implements SessionHost {
     if (failure !== null) throw failure;
     session?.reportKeptLock();
     if (!isShared) return;
-    // Savepoints outlive a handler call, so this may have been one of an earlier message.
+    // A savepoint outlives the handler that set it, so the rollback may have gone to an earlier message's savepoint.
     if (session?.hasRolledBackToSavepoint)
       throw misuse('a handler rolled back to a savepoint in a shared transaction', 'Process the message alone');
     if (session?.mayHaveAborted) await this.#command(touchGuard.sql);
   }
 
-  /** Resolves to why the application's work must not commit, or `null`. */
+  /** Closes the handler's session, if there is one. Resolves to the error that keeps its work from committing, or to `null`. */
   async #closeSession(): Promise<unknown> {
     if (this.#handler === null) return null;
     const { session } = this.#handler;
@@ -281,7 +324,7 @@ export class Transaction<Client> implements SessionHost {
     return session.failure;
   }
 
-  /** Runs a statement of ours. Rejects with the driver's error. */
+  /** Runs a statement of ours, under the role that began the transaction. Rejects with the driver's error. */
   async query(statement: Statement): Promise<readonly Row[]> {
     if (this.fault !== null) throw this.fault;
     await this.#beginning?.beforeOwn();
@@ -302,7 +345,7 @@ export class Transaction<Client> implements SessionHost {
     await command('savepoint');
     try {
       const result = await work();
-      // Fails if the handler caught the error of a statement and continued.
+      // RELEASE fails if a statement has aborted the transaction, and the handler caught that error and continued.
       await command('release');
       return result;
     } catch (caught) {
@@ -324,15 +367,18 @@ export class Transaction<Client> implements SessionHost {
   }
 
   /**
-   * A transaction with this opening will probably begin as soon as this one has committed, so the same request may begin it. The response
-   * to COMMIT then waits with it: it must wait only briefly for locks.
+   * Announces that a transaction with this opening will probably follow, so that our COMMIT request can also begin it (see handovers.ts).
+   * The opening must wait only briefly for locks, because the response to COMMIT arrives only when the opening has run.
    */
   expectNext(opening: Opening): void {
-    // A later attempt may have another isolation level than the next transaction.
+    // A retry may run at a raised isolation level, which the next transaction must not inherit.
     if (this.attempt === 1) this.#nextOpening = opening;
   }
 
-  /** A transaction that waits for a pool slot comes before the one that is only expected. */
+  /**
+   * Chooses the transaction that our COMMIT request also begins, if any. One that already waits for a pool slot has priority over the one
+   * that `expectNext` has announced.
+   */
   #chooseSuccessor(): Successor | null {
     const { database, slots } = this.#plan;
     if (database.limiter?.hasWaiting) {
@@ -356,12 +402,13 @@ export class Transaction<Client> implements SessionHost {
     if (next !== null) statements.push(...next.statements());
     const { results, error } = await connection.send(statements, this.#plan.timeouts.timeoutMs);
     if (results.length >= committed) {
-      // If only the next transaction has failed, its message will find out why.
+      // Our COMMIT has succeeded, so any error is the next transaction's. That one begins again by itself, and reports its own errors.
       if (error !== null) await connection.rollback();
       else if (next === null) connection.release(false);
       else next.offer(connection, results.slice(committed));
       return;
     }
+    // Only a refusal by Postgres itself proves that nothing was committed. After any other error, the outcome is unknown.
     if (!isRefusal(error) || (!isLeaseLost(error) && (await connection.confirmRefusal?.(this.#cleanUp)) === false)) {
       connection.release(true);
       throw new StoreUnavailableError(
@@ -377,7 +424,10 @@ export class Transaction<Client> implements SessionHost {
     );
   }
 
-  /** What the application or its ORM threw may only be a consequence of what happened to the connection. */
+  /**
+   * Returns the error that `run` rejects with. What the application or its ORM threw may only be a consequence of a timeout, a lost
+   * connection or a conflict, and then that cause is returned instead.
+   */
   #rootCauseOf(error: unknown): unknown {
     if (this.#endCause?.code === 'TRANSACTION_TIMEOUT') return this.#endCause;
     if (this.#suspension?.failure) return this.#suspension.failure;

@@ -10,14 +10,17 @@ import { Handovers } from './handovers.ts';
 import { type Activity, type Timeouts, Transaction } from './transaction.ts';
 
 export interface TransactionRules {
-  /** `null`: the database's default. */
+  /** The isolation level of each transaction's first attempt, or `null` for the database's default. */
   readonly isolationLevel: IsolationLevel | null;
   readonly maxAttempts: number;
   readonly maxTransactionMs: number | null;
 }
 
 interface RunOptions extends Timeouts {
-  /** For a handler. A request's transaction must not wait behind those, which has no timeout. */
+  /**
+   * Whether the transaction needs a pool slot, as a message handler's does. Other transactions, such as those that serve HTTP requests,
+   * take none, because the wait for a slot has no timeout.
+   */
   readonly takesPoolSlot: boolean;
   onRetry(attempt: number, error: unknown): void;
 }
@@ -32,20 +35,23 @@ const withClientOptions: RunOptions = {
 const retryBackoffMs = 5;
 const retryBackoffMaxMs = 500;
 
-/** Has a transaction rolled back and run again, without counting as a failure. */
+/** Thrown to have a transaction rolled back and run again, without using up one of its attempts. */
 export class RerunRequested extends Error {
   override readonly message = 'rerunHandlers has rolled back this run';
 }
 
-/** Whether the error calls for a new transaction. */
+/** Whether the error means that the work must run again in a new transaction. */
 export function wantsRestart(error: unknown): boolean {
   return error instanceof RerunRequested || error instanceof IsolationLevelRequired || wantsRetry(error);
 }
 
-/** Runs the application's code in transactions, and again after a deadlock or serialization failure. */
+/**
+ * Runs the application's code in a transaction. After a deadlock or a serialization failure, or if the code asks for a stricter isolation
+ * level, it runs the code again in a new one.
+ */
 export class Transactions<Client> {
   readonly database: SqlDatabase<Client>;
-  /** Whether handlers run one at a time, so that none commits between two runs of another. */
+  /** Whether handlers run one at a time. `rerunHandlers` sets this, so that no handler commits between the two runs of another. */
   handlersTakeTurns = false;
   #lastTurn: Promise<unknown> = Promise.resolve();
   readonly #rules: TransactionRules;
@@ -57,12 +63,12 @@ export class Transactions<Client> {
     this.#rules = rules;
   }
 
-  /** One entry for each transaction that the application is using. */
+  /** Returns one entry for each transaction that the application is using. */
   activities(): Activity[] {
     return Array.from(this.#open).flatMap(({ activity }) => activity ?? []);
   }
 
-  /** A transaction that sends nothing with its BEGIN. */
+  /** Runs `work` in a transaction that claims no key and takes no pool slot, as `sendonce.transaction` does. */
   withClient<T>(work: (client: Client) => T | Promise<T>): Promise<T> {
     return this.run(withClientOptions, async (transaction) => {
       await transaction.begin(null).catch((error: unknown) => Promise.reject(explain(error)));
@@ -71,7 +77,7 @@ export class Transactions<Client> {
     });
   }
 
-  /** `work` must begin the transaction. */
+  /** Runs `work` in a transaction and commits, with retries. `work` itself must begin the transaction, through `Transaction.begin`. */
   run<T>(timeouts: RunOptions, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
     if (!this.handlersTakeTurns || !timeouts.takesPoolSlot) return this.#run(timeouts, work);
     const running = this.#lastTurn.then(() => this.#run(timeouts, work));
@@ -83,7 +89,8 @@ export class Transactions<Client> {
     const { database } = this;
     const { maxAttempts, maxTransactionMs } = this.#rules;
     let { isolationLevel } = this.#rules;
-    // A handler that starts another would wait for its own slot. That one uses a reserved connection, like the handler's other queries.
+    // A handler that was started by another handler takes no slot, since it could wait for ever for the one that its caller holds. It uses
+    // one of the connections that the limit leaves free, as the caller's other queries on the pool do.
     const takesSlot = timeouts.takesPoolSlot && !Attempt.find(({ session }) => session?.holdsSlotOf(database));
     const slots = takesSlot ? database.limiter : undefined;
     for (let attempt = 1; ; attempt++) {
