@@ -1,9 +1,10 @@
 /**
- * Makes the advisory locks of a session last exactly as long as the handler's transaction.
+ * Makes session-level advisory locks last exactly as long as the handler's transaction.
  *
- * Code that writes between `pg_advisory_lock` and `pg_advisory_unlock` expects its write to be committed before the unlock. In a handler it
- * commits later, so the next holder would read the old value. Before each unlock we therefore take every lock that the backend holds once more,
- * as a lock of the transaction. An unlock can also be refused or missing, so the request that commits or rolls back releases what is left.
+ * Code that writes between `pg_advisory_lock` and `pg_advisory_unlock` expects its write to be committed before the unlock. In a handler
+ * the write commits later, so the lock's next holder would read the old value. Before each unlock we therefore take every lock that the
+ * backend holds once more, as a transaction-level lock. The handler's unlock may also fail or be missing, so the request that commits or
+ * rolls back releases any session-level locks that are left.
  */
 import { onPrimary, type Statement } from '../model/statement.ts';
 

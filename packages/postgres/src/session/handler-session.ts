@@ -48,7 +48,7 @@ export class HandlerSession implements RunnerSession {
    * a rollback while it validates events.
    */
   rollbacks = 0;
-  /** Whether the transaction has stopped waiting for the handler's statements. */
+  /** Whether {@link close} has finished. A session is `closed` earlier, while it still waits for statements that were not awaited. */
   isOver = false;
   /** Whether the session closed with a failure, so that the handler's work does not commit. */
   isRefused = false;

@@ -191,7 +191,10 @@ export class InnerTransactions {
     return { sql: statements.join('; '), done };
   }
 
-  /** Records a statement that is about to run. Returns the step that must precede it, if any. */
+  /**
+   * Records the work and the local settings of a request that is about to run. Returns the step that saves the old values of those
+   * settings, if one is needed.
+   */
   record(owner: Owner, request: Request): Step | null {
     if (request.isAmbiguous && owner?.sender === request.sender) owner.isAmbiguous = true;
     if (this.#stack.length === 0) return null;

@@ -57,7 +57,7 @@ export function isWithin<Item extends { readonly parent: Item | null }>(
 export interface CallbackMark {
   readonly id: number;
   readonly parent: CallbackMark | null;
-  /** Whether a statement was sent under the mark. Only the first can be the transaction's BEGIN. */
+  /** Whether a request has been made with this mark. Only the first such request can be the BEGIN of the mark's transaction. */
   isUsed: boolean;
 }
 

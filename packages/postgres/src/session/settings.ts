@@ -70,7 +70,10 @@ export class SessionSettings {
   readonly #setters = new Map<string, Sender>();
   readonly #replaced = new Map<Sender, Set<string>>();
 
-  /** Records a statement. Returns the name of a setting for which the statement would get another connection's value, or `null`. */
+  /**
+   * Records the settings that a sender's statement changes. If it changes none, returns the name of a setting of this sender that another
+   * has overwritten since. Otherwise, or if there is no such setting, returns `null`.
+   */
   record(sender: Sender, settings: readonly Setting[]): string | null {
     for (const { name, isLocal } of settings) {
       if (name === null || isLocal) continue;

@@ -65,7 +65,10 @@ export class StatementRunner {
     return this.#inner.unfinished;
   }
 
-  /** Runs a request without transaction control. `emulate` gives the result of a savepoint statement that is not sent. */
+  /**
+   * Runs a request that contains no transaction control. If it is a savepoint statement that must not reach Postgres, `emulate` builds its
+   * result instead.
+   */
   async send<Result>(
     request: Request,
     log: ReadLog | null,

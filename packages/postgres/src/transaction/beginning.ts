@@ -83,7 +83,7 @@ pg_catalog.set_config('idle_in_transaction_session_timeout', '${idleMs}', true)`
   }),
 );
 
-/** The commands that Postgres runs without a snapshot. */
+/** The commands that Postgres runs without taking the transaction's snapshot. */
 const withoutSnapshot = new Set('lock set reset show savepoint release rollback unlisten notify'.split(' '));
 /** The default isolation level that each database last reported. It serves as a guess, and a wrong guess costs only round trips. */
 const defaultLevels = new WeakMap<object, unknown>();
