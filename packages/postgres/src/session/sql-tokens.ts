@@ -4,7 +4,7 @@ const word = new RegExp(`[${letter}][${letter}0-9$]*`, 'y');
 const dollarTag = new RegExp(String.raw`\$(?:[${letter}][${letter}0-9]*)?\$`, 'y');
 const blank = /[ \t\n\r\f\v]+|--[^\n\r]*/y;
 
-/** The {@link Token.kind} of the token that starts at `at`, and where that token ends. */
+/** Returns the {@link Token.kind} of the token that starts at `at`, and the index at which that token ends. */
 export function tokenAt(sql: string, at: number, backslashEscapes: boolean): readonly [token: string, end: number] {
   const first = sql[at]!;
   if (first === "'" || first === '"') return [first, endOfQuoted(sql, at, first === "'" && backslashEscapes)];
@@ -23,7 +23,8 @@ function endOfQuoted(sql: string, start: number, backslashEscapes: boolean): num
   for (let at = start + 1; at < sql.length; at++) {
     if (sql[at] === '\\' && backslashEscapes) at++;
     else if (sql[at] === quote) {
-      // A doubled quote continues the literal, and so does a quote on a later line.
+      // A doubled quote does not end the literal. Nor does a quote that only blanks separate from the next: Postgres joins such parts
+      // across lines, and the backslash escapes then apply to both.
       const next = backslashEscapes ? skipBlanks(sql, at + 1) : at + 1;
       if (sql[next] !== quote) return at + 1;
       at = next;
@@ -40,7 +41,7 @@ export function skipBlanks(sql: string, start: number): number {
   }
 }
 
-/** Block comments nest. */
+/** Returns the index after the block comment that begins at `start`. In PostgreSQL, block comments can be nested. */
 function endOfComment(sql: string, start: number): number {
   let depth = 0;
   for (let at = start; at < sql.length; at++) {

@@ -14,7 +14,14 @@ import type { ReadLog } from './read-log.ts';
 import type { Request } from './sender.ts';
 import type { SessionHost, SettingChanges } from './session-host.ts';
 import { SessionSettings, type Step } from './settings.ts';
-import { type Control, isStricter, type Modes, ordinary, type Statement, statementsOf } from './transaction-control.ts';
+import {
+  type Control,
+  isStricter,
+  type Modes,
+  ordinary,
+  type ParsedStatement,
+  statementsOf,
+} from './transaction-control.ts';
 import { Turns } from './turns.ts';
 
 /** What the runner needs of its session. */
@@ -32,13 +39,14 @@ const anySetting = /(?:^|;|\*\/|--.*\n)\s*(?:re)?set\s|\bset_config\b/i;
 const setConfig = /\bset_config\b/i;
 const sessionSetting = /\bset\s+(?:session\s+)?(?:role|authorization)\b|\breset\s|\bset_config\b/i;
 const sessionLock = /advisory_(?:un)?lock/i;
-/** These may precede a transaction's snapshot, which a query of ours would take. */
+/** Statements that take no snapshot. We send no query of our own ahead of them, since that would take the snapshot too early. */
 const beforeSnapshot = /^\s*(?:lock|set|savepoint|release|rollback)\b/i;
 const noChanges: SettingChanges = { mayOutlast: false, mayChangeUser: false };
 
 /**
- * Sends one statement of the application once it has the connection, with all that its inner transaction needs. `log` records what must be sent
- * again after an external call.
+ * Runs a request of the application once the queue has given it the connection. It first sends the savepoints and settings that the
+ * request's inner transaction needs. In all methods, `log` records the statements that must be repeated after an external call, and is
+ * `null` if no call can follow.
  */
 export class StatementRunner {
   readonly turns: Turns = new Turns();
@@ -57,7 +65,10 @@ export class StatementRunner {
     return this.#inner.unfinished;
   }
 
-  /** Runs a request without transaction control. `emulate` gives the result of a savepoint statement that is not sent. */
+  /**
+   * Runs a request that contains no transaction control. If it is a savepoint statement that must not reach Postgres, `emulate` builds its
+   * result instead.
+   */
   async send<Result>(
     request: Request,
     log: ReadLog | null,
@@ -66,7 +77,8 @@ export class StatementRunner {
   ): Promise<Result> {
     const statements = request.statements!;
     const savepoint = statements[0]?.savepoint;
-    // Everything will be rolled back. An error here would replace the one that the handler is about to throw.
+    // The whole transaction will be rolled back anyway. An error from this ROLLBACK TO would hide the one that the handler is about to
+    // throw.
     if (savepoint?.action === 'rollback to' && this.#session.hasFailed && emulate) return emulate('ROLLBACK');
     const preparing = this.prepare(request, log);
     if (preparing !== undefined) await preparing;
@@ -89,7 +101,10 @@ export class StatementRunner {
     return result;
   }
 
-  /** Gives the connection the state of the request's transaction. `undefined` if the handler has no inner transaction, and nothing is needed. */
+  /**
+   * Gives the connection the savepoints and settings of the request's inner transaction, and checks a joined pool's destination. Returns
+   * `undefined` if there is nothing to wait for, as in most handlers.
+   */
   prepare(request: Request, log: ReadLog | null): Promise<void> | undefined {
     this.#throwIfRefused(request);
     request.sender.hasJustEnded = false;
@@ -112,7 +127,7 @@ export class StatementRunner {
     if (step !== null) await this.#exec(step, log);
   }
 
-  /** Called when a request has failed. */
+  /** Records that a request has failed. An error from Postgres aborts the transaction until the request's sender rolls back. */
   noteFailure(request: Request, error: unknown): void {
     if (sqlState(error) === null) return;
     this.#inner.noteWork(this.#ownerOf(request));
@@ -124,7 +139,9 @@ export class StatementRunner {
       await this.#host.query(statement).catch((error: unknown) => Promise.reject(statement.explain(error)));
   }
 
-  /** Runs transaction control, and resolves to its command tag. */
+  /**
+   * Carries out the application's BEGIN, SET TRANSACTION, COMMIT or ROLLBACK with savepoints. Resolves to the command tag of its result.
+   */
   async control(request: Request, control: Control, log: ReadLog | null): Promise<string> {
     if (control.kind === 'rollback' && this.#session.hasFailed) return 'ROLLBACK';
     this.#throwIfRefused(request);
@@ -170,7 +187,8 @@ export class StatementRunner {
     const { sender } = request;
     const inner = this.#inner.transactionOf(sender);
     if (inner === undefined) {
-      // The store commits when the handler has succeeded. A ROLLBACK in a `finally` after a COMMIT has nothing to undo.
+      // The sender has no open inner transaction. A COMMIT is ignored, since we commit when the handler has succeeded. A ROLLBACK fails the
+      // attempt, unless it directly follows the end of a transaction, as one in a `finally` block does.
       if (kind === 'rollback' && !sender.hasJustEnded) this.#session.fail(rolledBackAll());
       return;
     }
@@ -180,7 +198,7 @@ export class StatementRunner {
       step = this.#inner.end(inner, kind);
     } catch (error) {
       this.#session.fail(error);
-      // A ROLLBACK succeeds regardless, so that it hides no error of the handler.
+      // The attempt has failed, but the ROLLBACK itself reports success, so that it does not hide the error that the handler is throwing.
       if (kind === 'rollback') return;
       throw error;
     }
@@ -211,6 +229,7 @@ export class StatementRunner {
     }
   }
 
+  /** Sends the steps that give the connection the savepoints and settings of the transaction `owner`. */
   async #moveTo(owner: Owner, log: ReadLog | null): Promise<void> {
     if (this.#inner.inheritsUnknownSetting(owner))
       this.#session.report('setting', 'a local setting whose name is computed in SQL');
@@ -256,7 +275,7 @@ export class StatementRunner {
     else if (action === 'lock' && !wasRefused(result)) this.turns.lock(request);
   }
 
-  #followSavepoints(statements: readonly Statement[]): void {
+  #followSavepoints(statements: readonly ParsedStatement[]): void {
     const { writes } = this.#host;
     for (const { savepoint } of statements) {
       if (savepoint === undefined || writes.follow(savepoint.action, savepoint.name)) continue;
