@@ -5,8 +5,10 @@ export type Interceptor = (proceed: Method, args: unknown[]) => unknown;
 const intercepted = new WeakSet<object>();
 
 /**
- * Intercepts methods of one object, once. Inherited ones are overridden in a prototype in between, since a `connect` of a pool's own marks an
- * application that follows checkouts.
+ * Intercepts methods of one object. A second call for the same object does nothing.
+ *
+ * An inherited method is overridden on a new prototype, between the object and its class, and not on the object itself. Otherwise a pool
+ * would get an own `connect` property, which `PgDatabase.mayKeepConnection` takes as a sign that the application tracks checkouts.
  */
 export function interceptMethods(target: object, interceptors: () => Readonly<Record<string, Interceptor>>): void {
   if (intercepted.has(target)) return;
@@ -17,7 +19,8 @@ export function interceptMethods(target: object, interceptors: () => Readonly<Re
     const isOwn = Object.hasOwn(target, name);
     const found = (isOwn ? (target as Methods) : inherited)[name];
     if (typeof found !== 'function') continue;
-    // A proxy keeps the properties of a test's spy. An inherited method is looked up for each call, since tracing libraries patch the class.
+    // Unlike a wrapper function, a proxy keeps the method's properties, such as those of a test's spy. An inherited method is looked up at
+    // each call, because a tracing library may patch the class later.
     const value = new Proxy(found, {
       apply: (_, self, args) => interceptor((...given) => (isOwn ? found : inherited[name]!).apply(self, given), args),
     });

@@ -1,5 +1,6 @@
 import { statementsOf } from '../session/transaction-control.ts';
 
+/** Matches quoted names (the first group), comments and string literals. Only the names are kept for the search. */
 const namesAndNoise =
   /("[^"]*")|--.*|\/\*[\s\S]*?\*\/|\be'(?:[^'\\]|\\[\s\S])*'|'[^']*'|(\$(?:[a-z_]\w*)?\$)[\s\S]*?\2/gi;
 const name = String.raw`(?:only\s+)?(?:"[^"]*"|[\p{L}\d_.])+`;
@@ -11,8 +12,9 @@ const leading = new RegExp(
 const afterWith = new RegExp(String.raw`(?<=[()]\s*)${change}`, 'iu');
 
 /**
- * The command and table of the first write in SQL text, without any value, or `null`. It goes by the text, since asking the server would change
- * the application's statement: a function that writes is not seen.
+ * Returns the command and table of the first write in SQL text, such as `INSERT INTO orders`, or `null` if there is none. The result
+ * contains no values. Only the text is examined, because asking the server would mean changing the application's statement. A write inside
+ * a SQL function therefore goes unnoticed.
  */
 export function writeIn(text: string): string | null {
   for (const { sql } of statementsOf(text)) {

@@ -5,7 +5,7 @@ const nullLength = -1;
 
 type Element = Buffer | string | number | bigint | null;
 
-/** Makes parameters that each hold one field of all rows. */
+/** Returns a function that turns one field of all `rows` into an array parameter, so that one statement can take many rows. */
 export function columnsOf<T>(
   rows: readonly T[],
 ): (type: keyof typeof oids, read: (row: T) => Element) => ArrayParameter {
@@ -23,9 +23,8 @@ export class ArrayParameter {
   }
 
   /**
-   * PostgreSQL's binary array format. `pg` sends arrays as text, which costs both sides time, but
-   * sends a `Buffer` unchanged. If a value does not fit its type the result is text, so that the
-   * server reports the error.
+   * Encodes the array in PostgreSQL's binary format. `pg` would send an array as text, which costs both sides time, but it sends a `Buffer`
+   * unchanged. If a value does not fit its type, the array is encoded as text instead, so that the server reports the error.
    */
   binary(): Buffer | string {
     const values = this.#type === 'text' ? bytesOfAll(this.values) : this.values;
@@ -40,7 +39,7 @@ export class ArrayParameter {
       size += 4;
     }
     const array = Buffer.allocUnsafe(size);
-    // One dimension, which begins at 1.
+    // The header: the number of dimensions, whether there are nulls, the element type, the length, and the first index.
     let at = array.writeInt32BE(1, 0);
     at = array.writeInt32BE(hasNull, at);
     at = array.writeInt32BE(oids[this.#type], at);
@@ -58,7 +57,7 @@ export class ArrayParameter {
   }
 }
 
-/** Reuses the bytes of repeated values, as topics mostly are. */
+/** Converts text values to bytes. Consecutive equal values, which are common among topic names, share one buffer. */
 function bytesOfAll(values: readonly Element[]): (Buffer | null)[] {
   let last: Element = null;
   let bytes: Buffer | null = null;

@@ -1,54 +1,69 @@
-/** What is stored of an external call besides its result. Steps number the starts and ends of an event's calls. */
+/**
+ * What is stored about an external call, apart from its result. A step is a counter that increases whenever one of the event's calls starts
+ * or ends, so that a later run of the handler can replay them in the same order.
+ */
 export interface CallState {
   readonly startedAtMs: number;
-  /** 0 if a later run need not reach the call. */
+  /** The step at which the call last started, or 0 if a later run of the handler is allowed to skip the call. */
   readonly startStep: number;
-  /** When the handler got the result, if it has made another call since. */
+  /** The step at which the handler received the result. It is stored once the handler has made another call. */
   readonly endStep?: number | undefined;
-  /** Whether a request may have had an effect that no result shows: it is running, or its error shows no refusal. */
+  /**
+   * Whether a request may have had an effect although no result is recorded: the request is still running, or it failed with an error that
+   * does not prove that the provider refused it.
+   */
   readonly isInDoubt: boolean;
-  /** Set if the doubt comes only from errors that were not understood, and not from a crash, a timeout or a broken connection. */
+  /** Set if `isInDoubt` is due only to errors that could not be classified, and not to a crash, a timeout or a broken connection. */
   readonly isOnlyUnclear?: true | undefined;
-  /** Set if a request for another payload may have had an effect, which no result for this payload settles. */
+  /**
+   * Set if the call was made earlier for an event with the same key but another payload, and may have had an effect then. A result for the
+   * current payload does not resolve that doubt.
+   */
   readonly hadOtherPayload?: true | undefined;
-  /** Those that the handler caught before it made another call. */
+  /** The errors of this call that the handler caught before it made another call. Later runs receive them again. */
   readonly failures: readonly { readonly step: number; readonly error: unknown }[];
 }
 
 export interface CallRecord {
-  /** JSON, or `null` for a function that returned nothing. Absent until the call has succeeded. */
+  /** The call's result as JSON, or `null` if its function returned nothing. The field is absent until the call has succeeded. */
   readonly result?: string | null;
-  /** Absent in format 1. */
+  /** The call's state. It is absent from a record in storage format 1, which has only a result. */
   readonly state?: CallState;
-  /** Whether it was made for an event with the same key and another value. */
+  /** Whether the call was made for an event with the same business key but another payload. */
   readonly isOfOtherPayload?: boolean;
 }
 
-/** By name. */
+/** The stored records of one event's external calls, by the name of the call. */
 export type FoundCalls = ReadonlyMap<string, CallRecord>;
 
-/** The records of one event's external calls, in one run of its handler. */
+/** Reads and writes the records of one event's external calls, during one run of its handler. */
 export interface CallRecords {
-  /** `null` unless they were looked up before the handler. */
+  /** The event's records if they were looked up before the handler started, or else `null`. */
   readonly found: FoundCalls | null;
-  /** Resolves when the statements that the handler has sent so far have ended; `null` unless it is writing, and no call holds that up. */
+  /**
+   * A promise that resolves when the statements that the handler has sent so far have ended. It is `null` unless the handler has begun to
+   * write and its statements are running, rather than waiting for a call to end.
+   */
   readonly runningWrites: Promise<void> | null;
-  /** Throws `CALL_MISUSED` if the handler is known to have done what its transaction cannot give up. */
+  /**
+   * Checks that the handler may still make a call. The transaction is rolled back during a call, so this throws `CALL_MISUSED` if the
+   * handler is known to have done something that the rollback would lose, such as a write.
+   */
   admit(name: string): void;
-  /** Runs `work` once no connection is held. The handler's statements wait for it. */
+  /** Runs the call `work` once the handler holds no connection. Statements that the handler sends meanwhile wait until `work` ends. */
   during<T>(name: string, work: (found: FoundCalls) => Promise<T>): Promise<T>;
   /**
-   * Commits states. The retention of the event's records begins after `keepMs`. If the records have changed since this run read them, nothing
-   * is written, the transaction fails, and the handler runs again.
+   * Commits the states of calls, by name. The retention period of the event's records starts `keepMs` from now. If the records have changed
+   * since this run read them, nothing is written, the handler's transaction fails, and the handler runs again.
    */
   write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void>;
   /**
-   * Commits a result. Resolves to the first that was recorded, which may be another consumer's. One that `isLate` does not reach the handler,
-   * so it counts as a change that this run has not seen.
+   * Commits the result of a call. Resolves to the first result that was recorded for the call, which may be another consumer's. `isLate`
+   * means that the result does not reach the handler, so it counts as a change to the records that this run has not seen.
    */
   record(name: string, result: string | null, isLate?: boolean): Promise<string | null>;
-  /** The commit fails like a `write` if the records have changed. */
+  /** Deletes these calls' records in the handler's COMMIT. As with `write`, that fails if the records have changed since they were read. */
   removeWithCommit(names: readonly string[]): void;
-  /** `listener` is awaited when the transaction is over and its connection is free. */
+  /** Registers a listener that is called, and awaited, once the transaction has ended and its connection is free. */
   onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
 }

@@ -1,7 +1,10 @@
-/** An ORM has many frames between the application and the driver. */
+/** The stack depth to capture. It is large because an ORM puts many frames between the application and the driver. */
 const maxFrames = 50;
 
-/** Captures the stack. The result finds its first frame that is neither a library's nor ours, which costs far more. */
+/**
+ * Captures the current stack, and returns a function that finds the application's frame in it: the first that belongs neither to a library
+ * nor to sendonce. The search costs far more than the capture, so it is put off until the location is needed.
+ */
 export function callSite(): () => string | null {
   const { stackTraceLimit } = Error;
   Reflect.set(Error, 'stackTraceLimit', maxFrames);
@@ -9,12 +12,12 @@ export function callSite(): () => string | null {
   Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
   return () => {
     const frames = Array.from(String(captured.stack).matchAll(/^\s*at (?:async )?(.+:\d+\)?)$/gm), ([, at]) => at!);
-    // Linked packages are not in node_modules.
+    // Linked sendonce packages are not in node_modules, so their parent folder is taken from this function's own frame.
     const packages = /([^(]*[\\/])postgres[\\/](?:src|dist)[\\/]/.exec(frames[0] ?? '')?.[1];
     const isOurs = (frame: string): boolean =>
       packages !== undefined && /^[\w-]+[\\/](?:src|dist)[\\/]/.test(frame.split(packages)[1] ?? '');
     const index = frames.findIndex((frame) => !/node_modules|\bnode:/.test(frame) && !isOurs(frame));
-    // In a bundle, even this function looks like the application's.
+    // Frame 0 is this function. If it looks like application code, sendonce is bundled with the application, and no frame can be trusted.
     return index > 0 ? frames[index]! : null;
   };
 }

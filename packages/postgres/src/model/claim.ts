@@ -1,17 +1,23 @@
 import type { CallRecords } from './call-records.ts';
 
-/** The keys that a deduplicator has claimed for an attempt, from which those of its events and calls are derived. */
+/**
+ * The business keys that a deduplicator has claimed for an attempt. The idempotency keys of the events that the attempt publishes, and of
+ * its external calls, are derived from them.
+ */
 export interface Claim {
-  /** False with a lease store. */
+  /** Whether the keys were claimed in a database transaction. A lease store, such as Redis, has no transaction. */
   readonly hasTransaction: boolean;
-  /** The headers of each of its messages, as pairs. */
+  /** Returns the headers of each of the attempt's messages, as name and value pairs. */
   readonly headers: () => unknown;
-  /** The key of the next record with this subject that results from `message`; `null` if the message is not known. */
+  /**
+   * Derives the idempotency key for the next record that results from `message`. Records are counted separately for each `subject`, such as
+   * their topic. Returns `null` if `message` does not identify one of the attempt's messages.
+   */
   nextKey(message: object | undefined, subject: string): string | null;
-  /** For a single message: its business key. */
+  /** The business key of the message, in an attempt that handles a single message. */
   readonly eventKey: string;
-  /** For a single message: the idempotency key of its external call of this name. */
+  /** Derives the idempotency key of the external call with this name, in an attempt that handles a single message. */
   callKey(name: string): string;
-  /** For a single message: where its external calls are recorded; `null` if the store keeps none. */
+  /** The records of the message's external calls, in an attempt that handles a single message; `null` if the store records no calls. */
   readonly callRecords: CallRecords | null;
 }

@@ -1,4 +1,4 @@
-/** What an error of one of our own statements means. */
+/** Turns the driver's errors for sendonce's own statements into errors that say what happened and what to do. */
 import {
   LeaseLostError,
   networkCode,
@@ -9,7 +9,7 @@ import {
 } from './errors.ts';
 import { insufficientPrivilege, isLeaseLost, sqlState, transactionAborted, wantsRetry } from './sql-state.ts';
 
-/** Errors after which the transaction is retried pass unchanged. */
+/** Wraps a driver's error in the matching `StoreError`. An error that asks for a retry of the transaction is returned unchanged. */
 export function explain(cause: unknown): unknown {
   if (cause instanceof StoreError || wantsRetry(cause)) return cause;
   if (isLeaseLost(cause)) return leaseLost(cause);

@@ -1,4 +1,7 @@
-/** The names that start with `Dedup` are released, and stack traces show them. The rest of this layer uses the alias `StoreError`. */
+/**
+ * The error classes of this layer and of the deduplicator. Their names start with `Dedup` because those names are released and appear in
+ * stack traces. The rest of this layer uses the alias `StoreError`.
+ */
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 
 export interface DedupErrorOptions extends ErrorOptions {
@@ -35,7 +38,7 @@ export class DedupConfigError extends DedupError {
   }
 }
 
-// A class has one parent, but `instanceof ConfigError` goes by this mark.
+// A class can have only one parent, so this one cannot also extend `ConfigError`. This mark makes `instanceof ConfigError` true anyway.
 Object.defineProperty(DedupConfigError.prototype, Symbol.for('@sendonce/producer-core/ConfigError'), { value: true });
 
 /**
@@ -57,8 +60,8 @@ export class StoreUnavailableError extends DedupError {
 }
 
 /**
- * The system error code for a message, such as ` (ECONNREFUSED)`. The error's own text may contain
- * secrets.
+ * Returns the system error code of `cause` as a suffix for an error message, such as ` (ECONNREFUSED)`. Only the code is used, because the
+ * error's own text may contain secrets.
  */
 export function networkCode(cause: unknown): string {
   const code = (cause as { code?: unknown } | null | undefined)?.code;

@@ -1,4 +1,4 @@
-/** Something in an attempt that may give another result than the same code gives outside a handler. */
+/** A warning about a handler's code: it does something that may behave differently in the handler's transaction than outside it. */
 export interface Finding {
   readonly kind:
     | 'escaped'
@@ -9,8 +9,8 @@ export interface Finding {
     | 'setting'
     | 'session-lock'
     | 'destination';
-  /** Such as `INSERT INTO orders`. It holds no values. */
+  /** A short description of what the code did, such as `INSERT INTO orders`. It never contains a statement's values. */
   readonly what: string;
-  /** Where in the application's code. */
+  /** Returns the location in the application's code, or `null` if that is unknown. */
   site(): string | null;
 }

@@ -1,34 +1,37 @@
-/** PostgreSQL's error codes that something here depends on. */
+/** The SQLSTATEs of a serialization failure and a deadlock, after which a transaction should be retried. */
 const retryStates = new Set(['40001', '40P01']);
 export const lockNotAvailable = '55P03';
 export const transactionAborted = '25P02';
 const idleInTransactionTimeout = '25P03';
 export const insufficientPrivilege = '42501';
 export const readOnlyTransaction = '25006';
-/** Connection exceptions and server shutdown: the last request may have been executed. */
+/** The SQLSTATE classes of connection errors and server shutdown. After these, the last request may or may not have been executed. */
 const connectionStates = /^(08|57P)/;
-/** System and internal errors, which poolers also use for their own. Only Postgres names the routine that raised one. */
+/**
+ * The SQLSTATE classes of system and internal errors. Poolers use them for their own errors too, but only an error from Postgres itself
+ * names the routine that raised it.
+ */
 const poolerStates = /^(58|XX)/;
 const unknownStatement = '26000';
-/** Of the names of the statements that we prepare. */
+/** The prefix of the names of the statements that we prepare. */
 export const statementPrefix = 'sendonce_';
 const maxCauses = 10;
 
-/** The SQLSTATE of an error that the database itself sent. */
+/** Returns the SQLSTATE of an error that the database sent, or `null` for any other error. */
 export function sqlState(error: unknown): string | null {
   if (typeof error !== 'object' || error === null || !('code' in error)) return null;
   const { code } = error;
   if (typeof code !== 'string' || !/^[0-9A-Z]{5}$/.test(code)) return null;
-  // EPIPE, EPERM and other system errors have the same form. No class of PostgreSQL's own starts with E.
+  // System error codes such as EPIPE and EPERM also have five characters. None of PostgreSQL's built-in SQLSTATEs starts with E.
   return code.startsWith('E') && !('severity' in error) ? null : code;
 }
 
-/** Whether the database asks for a fresh transaction, in the error itself or, where a library wraps it, in a cause. */
+/** Whether the error means that the transaction should run again. Its causes are checked too, since libraries wrap errors. */
 export function wantsRetry(error: unknown): boolean {
   return hasState(error, (state) => retryStates.has(state)) || isStatementLost(error);
 }
 
-/** Whether the session lacks a statement that we had prepared. The next attempt does without. */
+/** Whether the error says that the session lacks a statement that we had prepared. The next attempt then sends it unprepared. */
 export function isStatementLost(error: unknown): boolean {
   return hasState(error, (state, message) => state === unknownStatement && message.includes(statementPrefix));
 }
@@ -42,7 +45,7 @@ function hasState(error: unknown, matches: (state: string, message: string) => b
   let at = error;
   for (let depth = 0; depth < maxCauses && typeof at === 'object' && at !== null; depth++) {
     const state = sqlState(at);
-    // Handlers' errors pass through here, and other systems have codes such as 40001 too.
+    // A handler's errors are checked here too, and other systems also have codes such as 40001. `severity` shows that it is from Postgres.
     if (state !== null && matches(state, String((at as Error).message)) && 'severity' in at) return true;
     at = 'cause' in at ? at.cause : null;
   }
@@ -56,7 +59,7 @@ function hasState(error: unknown, matches: (state: string, message: string) => b
 export function isRefusal(error: unknown): boolean {
   const state = sqlState(error);
   if (state === null || connectionStates.test(state)) return false;
-  // The second is pg-native's name.
+  // pg-native calls the `routine` field `sourceFunction`.
   const { routine, sourceFunction } = error as Readonly<Record<string, unknown>>;
   return !poolerStates.test(state) || Boolean(routine ?? sourceFunction);
 }

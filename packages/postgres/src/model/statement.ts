@@ -2,13 +2,15 @@ import { ArrayParameter } from './array-parameter.ts';
 
 export type Value = string | number | null | ArrayParameter;
 
-/** One of our own statements. Without `values` it may be a script of several, if it is sent only with others that have none. */
+/**
+ * A SQL statement that sendonce itself sends. `sql` may hold several statements, but only if no statement in the same request has `values`.
+ */
 export interface Statement {
   readonly sql: string;
   readonly values?: readonly Value[] | undefined;
   /**
-   * It may be prepared, so its plan must not depend on its values or on a table's size. Before Postgres 15.5, any prepared statement but BEGIN
-   * may take the transaction's snapshot.
+   * Allows the statement to be prepared. Set it only if the best plan depends neither on the values nor on a table's size. Note that before
+   * Postgres 15.5, any prepared statement other than BEGIN may take the transaction's snapshot.
    */
   readonly isFrequent?: boolean | undefined;
 }
@@ -18,16 +20,16 @@ export type Row = Readonly<Record<string, unknown>>;
 /** Runs a statement, and resolves to its rows. */
 export type Query = (sql: string, values?: readonly Value[], timeoutMs?: number) => Promise<readonly Row[]>;
 
-/** The rows of each statement that succeeded. After a failure, the later statements were not run. */
+/** The response to a request: the rows of each statement that succeeded. The statements after a failed one were not run. */
 export interface Response {
   readonly results: readonly (readonly Row[])[];
-  /** `null` if all succeeded. */
+  /** The error of the statement that failed, or `null` if all succeeded. */
   readonly error: unknown;
 }
 
 /**
- * How the results of our own statements are read, by type OID. Applications change the parsers of their driver (JSON as text, numbers as
- * strings or decimals), and that must affect only their own queries.
+ * The parsers for the results of our own statements, by type OID. The driver's parsers are not used, because applications change them (JSON
+ * as text, numbers as strings or decimals), and that must affect only their own queries.
  */
 export const resultParsers: Readonly<Record<number, (text: string) => unknown>> = {
   /* bool */ 16: (text) => text === 't',
@@ -39,16 +41,16 @@ export const resultParsers: Readonly<Record<number, (text: string) => unknown>> 
 
 export type Results = readonly (readonly Row[])[];
 
-/** @throws the driver's error. */
+/** Returns the rows of each statement in a response, or throws the driver's error if a statement failed. */
 export function resultsOf({ results, error }: Response): Results {
   if (error !== null) throw error;
   return results;
 }
 
-/** Roles, of which a service may have one for each tenant, are the only unbounded source. */
+/** The most keys that `memoized` caches. Only role names can reach it, since a service may have one role for each tenant. */
 const maxMemoized = 100;
 
-/** Gives the same statements for the same key, so that they are built and encoded once. */
+/** Caches the statements that `make` builds for each key, so that they are built and encoded only once. */
 export function memoized<Key, Made>(make: (key: Key) => Made): (key: Key) => Made {
   const made = new Map<Key, Made>();
   return (key) => {
@@ -61,12 +63,15 @@ export function memoized<Key, Made>(make: (key: Key) => Made): (key: Key) => Mad
 export const commit: Statement = { sql: 'COMMIT', isFrequent: true };
 export const rollback: Statement = { sql: 'ROLLBACK' };
 
-/** A comment at the end of one statement must not hide the next. */
+/** Joins statements into one script. The line break before each semicolon ends a `--` comment, which would hide the next statement. */
 export function scriptOf(statements: readonly Statement[]): string {
   return statements.map(({ sql }) => sql).join('\n; ');
 }
 
-/** For a driver that takes parameters only for a single statement: each with values, and a script for those between. */
+/**
+ * Splits statements into requests, for a driver that accepts parameters only with a single statement. A statement with values gets a
+ * request of its own, and consecutive statements without values share one script.
+ */
 export function requestsOf(statements: readonly Statement[]): { sql: string; values: unknown[] | undefined }[] {
   const requests = [];
   for (let at = 0, end = 1; at < statements.length; at = end++) {
@@ -77,5 +82,5 @@ export function requestsOf(statements: readonly Statement[]): { sql: string; val
   return requests;
 }
 
-/** Keeps Pgpool-II from sending a statement to a standby. */
+/** A SQL comment that keeps Pgpool-II from sending the statement after it to a standby. */
 export const onPrimary = '/*NO LOAD BALANCE*/';

@@ -1,6 +1,10 @@
 /**
- * A joined pool's statements run on the handler's connection, so they reach what that reaches. Options cannot show whether this is the same, since
- * a pooler has another address, and a role can bring its own `search_path`. So both connections are asked, once for each pair of pools.
+ * Checks that a joined pool has the same destination (server, database, role and `search_path`) as the handler's connection.
+ *
+ * Inside a handler, a joined pool's statements run on the handler's connection. If the pool was meant for another database, they would
+ * silently go to the wrong one. Comparing the two pools' options cannot detect that: a pooler gives the same database another address, and
+ * a role can have its own `search_path`. So before the first statement, both connections are asked where they are, once for each pair of
+ * pools. Another server or database fails the attempt, and another role, `search_path` or `options` causes a warning.
  */
 import { DedupConfigError } from '../model/errors.ts';
 import { onPrimary, type Row } from '../model/statement.ts';
@@ -11,36 +15,39 @@ import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import type { DestinationCheck } from '../session/sender.ts';
 
-/** What is used of `pg`'s pool. */
+/** The part of `pg`'s pool that the destination check uses. */
 export interface JoinedPool {
   readonly options?: { readonly options?: unknown };
   query(sql: string): Promise<{ readonly rows: readonly Row[] }>;
 }
 
 const timeoutMs = 5_000;
-/** A pool that could not be asked is not asked again for this long, so that it does not delay every handler. */
+/** After a pool has failed to respond, the check is skipped for this long, so that it does not delay every handler. */
 const retryMs = 60_000;
 
-/** The columns are text, so that the pool's own type parsers leave them alone. */
+/** Identifies a connection's destination. All columns are text, so that the application's type parsers do not change them. */
 const selectDestination = `${onPrimary} SELECT pg_catalog.concat(oid, ' ', datname) AS database,
   CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time())::numeric(20, 3)::text END AS server,
   pg_catalog.array_to_string(pg_catalog.current_schemas(false), ', ') AS search_path, current_user::text AS role
 FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()`;
 
 interface Comparison {
-  /** The comparison is not made before this time. */
+  /** The comparison is skipped until this time, which is infinite once the pools are known to reach the same database. */
   nextAtMs: number;
-  /** The joined pool's response, which handlers that start together share. */
-  asking: Promise<Row | null> | null;
+  /** The running query on the joined pool, if any. Handlers that start at the same time share it. */
+  pendingQuery: Promise<Row | null> | null;
 }
 
 const comparisons = new WeakMap<object, WeakMap<object, Comparison>>();
 
-/** `poolOf` gives `undefined` while the ORM has no pool. The check fails the attempt if the pool reaches another server or database. */
+/**
+ * Returns the check that the session runs before it sends a joined pool's statement. The check fails the attempt if the pool reaches
+ * another server or database. `poolOf` returns the joined pool, or `undefined` while the ORM has not created one.
+ */
 export function destinationCheck(session: HandlerSession, poolOf: () => JoinedPool | undefined): DestinationCheck {
   return (host) => {
     const pool = poolOf();
-    // PGlite stands in for the pool in tests.
+    // There is nothing to compare if the client uses this very pool, or uses PGlite, which replaces the pool in tests.
     if (pool === undefined || !(host.database instanceof PgDatabase) || host.database.isPool(pool)) return undefined;
     const comparison = comparisonOf(pool, host.database);
     if (performance.now() < comparison.nextAtMs) return undefined;
@@ -55,14 +62,15 @@ async function compare(
   database: PgDatabase<PostgresClient>,
   exec: (sql: string) => Promise<readonly Row[]>,
 ): Promise<void> {
-  comparison.asking ??= firstRow(async () => (await pool.query(selectDestination)).rows).finally(() => {
-    comparison.asking = null;
+  comparison.pendingQuery ??= firstRow(async () => (await pool.query(selectDestination)).rows).finally(() => {
+    comparison.pendingQuery = null;
   });
-  // The client's pool may have no second connection. But a handler that has changed a setting no longer shows what the pool has.
+  // The handler's own connection is preferred, because the client's pool may have no other one free. But once the handler has changed a
+  // setting, its connection no longer shows the pool's defaults, so another one is needed.
   const own = session.changesSettings
     ? firstRow(async () => (await database.script(selectDestination, timeoutMs))[0]!)
     : exec(selectDestination).then(([row]) => row!);
-  const [theirs, ours] = await Promise.all([comparison.asking, own]);
+  const [theirs, ours] = await Promise.all([comparison.pendingQuery, own]);
   if (theirs === null || ours === null) {
     comparison.nextAtMs = performance.now() + retryMs;
     return session.report('destination', 'a pool could not be asked what it reaches');
@@ -77,7 +85,10 @@ async function compare(
     session.report('destination', 'the pools have different "options"');
 }
 
-/** A standby is compared by its database alone. A difference is not remembered, since a failover between the two queries looks the same. */
+/**
+ * Compares the servers, by their start time, and the databases. If the joined pool reaches a standby, only the databases are compared. The
+ * caller does not cache a mismatch, because a failover between the two queries would cause one too.
+ */
 function isSameDatabase(theirs: Row, ours: Row): boolean {
   return theirs.database === ours.database && (theirs.server === null || theirs.server === ours.server);
 }
@@ -91,12 +102,12 @@ function otherDatabase(): DedupConfigError {
 
 function comparisonOf(pool: object, database: object): Comparison {
   const ofPool = comparisons.get(pool) ?? new WeakMap<object, Comparison>();
-  const comparison = ofPool.get(database) ?? { nextAtMs: 0, asking: null };
+  const comparison = ofPool.get(database) ?? { nextAtMs: 0, pendingQuery: null };
   comparisons.set(pool, ofPool.set(database, comparison));
   return comparison;
 }
 
-/** Resolves to `null` if the pool fails or does not respond. */
+/** Resolves to the first row of a query on a pool, or to `null` if the query fails or times out. */
 async function firstRow(query: () => Promise<readonly Row[]>): Promise<Row | null> {
   try {
     return (await withTimeout(Attempt.own(query), timeoutMs, 'a pool'))[0] ?? null;

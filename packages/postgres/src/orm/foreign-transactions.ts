@@ -1,3 +1,5 @@
+/** Sends SQL in a foreign transaction: one that the application began with its own database library, and that sendonce does not commit. */
+
 import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
 
 export function noTransactionError(): SendonceError {
@@ -21,7 +23,10 @@ export type OutboxClient =
   | { getTransactionContext(): unknown }
   | { unsafe(sql: string): unknown };
 
-/** Resolves to the first value of the first row, whatever name the library's settings give its column. */
+/**
+ * Runs a statement in the application's transaction, and resolves to the first value of the first row. The value is found by position,
+ * because a library's settings may rename the column.
+ */
 export type ForeignQuery = (sql: string, parameters: string[]) => Promise<unknown>;
 
 type Methods = Readonly<Record<string, (...parts: unknown[]) => PromiseLike<unknown>>>;
@@ -42,11 +47,11 @@ interface SequelizeTransaction {
   readonly id: string;
   readonly finished?: string;
   readonly connection?: SequelizeConnection;
-  /** Version 7 has this instead. */
+  /** Sequelize 7 has this method instead of `connection`. */
   getConnectionIfExists?(): SequelizeConnection | undefined;
 }
 
-/** Recognises the library by its methods, so that none has to be installed. */
+/** Returns a function that runs SQL on `client`. The library is recognised by its methods, so that none has to be a dependency. */
 export function queryOf(client: OutboxClient): ForeignQuery {
   const send = senderOf((client ?? {}) as Methods);
   return async (sql, parameters) => {
@@ -59,7 +64,7 @@ export function queryOf(client: OutboxClient): ForeignQuery {
 
 function senderOf(client: Methods): (sql: string, parameters: string[]) => PromiseLike<unknown> {
   const has = (method: string): boolean => typeof client[method] === 'function';
-  // MikroORM, whose transaction is one of Kysely or, before version 7, of Knex
+  // MikroORM. Its transaction context is a Kysely transaction or, before version 7, a Knex one.
   if (has('getTransactionContext')) {
     const transaction: unknown = client.getTransactionContext!();
     if (transaction === undefined || transaction === null) throw noTransactionError();
@@ -85,7 +90,7 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
     if (knex.isTransaction !== true) throw noTransactionError();
     return async (sql, parameters) => {
       const connection = await knex.client.acquireConnection();
-      // The connection may be in another caller's transaction by now.
+      // If the transaction has ended, its connection is back in the pool, and may be in another caller's transaction by now.
       if (hasEnded(knex)) throw noTransactionError();
       return connection.query!(sql, parameters);
     };
@@ -96,16 +101,17 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
     const transaction = client as unknown as SequelizeTransaction;
     return (sql, parameters) => {
       const { finished, id, connection = transaction.getConnectionIfExists?.() } = transaction;
-      // As above. A nested transaction has its parent's ID, and is not marked as finished with it.
+      // If the transaction has ended, its connection may be in another caller's transaction. The ID is compared too, because a nested
+      // transaction, which has its parent's ID, is not marked as finished when the parent ends.
       if (finished !== undefined || connection?.uuid !== id) throw noTransactionError();
       return connection.query(sql, parameters);
     };
   }
   // postgres.js
   if (has('unsafe')) return (sql, parameters) => client.unsafe!(sql, parameters);
-  // pg's Pool, which could also wait for the connection that the caller holds.
+  // pg's Pool is in no transaction. It is refused without a query, which could wait for ever for the connection that the caller holds.
   if (typeof client.totalCount === 'number') throw noTransactionError();
-  // PGlite itself. After a plain BEGIN, a relay's statements would run in that transaction and see its rows.
+  // A PGlite database itself is refused even after a BEGIN: the relay shares its only connection, and would read the uncommitted rows.
   if (has('execProtocol')) throw noTransactionError();
   // pg, PGlite and TypeORM
   if (has('query')) return (sql, parameters) => client.query!(sql, parameters);

@@ -8,7 +8,7 @@ export interface HandlerClient {
   query(sql: string, parameters?: never[]): Promise<unknown>;
 }
 
-/** A further connection in the handler's transaction. */
+/** Returns another client in the handler's transaction. A library sees it as a separate connection, but it shares the handler's. */
 export function connect(client: HandlerClient): PostgresClient {
   const method = (client as { readonly [connectKey]?: () => PostgresClient } | undefined)?.[connectKey];
   return (
@@ -22,14 +22,17 @@ export type TransactionPool<Client> = { connect(): Promise<Client>; end(): Promi
 /** Members that the type of `pg`'s pool requires, and that no ORM reads. */
 type UnusedPoolMember = 'totalCount' | 'idleCount' | 'waitingCount' | 'expiredCount' | 'ending' | 'ended' | 'options';
 
-/** A {@link TransactionPool} for a client that is not typed as `pg`'s. It fits where a library asks for `pg`'s pool, whose types are optional. */
+/**
+ * The type of a {@link TransactionPool} when the handler's client is not typed as a `pg` client. It is accepted where a library asks for
+ * `pg`'s pool, without depending on `pg`'s types, which are optional.
+ */
 export interface CompatiblePool extends EventEmitter, Readonly<Record<UnusedPoolMember, never>> {
   connect<Connection = PostgresClient>(): Promise<Connection>;
   query<Result = Promise<{ readonly rows: unknown[] }>>(query: unknown, values?: unknown): Result;
   end(): Promise<void>;
 }
 
-/** Drizzle recognises a pool by the word in its class name. */
+/** The class name must contain "Pool", because that is how Drizzle recognises a pool. */
 class HandlerPool {
   readonly options = {};
   readonly connect: () => Promise<PostgresClient>;
@@ -40,8 +43,8 @@ class HandlerPool {
 }
 
 /**
- * The handler's client as a pool, for Drizzle, Kysely and other libraries that take `pg`'s pool. Whatever they send commits with the
- * key, and their transactions become savepoints. On PGlite it is such a pool too.
+ * Presents the handler's client as a pool, for Drizzle, Kysely and other libraries that take `pg`'s pool. Whatever they send commits with
+ * the message's key, and their transactions become savepoints. The result looks like `pg`'s pool on PGlite too.
  *
  * ```ts
  * const db = drizzle({ client: transactionPool(client) });
@@ -52,10 +55,10 @@ export function transactionPool<Client extends PostgresClient>(client: Client): 
 export function transactionPool(client: HandlerClient): CompatiblePool;
 export function transactionPool(client: HandlerClient): object {
   const connection = connect(client);
-  // With `pg`, a statement on the pool belongs to a transaction that the handler began on its client.
+  // With `pg`, queries on the pool go through the handler's own client, so they belong to any inner transaction that was begun on it.
   const direct = 'release' in client ? client : connection;
   return new Proxy(new HandlerPool(client), {
-    // Drizzle 1 reads `drizzle(pool)` as options, and would open a pool of its own without `client`.
+    // Drizzle 1 treats the argument of `drizzle(pool)` as options, and would open a pool of its own if `client` were missing.
     get: (target, name, pool) => (name === 'client' ? pool : Reflect.get(name in target ? target : direct, name)),
   });
 }

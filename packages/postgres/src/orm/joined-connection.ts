@@ -6,14 +6,14 @@ import { sessionOf } from '../session/session-use.ts';
 import { destinationCheck, type JoinedPool } from './destination.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
 
-/** The options of `pg` or TypeORM. */
+/** The options of `pg` or TypeORM that can name a database. */
 export interface Address {
   readonly database?: unknown;
   readonly connectionString?: unknown;
   readonly url?: unknown;
 }
 
-/** `null` if the options do not name it. */
+/** Returns the name of the database in connection options, or `null` if they do not name one. */
 export function databaseOf({ database, connectionString, url = connectionString }: Address = {}): string | null {
   if (typeof url === 'string' && url !== '')
     return /^postgres(?:ql)?:\/\/[^/?]*\/([\w.-]+)(?:\?|$)/.exec(url)?.[1] ?? null;
@@ -21,8 +21,10 @@ export function databaseOf({ database, connectionString, url = connectionString 
 }
 
 /**
- * A connection in the caller's transaction, or `null` if there is none. If that has ended, its statements reject. `database` is the name in the
- * joined object's options, and `poolOf` gives the pool that it uses elsewhere.
+ * Returns a connection in the transaction of the calling handler or `sendonce.transaction`, or `null` if the caller is in neither. If that
+ * transaction has already ended, the connection's statements reject.
+ *
+ * `database` is the database name in the joined object's options. `poolOf` returns the pool that the object uses outside transactions.
  */
 export function joinedConnection(database: string | null, poolOf: () => JoinedPool | undefined): PostgresClient | null {
   const attempt = Attempt.joinable();

@@ -1,13 +1,21 @@
 /**
- * Prisma batches the queries of one tick, and sends them in the async context of the first caller. It has no public way to prevent that, so
- * this uses its internals, and refuses a client in which they are not as expected.
+ * Routes the queries of a joined `PrismaClient` to the transaction of the handler that made them.
+ *
+ * Routing by async context alone, as for a pool (see `joined.ts`), is not safe here. Prisma batches the queries of one tick, and sends them
+ * in the async context of the first caller, so one handler's query could run in another handler's transaction. Instead:
+ *
+ * 1. When a query is made, `batchByAttempt` saves the caller's scope, and adds its attempt to the key by which Prisma batches.
+ * 2. When Prisma sends the query or batch, the saved scope is restored, with a `lend` function that returns the attempt's connection.
+ * 3. Prisma's adapter asks its pool for a connection. `routeAdapters` has replaced that pool with a view that calls `lend`.
+ *
+ * Prisma has no public API for any of this, so this file uses its internals, and refuses a client whose internals are not as expected.
  */
 import { invalid } from '../model/errors.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
 import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
-import { lentConnection } from './prisma.ts';
+import { connectionForPrisma } from './prisma.ts';
 
 interface Loaders {
   batchBy(request: object): string | undefined;
@@ -28,14 +36,14 @@ interface Internals {
   readonly _requestHandler?: { readonly dataloader?: { readonly options?: Loaders } };
 }
 
-/** Engines, and the prototypes of clients. */
+/** The Prisma engines and client prototypes that have already been patched. */
 const patched = new WeakSet<object>();
 
 export function joinPrisma(prisma: object): void {
   const { _engine: engine, _engineConfig: config, _requestHandler: handler } = prisma as Internals;
   const factory = config?.adapter;
   const loaders = handler?.dataloader?.options;
-  // The Rust engine calls its adapter without the caller's async context.
+  // Prisma's Rust engine is refused, because it calls the adapter without the caller's async context.
   if (engine?.name !== 'ClientEngine' || factory?.adapterName !== '@prisma/adapter-pg' || !loaders?.batchBy)
     invalid('joined', 'needs Prisma 7, or 6.19 with engineType = "client", and the adapter @prisma/adapter-pg');
   if (patched.has(engine)) return;
@@ -56,7 +64,10 @@ export function joinPrisma(prisma: object): void {
   markCallbacks(prisma);
 }
 
-/** Lets the session tell code that is nested in `$transaction` from code that runs beside it. Extended clients share the patched class. */
+/**
+ * Marks the async context of each `$transaction` callback, so that the session can distinguish code inside that transaction from code that
+ * runs concurrently with it. The class is patched, so that clients from `$extends` are covered too.
+ */
 function markCallbacks(prisma: object): void {
   const prototype: { $transaction?(...args: unknown[]): unknown } = prisma.constructor.prototype;
   const { $transaction } = prototype;
@@ -67,7 +78,10 @@ function markCallbacks(prisma: object): void {
   };
 }
 
-/** The result gives the adapter's pool, once Prisma has connected. */
+/**
+ * Makes the adapters that `factory` creates use the caller's transaction, if there is one. Returns a function that gives the adapter's real
+ * pool, or `undefined` until Prisma has connected.
+ */
 function routeAdapters(factory: AdapterFactory): () => JoinedPool | undefined {
   const { connect } = factory;
   let pool: JoinedPool | undefined;
@@ -75,16 +89,17 @@ function routeAdapters(factory: AdapterFactory): () => JoinedPool | undefined {
   factory.connect = async () => {
     const adapter = await connect.call(factory);
     pool = poolBehind(adapter.client ?? invalid('joined', 'does not know this version of Prisma'));
-    adapter.client = poolView(pool, lentConnection);
+    adapter.client = poolView(pool, connectionForPrisma);
     return adapter;
   };
   return () => pool;
 }
 
+/** Makes Prisma batch only queries of the same attempt and `$transaction` callback, and send each batch in its callers' scope. */
 function batchByAttempt(loaders: Loaders, inScope: (scope: Scope, send: () => unknown) => Promise<unknown>): void {
   const { batchBy, singleLoader, batchLoader } = loaders;
   const scopes = new WeakMap<object, Scope>();
-  // The only one of the three that runs in the caller's context.
+  // Of the three loader functions, only `batchBy` runs in the async context of the query's caller, so the scope is saved here.
   loaders.batchBy = (request) => {
     scopes.set(request, Attempt.scope());
     const key = batchBy(request);
@@ -94,7 +109,10 @@ function batchByAttempt(loaders: Loaders, inScope: (scope: Scope, send: () => un
   loaders.batchLoader = (requests) => inScope(scopes.get(requests[0]!)!, () => batchLoader(requests));
 }
 
-/** Prisma's adapter first adds an error listener to its pool. The name of the option that this calls survives minification. */
+/**
+ * Throws if a method call on a joined pool comes from Prisma's adapter. The adapter's first call adds an error listener, which is
+ * recognised by the option `onPoolError` in its source text. That name survives minification.
+ */
 export function refusePrismaAdapter([event, listener]: readonly unknown[]): void {
   if (event !== 'error' || !/options\??\.onPoolError/.test(String(listener))) return;
   invalid(

@@ -1,3 +1,20 @@
+/**
+ * How `joined` routes statements.
+ *
+ * An application creates its pool or ORM once, and its repositories use that object everywhere. In a handler, their statements would take
+ * another connection from the pool, and commit apart from the message's key, so a retry would repeat them. Passing the handler's client to
+ * every repository would mean rewriting them. So `joined` intercepts the point at which a library takes a connection:
+ *
+ * 1. The library asks for a connection: through `connect` or `query` on a pool (`pg/pool-view.ts`), `createQueryRunner` in TypeORM
+ *    (`typeorm.ts`), or Prisma's adapter (`joined-prisma.ts`).
+ * 2. `joinedConnection` looks for an attempt in the async context. If there is none, or the code runs in `outside()`, the library gets a
+ *    connection from its own pool as usual.
+ * 3. Otherwise the library gets a client that shares the attempt's connection. Its statements pass through the attempt's session, which
+ *    orders them among those of the other such clients (`session/turns.ts`), and turns BEGIN and COMMIT into savepoints
+ *    (`session/inner-transactions.ts`).
+ * 4. Before the first query, `destination.ts` checks that the library's pool and the attempt's connection reach the same database.
+ */
+
 import { invalid } from '../model/errors.ts';
 import type { PostgresPool } from '../pg/pg-database.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
@@ -9,9 +26,9 @@ import { joinPrisma, refusePrismaAdapter } from './joined-prisma.ts';
 import { joinTypeorm } from './typeorm.ts';
 
 /**
- * Makes a `pg` pool, a TypeORM `DataSource` or a `PrismaClient` work in the transaction of the running handler or `sendonce.transaction`, where
- * its own transactions become savepoints. Elsewhere it works as before. A data source or Prisma client is changed in place, so that its
- * repositories and extensions join too. Of a pool, only the result joins.
+ * Makes a `pg` pool, a TypeORM `DataSource` or a `PrismaClient` work in the transaction of the running handler or `sendonce.transaction`,
+ * where its own transactions become savepoints. Elsewhere it works as before. A data source or Prisma client is changed in place, so that
+ * its repositories and extensions join too. A pool is not changed: only the pool that this function returns joins.
  *
  * ```ts
  * const db = drizzle({ client: joined(pool) });
@@ -44,6 +61,6 @@ function joinedPool<Pool extends object>(pool: Pool): Pool {
  */
 export async function outside<T>(work: () => T): Promise<Awaited<T>> {
   if (typeof work !== 'function') invalid('outside', 'takes a function, as in outside(() => pool.query(sql))');
-  // Awaited inside, since an ORM's lazy query starts only then.
+  // The result is awaited inside the scope, because an ORM's lazy query starts only when it is awaited.
   return await Attempt.within({ ...Attempt.scope(), side: 'outside' }, async () => await work());
 }

@@ -6,8 +6,8 @@ import { Attempt } from '../session/attempt.ts';
 import { isolationLevels } from '../session/transaction-control.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
 
-/** The connection that Prisma's adapter is to use instead of its pool. */
-export function lentConnection(): PostgresClient | null {
+/** Returns the connection that Prisma's adapter must use in the current async context, or `null` if it should use its pool. */
+export function connectionForPrisma(): PostgresClient | null {
   return (Attempt.scope().lend?.() ?? null) as PostgresClient | null;
 }
 
@@ -19,10 +19,10 @@ export function lentConnection(): PostgresClient | null {
  * ```
  */
 export function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool {
-  return poolView(pool, lentConnection);
+  return poolView(pool, connectionForPrisma);
 }
 
-/** The part of `PrismaClient` that is used. */
+/** The part of `PrismaClient` that {@link withPrisma} uses. */
 export interface PrismaTransactions<Transaction> {
   $transaction<T>(
     work: (transaction: Transaction) => Promise<T>,
@@ -30,7 +30,7 @@ export interface PrismaTransactions<Transaction> {
   ): Promise<T>;
 }
 
-/** The longest delay that a timer can have: `maxTransactionMs` limits the transaction, and Prisma need not. */
+/** Turns off Prisma's transaction timeouts, with the longest delay that a timer allows. `maxTransactionMs` already sets a limit. */
 const noTimeouts = { maxWait: 2 ** 31 - 1, timeout: 2 ** 31 - 1 };
 
 /**
@@ -46,8 +46,8 @@ export async function withPrisma<Transaction, T>(
   client: HandlerClient,
   work: (transaction: Transaction) => Promise<T>,
 ): Promise<T> {
-  // An interactive transaction is bound to its connection. Routing single queries by async context would not be safe, since Prisma
-  // batches the queries of different callers.
+  // `work` runs in an interactive transaction, because Prisma binds that to one connection. Routing single queries by async context would
+  // not be safe, since Prisma batches the queries of different callers.
   const connection = connect(client);
   const untaken = [connection];
   const checked = async (transaction: Transaction): Promise<T> => {
@@ -61,8 +61,9 @@ export async function withPrisma<Transaction, T>(
 type NestedWork = ((transaction: object) => Promise<unknown>) | readonly PromiseLike<unknown>[];
 
 /**
- * Inside a transaction, Prisma runs `$transaction([…])` on another connection, where it would commit without the key, and it ignores
- * `isolationLevel`. This makes the first a nested transaction and applies the second.
+ * Wraps a Prisma transaction client to correct its `$transaction`. Inside a transaction, Prisma runs `$transaction([…])` on another
+ * connection, where it would commit without the message's key; the wrapper runs it as a nested transaction. The wrapper also applies
+ * `isolationLevel`, which Prisma ignores there.
  */
 function confined<Transaction extends object>(transaction: Transaction, connection: PostgresClient): Transaction {
   const $transaction = async (work: NestedWork, options?: { readonly isolationLevel?: string }): Promise<unknown> => {

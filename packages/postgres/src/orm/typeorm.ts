@@ -6,7 +6,7 @@ import type { JoinedPool } from './destination.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 
-/** The part of TypeORM's `DataSource` that is used. */
+/** The part of TypeORM's `DataSource` that {@link typeormManager} uses. */
 export interface TypeormDataSource<Manager> {
   createQueryRunner(): { readonly manager: Manager; connect(): Promise<unknown> };
 }
@@ -53,7 +53,10 @@ const joinedSources = new WeakSet<object>();
 const joinedRunners = new WeakSet<object>();
 const patchedClasses = new WeakSet<object>();
 
-/** Repositories and managers create a query runner for each operation, also for reads from a replica. */
+/**
+ * Makes a `DataSource` join the caller's transaction. Patching `createQueryRunner` is enough, because repositories and managers create a
+ * query runner for each operation, including reads from a replica.
+ */
 export function joinTypeorm(given: object): void {
   const source = given as DataSource;
   if (source.options?.type !== 'postgres') invalid('joined', "needs a DataSource of the type 'postgres'");
@@ -72,7 +75,10 @@ export function joinTypeorm(given: object): void {
   };
 }
 
-/** A runner that was created elsewhere, as by a `@Transactional` caller, may have its connection already. The pool then sees nothing. */
+/**
+ * Watches a query runner that was created outside a handler, as by a `@Transactional` caller, for writes that a handler later makes through
+ * it. Such a runner may already hold its connection, so watching the pool would miss them.
+ */
 function watchRunner(runner: QueryRunner): void {
   const { query } = runner;
   runner.query = (...args) => observedQuery(query!.bind(runner), args);
@@ -83,7 +89,10 @@ function useConnection(runner: QueryRunner, connection: PostgresClient): void {
   joinedRunners.add(runner);
 }
 
-/** Lets the session tell code that is nested in `manager.transaction` from code that runs beside it. Each runner has a manager, so their class is patched. */
+/**
+ * Marks the async context of each `manager.transaction` callback, so that the session can distinguish code inside that transaction from
+ * code that runs concurrently with it. The class is patched, because every query runner has a manager of its own.
+ */
 function markCallbacks(manager: object): void {
   const prototype: EntityManager = Object.getPrototypeOf(manager);
   const { transaction } = prototype;
@@ -95,8 +104,9 @@ function markCallbacks(manager: object): void {
 }
 
 /**
- * TypeORM refuses a row lock unless the runner reports a transaction. Ours report one for that check only: otherwise `save` would start none,
- * and without its savepoint a handler could not catch its error. Builders clone themselves, so their class is patched.
+ * Allows row locks on joined query runners. TypeORM refuses a row lock unless the runner reports an active transaction, so a joined runner
+ * reports one during that check only. If it always did, `save` would start no transaction and so get no savepoint, and a handler could not
+ * continue after catching its error. The class is patched, because query builders clone themselves.
  */
 function allowRowLocks(source: DataSource): void {
   const builder: SelectQueryBuilder = Object.getPrototypeOf(source.createQueryBuilder?.() ?? {});

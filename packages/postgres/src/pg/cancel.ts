@@ -1,6 +1,6 @@
 import type { Wire } from './pipeline.ts';
 
-/** What `pg`'s JavaScript client knows of its server. */
+/** The fields of `pg`'s JavaScript client that identify its server and its backend process. */
 export interface Backend {
   readonly connection: Wire;
   readonly host: string;
@@ -11,6 +11,7 @@ export interface Backend {
   readonly secretKey: number | null;
 }
 
+/** A second connection to the server, which is opened only to send the cancel request. */
 interface SideWire extends Wire {
   connect(portOrPath: number | string, host?: string): void;
   requestSsl(): void;
@@ -20,8 +21,9 @@ interface SideWire extends Wire {
 const cancelTimeoutMs = 1_000;
 
 /**
- * Asks the server to stop the backend's statement. One that waits for a lock or a synchronous standby never notices that its socket has
- * closed. The socket must stay open until this resolves, or PgBouncer no longer knows the backend. `stream` is the pool's option. Never rejects.
+ * Asks the server to cancel the statement that a backend is running. Closing the socket is not enough: a statement that waits for a lock or
+ * for a synchronous standby never notices that. The caller must keep the backend's socket open until this resolves, or PgBouncer no longer
+ * knows which backend is meant. `stream` is the pool's option of that name. Never rejects.
  */
 export function cancelStatement(backend: Backend, stream: unknown): Promise<void> {
   const { connection, host, port, ssl, sslNegotiation, processID, secretKey } = backend;

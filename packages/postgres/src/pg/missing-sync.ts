@@ -6,8 +6,11 @@ interface Bind {
 }
 
 /**
- * When older versions of `pg` cannot serialize a value they send no Sync, so the connection never becomes ready again. A second Sync would
- * mismatch responses and queries, so this finds out by submitting the query again, to a connection that sends nothing.
+ * Whether `pg` failed to send the Sync message for a query that was rejected with `error`.
+ *
+ * Older versions of `pg` send no Sync when they cannot serialize a parameter, so the connection never becomes ready again. The caller
+ * cannot simply send one in every case: after a second Sync, responses would be matched to the wrong queries. So this function submits the
+ * query again, to a fake connection that sends nothing, and observes whether `pg` calls `sync`.
  */
 export function isSyncMissing(Query: QueryClass, query: unknown, values: unknown, error: unknown): boolean {
   let isSameError = false;
@@ -27,7 +30,7 @@ export function isSyncMissing(Query: QueryClass, query: unknown, values: unknown
     const config = typeof query === 'string' ? { text: query } : Object.create(query as object);
     new Query(Object.assign(config, { callback }), values).submit(wire as unknown as Wire);
   } catch {
-    // It got past the values.
+    // The values were serialized, so `pg` went on to call a method that the fake connection lacks. The error had another cause.
     return false;
   }
   return isSameError && !hasSync;

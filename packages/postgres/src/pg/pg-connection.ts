@@ -18,9 +18,9 @@ import { type Backend, cancelStatement } from './cancel.ts';
 import { isSyncMissing } from './missing-sync.ts';
 import { pgHandlerClient } from './pg-handler-client.ts';
 import { Pipeline, type QueryClass, type Wire } from './pipeline.ts';
-import { PreparedStatements, type Preparing } from './prepared-statements.ts';
+import { type PoolSessionState, PreparedStatements } from './prepared-statements.ts';
 
-/** The part of `pg`'s pool client that is used; the handler gets a client of the pool's own type. */
+/** The part of `pg`'s pool client that sendonce uses. The handler gets a client of the pool's own type. */
 export interface PostgresClient {
   query(sql: string, parameters?: unknown[]): Promise<unknown>;
   release(destroy?: boolean | Error): void;
@@ -41,37 +41,46 @@ interface JavaScriptClient extends Backend {
 }
 
 /** What a connection needs of its pool. */
-export interface Checkouts extends Preparing {
-  /** False if connections must go back to the pool between transactions. */
+export interface OwningPool extends PoolSessionState {
+  /** Whether consecutive transactions may keep a connection, instead of returning it to the pool in between. */
   readonly mayKeepConnection: boolean;
-  /** The pool's option for sockets. */
+  /** The pool's `stream` option, with which `pg` creates sockets. */
   readonly stream: unknown;
 }
 
-/** Consecutive transactions keep a connection for this long, so that the pool can retire it or end. */
+/** Consecutive transactions keep a connection for at most this long, so that the pool gets a chance to retire it or to end. */
 const maxHoldMs = 1_000;
-/** A pooler's other clients, which cannot be seen, may be waiting for it. */
+/** Behind a pooler, a connection is kept for less time, because the pooler's other clients may be waiting for it without our knowing. */
 const maxPooledHoldMs = 50;
 /** A connection that can't even roll back in this time is closed instead. */
 const rollbackTimeoutMs = 5_000;
 const keepAlivesPerLease = 3;
-/** The application's statements have no timeout, so a BEGIN of its own must find a dead connection, unless that has responded just now. */
+/**
+ * BEGIN shares a request with the application's first statement only if the connection has responded within this time. That statement has
+ * no timeout, so it would hang on a dead connection, whereas a separate BEGIN times out.
+ */
 const recentMs = 1_000;
 const beginTimeoutMs = 30_000;
+/** When each client last went back to the pool in working order. */
 const releasedAtMs = new WeakMap<object, number>();
 
+/** One checkout of a client from a `pg` pool. */
 export class PgConnection<Client extends PostgresClient> implements Connection<Client> {
   outage: StoreError | null = null;
   isLeaseLost = false;
   readonly #client: Client;
   readonly #javaScript: JavaScriptClient | null;
-  /** A wrapped `query` may not pass a query object on, and `pg`'s own pipeline mode refuses it. */
+  /**
+   * Whether the client accepts a {@link Pipeline}. It does not in `pg`'s own pipeline mode, and a replaced `query` method might not pass
+   * such an object on.
+   */
   readonly #takesPipelines: boolean;
-  readonly #checkouts: Checkouts;
+  readonly #pool: OwningPool;
   readonly #prepared: PreparedStatements | undefined;
   readonly #checkedOutAtMs = performance.now();
-  #ahead: { readonly statements: readonly Statement[]; onResults(results: Results): void } | null = null;
-  /** `I`: in no transaction. */
+  /** The statements from `sendWithNext`, such as BEGIN, that wait to be sent at the front of the next request. */
+  #deferred: { readonly statements: readonly Statement[]; onResults(results: Results): void } | null = null;
+  /** The transaction status from the server's last ReadyForQuery message. `I` (idle) means that no transaction is open. */
   #status: unknown = null;
   #running = 0;
   #isBroken = false;
@@ -79,17 +88,17 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   #isReleased = false;
   #keepAlives: NodeJS.Timeout | undefined;
 
-  constructor(client: Client, checkouts: Checkouts) {
+  constructor(client: Client, pool: OwningPool) {
     const javaScript = isJavaScriptClient(client) ? client : null;
     this.#client = client;
     this.#javaScript = javaScript;
     this.#takesPipelines =
       javaScript !== null && !javaScript.pipeline && client.query === Object.getPrototypeOf(client)?.query;
-    this.#checkouts = checkouts;
-    if (this.#takesPipelines) this.#prepared = PreparedStatements.of(javaScript!.connection, checkouts);
-    // The pool listens for errors on idle clients only. Without this, a connection error would crash the process.
+    this.#pool = pool;
+    if (this.#takesPipelines) this.#prepared = PreparedStatements.of(javaScript!.connection, pool);
+    // The pool listens for errors only on idle clients. Without a listener here, a connection error would crash the process.
     client.on('error', this.#onError);
-    javaScript?.connection.on('readyForQuery', this.#onReady).on('errorMessage', this.#onRefusal);
+    javaScript?.connection.on('readyForQuery', this.#onReady).on('errorMessage', this.#onServerError);
   }
 
   get isOutsideTransaction(): boolean {
@@ -97,10 +106,8 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   }
 
   get mayBeKept(): boolean {
-    const holdMs = this.#checkouts.hasChangingSessions ? maxPooledHoldMs : maxHoldMs;
-    return (
-      this.#takesPipelines && this.#checkouts.mayKeepConnection && performance.now() < this.#checkedOutAtMs + holdMs
-    );
+    const holdMs = this.#pool.hasChangingSessions ? maxPooledHoldMs : maxHoldMs;
+    return this.#takesPipelines && this.#pool.mayKeepConnection && performance.now() < this.#checkedOutAtMs + holdMs;
   }
 
   noteBackend(processId: unknown): void {
@@ -108,24 +115,26 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   }
 
   async send(given: readonly Statement[], timeoutMs: number | null): Promise<Response> {
-    const ahead = this.#ahead;
-    this.#ahead = null;
-    const statements = ahead === null ? given : [...ahead.statements, ...given];
+    const deferred = this.#deferred;
+    this.#deferred = null;
+    const statements = deferred === null ? given : [...deferred.statements, ...given];
     const pipeline = new Pipeline(statements, this.#prepared);
     const { results } = pipeline;
-    const sending = this.#track(this.#takesPipelines ? this.#submit(pipeline) : this.#sendInTurn(statements, results));
+    const sending = this.#track(
+      this.#takesPipelines ? this.#submit(pipeline) : this.#sendOneByOne(statements, results),
+    );
     let error: unknown = null;
     try {
       await (timeoutMs === null ? sending : withTimeout(sending, timeoutMs, 'a statement'));
     } catch (caught) {
       error = caught;
-      // A statement may still be running, so the connection must not be reused.
+      // After a timeout the statement may still be running, so the connection must not be reused.
       this.#isBroken ||= caught instanceof StoreUnavailableError;
     }
-    if (ahead === null) return { results, error };
-    const count = ahead.statements.length;
+    if (deferred === null) return { results, error };
+    const count = deferred.statements.length;
     if (results.length < count) this.#onError(error);
-    else ahead.onResults(results.slice(0, count));
+    else deferred.onResults(results.slice(0, count));
     return { results: results.slice(count), error };
   }
 
@@ -135,21 +144,23 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     });
   }
 
-  async #sendInTurn(statements: readonly Statement[], results: Row[][]): Promise<void> {
+  /** Sends the statements in several requests, one after the other, for a client that accepts no pipeline. */
+  async #sendOneByOne(statements: readonly Statement[], results: Row[][]): Promise<void> {
     for (const { sql, values } of requestsOf(statements)) {
-      // The caller has given up, and the rest may commit.
+      // The caller has timed out and released the connection. The remaining statements may include COMMIT, so they must not be sent.
       if (this.#isReleased) throw new StoreUnavailableError('the connection was given up');
       for (const { rows } of [await this.#request(sql, values)].flat() as { rows: Row[] }[]) results.push(rows);
     }
   }
 
-  /** The rows are read by our parsers, and not by the application's. */
+  /** Sends one request of ours, and has its rows read by our type parsers instead of the application's. */
   #request(text: string, values: unknown[] | undefined): Promise<unknown> {
     const client = this.#javaScript;
     if (client === null) return values === undefined ? this.#client.query(text) : this.#client.query(text, values);
     const getTypeParser = (oid: number, format: string): unknown =>
       (format === 'binary' ? undefined : resultParsers[oid]) ?? client.getTypeParser(oid, format);
-    // No option of a query overrides the client's, and pg has no binary parser for most types.
+    // Results must arrive as text, because `pg` has no binary parser for most types. A query cannot override the client's `binary` option,
+    // so that is turned off for this call.
     const { binary } = client;
     if (binary) client.binary = false;
     try {
@@ -161,7 +172,7 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
 
   sendWithNext(statements: readonly Statement[], onResults: (results: Results) => void): boolean {
     if (!this.#takesPipelines || !this.#javaScript!.readyForQuery || !this.#hasRespondedRecently) return false;
-    this.#ahead = { statements, onResults };
+    this.#deferred = { statements, onResults };
     return true;
   }
 
@@ -178,25 +189,26 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     return pgHandlerClient(session);
   }
 
-  /** The application's statement. */
+  /** Sends a statement of the application, preceded by any deferred statements: in the same request if possible, or else in their own. */
   async #query(query: unknown, values: unknown): Promise<unknown> {
-    const ahead = this.#ahead;
-    if (ahead === null) return this.#client.query(query as string, values as unknown[]);
+    const deferred = this.#deferred;
+    if (deferred === null) return this.#client.query(query as string, values as unknown[]);
     const { Query } = this.#javaScript!.constructor;
     if (Query === undefined || !endsWithSync(query, values) || !this.#hasRespondedRecently) {
       await this.send([], beginTimeoutMs);
       if (this.outage !== null) throw this.outage;
       return this.#client.query(query as string, values as unknown[]);
     }
-    this.#ahead = null;
+    this.#deferred = null;
     const own = new Query(query, values);
     const mayTimeOut = Boolean(this.#javaScript!.connectionParameters?.query_timeout);
-    new Pipeline(ahead.statements, this.#prepared).precede(own, mayTimeOut, ({ results, error }) =>
-      error === null ? ahead.onResults(results) : this.#onError(error),
+    new Pipeline(deferred.statements, this.#prepared).precede(own, mayTimeOut, ({ results, error }) =>
+      error === null ? deferred.onResults(results) : this.#onError(error),
     );
     return this.#submit(own);
   }
 
+  /** Sends the Sync message that an older `pg` omits when it cannot serialize a parameter. See `missing-sync.ts`. */
   #supplySync(query: unknown, values: unknown, error: unknown): void {
     const client = this.#javaScript;
     if (client?.constructor.Query === undefined || client.readyForQuery || this.#isReleased) return;
@@ -212,37 +224,44 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   }
 
   async verify(): Promise<void> {
-    if (this.outage !== null || this.isOutsideTransaction || this.#ahead !== null) return;
-    // `pg` reports a statement's error before it learns that the connection or the transaction went with it. An empty query also
-    // works in an aborted transaction.
+    if (this.outage !== null || this.isOutsideTransaction || this.#deferred !== null) return;
+    // `pg` reports a statement's error before it learns whether the connection or the transaction ended with it. One more round trip brings
+    // that up to date. The query is empty, because that also works in an aborted transaction.
     await this.#track(this.#client.query(';')).catch(this.#onCleanupError);
     const { getTransactionStatus } = this.#client as { readonly getTransactionStatus?: () => unknown };
     this.#status = getTransactionStatus?.call(this.#client) ?? this.#status;
   }
 
-  /** A database that does not respond for a whole lease is down or has aborted the transaction, so the application must not wait for it either. */
+  /**
+   * Sends a statement every third of `leaseMs` while the session is idle, so that the database does not abort the transaction. If one gets
+   * no response for a whole `leaseMs`, the database is down or has aborted the transaction. The connection is then closed, so that the
+   * application's statements do not wait for it either.
+   */
   keepAlive(leaseMs: number, isBusy: () => boolean): void {
     let pendingSinceMs: number | null = null;
     const renew = (): void => {
-      if (this.#isReleased || this.#ahead !== null) return;
+      if (this.#isReleased || this.#deferred !== null) return;
       if (pendingSinceMs !== null) {
         if (performance.now() - pendingSinceMs < leaseMs) return;
         this.#onError(new StoreUnavailableError(`no response within ${leaseMs} ms`));
         this.release(true);
         return;
       }
-      // The session is not idle, and a second statement would only queue. `pg-native` does not expose that.
+      // While a statement is running, the session is not idle, and a keep-alive would only queue behind it. `pg-native` does not expose
+      // whether one is running, so the caller's `isBusy` is used there.
       if (this.#javaScript === null ? isBusy() : !this.#javaScript.readyForQuery) return;
       pendingSinceMs = performance.now();
       const onResponse = (error: unknown): void => {
         pendingSinceMs = null;
         if (isLeaseLost(error)) this.#onError(error);
       };
-      // Any response will do, even that the transaction has failed. SHOW takes no snapshot. A wrapped client may throw instead of rejecting.
+      // Any response shows that the server is alive, even the error that the transaction is aborted. SHOW is used because it takes no
+      // snapshot. The async function is for a wrapped client, which may throw instead of rejecting.
       (async () => this.#client.query(`${onPrimary} SHOW role`))().then(() => onResponse(null), onResponse);
     };
     clearInterval(this.#keepAlives);
-    // Responses are read first: after a blocked event loop, timers run before I/O. The handler keeps the process alive, or nothing should.
+    // After a blocked event loop, timers run before I/O, so `setImmediate` lets a response that has already arrived be read first. The
+    // timer is unreferenced, because keep-alives alone must not keep the process running.
     this.#keepAlives = setInterval(() => setImmediate(renew), leaseMs / keepAlivesPerLease).unref();
   }
 
@@ -256,7 +275,7 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   async rollback(cleanUp: readonly Statement[] = []): Promise<void> {
     if (this.#isReleased) return;
     const { error = null } =
-      this.#isBroken || this.#ahead !== null ? {} : await this.send([rollback, ...cleanUp], rollbackTimeoutMs);
+      this.#isBroken || this.#deferred !== null ? {} : await this.send([rollback, ...cleanUp], rollbackTimeoutMs);
     this.#onCleanupError(error);
     this.release(error !== null);
   }
@@ -266,18 +285,20 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     this.#isReleased = true;
     clearInterval(this.#keepAlives);
     const client = this.#javaScript;
-    client?.connection.removeListener('readyForQuery', this.#onReady).removeListener('errorMessage', this.#onRefusal);
+    client?.connection
+      .removeListener('readyForQuery', this.#onReady)
+      .removeListener('errorMessage', this.#onServerError);
     const destroy = isBroken || this.#isBroken || this.#isReadOnly;
     const giveBack = (): void => {
       this.#client.removeListener('error', this.#onError);
       this.#client.release(destroy);
-      // `pg` would wait for the server to close its side, and in pipeline mode for every response.
+      // The socket is destroyed here because `pg` would wait for the server to close its side, and in pipeline mode for every response.
       if (destroy) client?.connection.stream.destroy();
     };
     if (!destroy && this.#status !== null) releasedAtMs.set(this.#client, performance.now());
     const isRunning = this.#running > 0 || client?.readyForQuery === false;
     if (!destroy || client === null || !isRunning || client.connection.stream.destroyed) giveBack();
-    else void cancelStatement(client, this.#checkouts.stream).then(giveBack);
+    else void cancelStatement(client, this.#pool.stream).then(giveBack);
   }
 
   readonly #onError = (cause: unknown): void => {
@@ -289,7 +310,10 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     );
   };
 
-  /** For a statement that the server rejects only when it closes the connection. Pgpool-II also rejects it in an aborted transaction. */
+  /**
+   * Handles the error of a ROLLBACK or an empty query. Postgres rejects those only when it is closing the connection, so the error means an
+   * outage. The exception is "transaction aborted", with which Pgpool-II rejects them on a working connection.
+   */
   readonly #onCleanupError = (error: unknown): void => {
     const state = sqlState(error);
     if (state !== null && state !== transactionAborted) this.#onError(error);
@@ -299,8 +323,11 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
     this.#status = status;
   };
 
-  /** After a failover the pool's address leads to the new primary, while a busy connection would stay with the old one. */
-  readonly #onRefusal = (error: unknown): void => {
+  /**
+   * Notes that the server is read-only, so that `release` closes the connection. After a failover, the pool's address leads to the new
+   * primary, but a connection that is in constant use would stay with the old one.
+   */
+  readonly #onServerError = (error: unknown): void => {
     this.#isReadOnly ||= sqlState(error) === readOnlyTransaction;
   };
 }
@@ -310,7 +337,10 @@ function isJavaScriptClient(client: object): client is JavaScriptClient {
   return connection instanceof EventEmitter && typeof getTypeParser === 'function';
 }
 
-/** Whether `pg` sends the query as one unnamed statement with parameters, and applies no option that a query object would lose. */
+/**
+ * Whether a query can share its request with our statements. `pg` must send it as one unnamed statement with parameters, which ends with a
+ * Sync message, and it must have no option that is lost when it is passed as a `Query` object.
+ */
 function endsWithSync(query: unknown, given: unknown): boolean {
   const config = (typeof query === 'string' ? { text: query } : query) as Readonly<Record<string, unknown>>;
   const values = given ?? config.values;

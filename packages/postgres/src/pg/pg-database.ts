@@ -4,12 +4,12 @@ import { type Results, resultsOf } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { SqlDatabase } from '../session/connection.ts';
-import { type Checkouts, PgConnection, type PostgresClient } from './pg-connection.ts';
+import { type OwningPool, PgConnection, type PostgresClient } from './pg-connection.ts';
 import { PoolLimiter } from './pool-limiter.ts';
 import { poolBehind } from './pool-view.ts';
 import { watchPool } from './pool-watch.ts';
 
-/** The part of `pg`'s `Pool` that is used. */
+/** The part of `pg`'s `Pool` that sendonce uses. */
 export interface PostgresPool<Client extends PostgresClient = PostgresClient> {
   connect(): Promise<Client>;
 }
@@ -31,24 +31,27 @@ interface PoolDetails {
   readonly options?: { readonly max?: unknown; readonly stream?: unknown; readonly options?: unknown };
 }
 
-/** Each may keep a slot of the application's pool until the operating system gives up on the host. */
+/**
+ * `script` opens no further connection while this many timed-out attempts to connect are still pending. Each of them may occupy a slot of
+ * the application's pool until the operating system gives up on the host.
+ */
 const maxLateConnects = 3;
-/** pg's own timeout, which ends the connection, comes first. */
+/** Our timeout for a query through a wrapped pool is this much longer than `pg`'s, so that `pg` times out first and ends the connection. */
 const wrapperMarginMs = 1_000;
 
 const databases = new WeakMap<object, PgDatabase<PostgresClient>>();
 
-/** A `pg` pool. Each has one such object, which all that use the pool share. */
-export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Client>, Checkouts {
+/** Runs transactions and scripts on a `pg` pool. There is one instance for each pool, shared by everything that uses the pool. */
+export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Client>, OwningPool {
   readonly name = 'postgres';
   readonly isRemote = true;
-  /** `null` if the pool does not expose it. */
+  /** The pool's maximum number of connections, or `null` if the pool does not expose it. */
   readonly size: number | null;
   readonly limiter: PoolLimiter = new PoolLimiter();
   hasChangingSessions = false;
   lastConnection: PgConnection<Client> | undefined;
   readonly #pool: PostgresPool<Client> & PoolDetails;
-  /** Attempts to connect that have timed out, but not ended. */
+  /** The attempts to connect that we have stopped waiting for, but that are still pending in the pool. */
   readonly #lateConnects = new Set<Promise<unknown>>();
 
   static of<Client extends PostgresClient>(given: PostgresPool<Client>): PgDatabase<Client> {
@@ -84,7 +87,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   }
 
   async script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results> {
-    // Background work repeats for as long as an outage lasts, and must leave the rest of the pool to the application.
+    // Background work retries for as long as an outage lasts, so its pending connects must not fill the application's pool.
     if (this.#lateConnects.size >= maxLateConnects)
       await withTimeout(Promise.race(this.#lateConnects), timeoutMs, 'a connection from the pool');
     if (this.#pool.query !== undefined && !Object.hasOwn(this.#pool, 'options')) {
@@ -92,7 +95,8 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
       try {
         check?.(results);
       } catch (error) {
-        // `pg` hands out the connection that came back last, which is most likely the one that was checked.
+        // The connection that failed the check must be closed, but the wrapper has already released it. `pg` hands out the most recently
+        // released connection first, so this is most likely the same one.
         (await this.connect(timeoutMs)).release(true);
         throw error;
       }
@@ -111,7 +115,10 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
     }
   }
 
-  /** An application's wrapper may have its logic in `query`. Only the pool behind it can end the connection. */
+  /**
+   * Runs a script through the `query` method of an application's wrapper around a pool, since the wrapper's logic may be in that method. We
+   * then have no connection to close after a timeout, so `query_timeout` has the real pool do that.
+   */
   async #throughWrapper(text: string, timeoutMs: number): Promise<Results> {
     const querying = Attempt.own(() => this.#pool.query!({ text, query_timeout: timeoutMs }));
     try {
@@ -132,7 +139,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
     return poolBehind(pool) === this.#pool;
   }
 
-  /** The settings that the pool sends when it connects. */
+  /** The pool's `options` string: the server settings that it sends when it connects. */
   get startOptions(): unknown {
     return this.#pool.options?.options;
   }
@@ -144,7 +151,8 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   get mayKeepConnection(): boolean {
     const pool = this.#pool;
     if (pool.waitingCount !== 0 || !(pool instanceof EventEmitter)) return false;
-    // An application that follows checkouts may be setting up or resetting each session. One listener is ours.
+    // An application that wraps `connect` or listens for checkouts may be setting up or resetting each session, which keeping a connection
+    // would bypass. One `acquire` listener is ours, from `ignoreErrorEvents`.
     return !Object.hasOwn(pool, 'connect') && pool.listenerCount('acquire') <= 1 && pool.listenerCount('release') === 0;
   }
 }

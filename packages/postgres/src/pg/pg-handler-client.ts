@@ -10,14 +10,14 @@ interface QueryConfig {
   readonly callback?: unknown;
 }
 
-/** A cursor, a stream or a `Query`. */
+/** A query object that `pg` lets send its own messages: a cursor, a stream or a `Query`. */
 interface Submittable extends QueryConfig {
   readonly cursor?: QueryConfig;
   submit(connection: unknown): unknown;
   handleError(error: unknown): void;
 }
 
-/** Of `pg-cursor`. */
+/** The part of a `pg-cursor` cursor that is needed to delay its `close`. */
 interface Cursor {
   readonly state?: unknown;
   close?(callback?: (error?: unknown) => void): unknown;
@@ -28,7 +28,10 @@ const messageHandlers = ['DataRow', 'CommandComplete', 'PortalSuspended', 'Ready
   (message) => `handle${message}`,
 );
 
-/** What the handler gets: the pool's client, with every query passing through the session, and no way to give up the connection. */
+/**
+ * Creates the client that a handler receives. It looks like the pool's client, but every query passes through the session, and `release`
+ * and `end` do nothing.
+ */
 export function pgHandlerClient<Client extends object>(session: HandlerSession, sender: Sender = new Sender()): Client {
   const { link } = session;
   const send: Send = (given, values) => link.send!(given, values);
@@ -38,7 +41,7 @@ export function pgHandlerClient<Client extends object>(session: HandlerSession, 
       if (name === 'query') return ownQuery;
       if (name === sessionKey)
         return { session, sender, clientFor: (other: Sender) => pgHandlerClient(session, other) };
-      // Drizzle 1 reads its argument as options, and would open a connection of its own with `connection`.
+      // Drizzle 1 treats its argument as options. Without `client`, it would use the `connection` property to open a connection of its own.
       if (name === 'client') return proxy;
       if (name === connectKey) return (): Client => pgHandlerClient(session, new Sender(sender.parent));
       if (name === 'release') return release;
@@ -79,7 +82,7 @@ function query(toServer: Send, session: HandlerSession, sender: Sender, args: re
       ? session.run(sender, { sql, values: values ?? config?.values, send, emulate, combine })
       : (async () => session.runOpaque(sender, '', send))();
   if (callback === undefined) return result.catch(withCallerStack);
-  // Outside the promise, so that what the callback throws is an uncaught exception, as with `pg`.
+  // The callback runs outside the promise chain, so that an error that it throws is an uncaught exception, as it is with `pg`.
   result.then(
     (value) => process.nextTick(callback, null, value),
     (error: unknown) => process.nextTick(callback, error),
@@ -106,7 +109,10 @@ function submit(
   return given;
 }
 
-/** `pg` calls a query object from its socket, so what its listeners and callbacks write would escape without an attempt to report it to. */
+/**
+ * Makes a query object's listeners and callbacks run in the caller's attempt. `pg` calls them from its socket's async context, where a
+ * write on another connection would go unreported, because there is no attempt to report it to.
+ */
 function bindListeners(query: Submittable): void {
   const attempt = Attempt.joinable();
   if (attempt === null) return;
@@ -118,7 +124,10 @@ function bindListeners(query: Submittable): void {
   }
 }
 
-/** Closing a cursor that waits for its turn does nothing, and it would then block the connection. */
+/**
+ * Delays a cursor's `close` until the session has submitted the cursor. Closing a cursor that is still queued does nothing, so it would be
+ * opened afterwards and block the connection.
+ */
 function closeAfter(submitted: Promise<unknown>, cursor: Cursor): void {
   const { close } = cursor;
   if (close === undefined || cursor.state !== 'initialized') return;
@@ -132,6 +141,7 @@ function isSubmittable(given: unknown): given is Submittable {
   return typeof (given as Partial<Submittable>).submit === 'function';
 }
 
+/** Makes an empty `pg` result with this command tag, for a statement such as BEGIN that the session handles itself. */
 function emulate(command: string): unknown {
   return { command, rowCount: null, oid: null, rows: [], fields: [] };
 }
@@ -140,7 +150,7 @@ function combine(results: readonly unknown[]): unknown {
   return results.length === 1 ? results[0] : results;
 }
 
-/** As `pg` does: the stack leads to the code that awaits the query, and not to the queue. */
+/** Rethrows an error with a stack that leads to the code that awaits the query, as `pg` does, rather than to the session's queue. */
 function withCallerStack(error: unknown): never {
   if (error instanceof Error) Error.captureStackTrace(error);
   throw error;

@@ -1,18 +1,32 @@
-/** Several statements with bound parameters in one round trip, which `pg` has no method for. It takes them as a query object, like a cursor. */
+/**
+ * Sends several statements with bound parameters in one round trip.
+ *
+ * A message's transaction needs several statements of ours: BEGIN, the claim, the commit guard, outbox rows and COMMIT. `pg` waits for each
+ * query's response before it sends the next, so each would cost a round trip. A script of several statements needs only one, but can have
+ * no parameters and cannot be prepared. Postgres's extended protocol allows all of that, but `pg` has no method for it. It does accept a
+ * query object that writes its own messages, as a cursor does, and `Pipeline` is such an object:
+ *
+ * 1. When the connection is free, `pg` calls `submit`, which writes the messages of all statements and then one Sync (`request-bytes.ts`).
+ *    If no statement has parameters, it sends a plain script instead.
+ * 2. The server runs the statements in order. After an error, it skips the rest, up to the Sync.
+ * 3. `pg` passes each message of the response to a `handle…` method. CommandComplete ends the rows of one statement, so the number of
+ *    results shows which statement is running, or has failed.
+ *
+ * With `precede`, the statements go in front of a query of the application instead, and share that query's Sync.
+ *
+ * Round trips are not shared with `pg-native`, in `pg`'s own `pipeline` mode, or on a client whose `query` method has been replaced.
+ *
+ * Under a backlog, the request that commits one message also claims another, which saves a further round trip. That is a message that waits
+ * for a pool slot, or else the partition's next message. Listeners for the pool's `acquire` or `release` event turn off both cases. Key
+ * functions, tracing, and a `decode` that waits for I/O or reads a format other than JSON turn off the second case.
+ */
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
 import { type Response, type Row, resultParsers, type Statement, scriptOf } from '../model/statement.ts';
 import type { Columns, Prepared, PreparedStatements } from './prepared-statements.ts';
 import { requestBytes } from './request-bytes.ts';
 
-// Our statements share round trips with each other and with the application's. That is off with `pg-native`, pg's
-// `pipeline` mode, and a client whose `query` method is replaced.
-//
-// Under a backlog, the request that commits a message also claims another, which saves a round trip: one that waits for a
-// pool slot, or else the partition's next. Listeners for the pool's `acquire` or `release` event turn both off. Key
-// functions, a `decode` that waits for I/O or reads another format than JSON, and tracing turn the second off.
-
-/** `pg`'s `Connection`. */
+/** The part of `pg`'s `Connection` that is used here: the object that writes protocol messages to the socket and emits the server's. */
 export interface Wire extends EventEmitter {
   readonly stream: Socket;
   query(text: string): void;
@@ -28,7 +42,7 @@ interface DataRow {
   readonly fields: readonly (string | null)[];
 }
 
-/** `pg`'s `Query`. */
+/** The methods of `pg`'s `Query` that `pg` calls to send the query and to deliver its response. */
 interface Submittable {
   submit(wire: Wire): unknown;
   handleRowDescription(message: Description): void;
@@ -39,15 +53,18 @@ interface Submittable {
 
 export type QueryClass = new (query: unknown, values: unknown) => Submittable;
 
-/** A tracer may give `pg` a shallow copy, so what `pg` calls are own properties, and `callback` is read from the copy. */
+/**
+ * A query object for `pg` that sends several statements in one request. A tracing library may pass `pg` a shallow copy of the object. The
+ * methods that `pg` calls are therefore own properties, which a copy keeps, and `callback` is read from the copy.
+ */
 export class Pipeline implements Submittable {
-  /** `pg` sets it, and tracers wrap it. */
+  /** Called when the request has ended. `pg` sets this property, and tracing libraries wrap it. */
   callback?: (error: unknown, result?: object) => void;
   readonly results: Row[][] = [];
   readonly #statements: readonly Statement[];
   readonly #known: PreparedStatements | undefined;
   #prepared: readonly (Prepared | undefined)[] | undefined;
-  /** Of the running statement, if the server has sent them. */
+  /** The columns of the running statement, if the server has described them. It describes a prepared statement only on its first run. */
   #columns: Columns | undefined;
   #rows: Row[] = [];
 
@@ -56,12 +73,12 @@ export class Pipeline implements Submittable {
     this.#statements = statements;
   }
 
-  /** For tracers. */
+  /** The statements as one script. Tracing libraries read this property to describe the query. */
   get text(): string {
     return scriptOf(this.#statements);
   }
 
-  /** Some add a comment. */
+  /** Ignores assignments. Some tracing libraries append a SQL comment to `text`, which would throw if there were no setter. */
   set text(_: string) {}
 
   readonly submit = (wire: Wire): void => {
@@ -69,7 +86,10 @@ export class Pipeline implements Submittable {
     else this.#write(wire, true);
   };
 
-  /** Only now is it known what is prepared: a query that was queued before may have discarded it. */
+  /**
+   * Writes the statements to the socket. Prepared statements are looked up here and not in the constructor, because a query that was queued
+   * ahead of this one may have discarded them.
+   */
   #write(wire: Wire, endsRequest: boolean): void {
     this.#prepared = this.#statements.map((statement) => this.#known?.for(statement));
     if (wire.stream.writable) wire.stream.write(requestBytes(this.#statements, this.#prepared, endsRequest));
@@ -108,8 +128,9 @@ export class Pipeline implements Submittable {
   };
 
   /**
-   * Makes these statements precede the application's query in its request. If one fails, the server skips the query, so that never runs
-   * outside the transaction. The query must have parameters: only such a request ends with a Sync.
+   * Patches the application's `query` so that these statements are sent in front of it, in the same request. Their responses go to
+   * `onResponse`, and the rest to the query. If one of them fails, the server skips the query, which therefore never runs outside the
+   * transaction. The query must have parameters, because only then does `pg` use the extended protocol and end the request with a Sync.
    */
   precede(query: Submittable, mayTimeOut: boolean, onResponse: (response: Response) => void): void {
     const { submit, handleRowDescription, handleDataRow, handleCommandComplete, handleError } = query;
@@ -122,12 +143,13 @@ export class Pipeline implements Submittable {
     const ours = this;
     Object.assign(query, {
       submit(wire) {
-        // A tracer's copy has lost its other methods.
+        // A tracing library's shallow copy of the query has lost its inherited methods, so they are restored.
         if (this !== query) Object.setPrototypeOf(this, Object.getPrototypeOf(query));
         wire.stream.cork?.();
         try {
           ours.#write(wire, false);
-          // Otherwise our responses wait for the query's, and its timeout looks like a failed BEGIN.
+          // Without a Flush, the server holds our responses back until the query ends, so a timeout of the query would look like a failed
+          // BEGIN.
           if (mayTimeOut) wire.flush();
           isSubmitting = true;
           return submit.call(this, wire);
@@ -148,7 +170,7 @@ export class Pipeline implements Submittable {
         if (ours.results.length === ours.#statements.length) end(null);
       },
       handleError(error, wire) {
-        // While it submits, `pg` reports a value that it cannot convert. These statements still run.
+        // An error during `submit` is `pg` reporting a parameter that it cannot convert. It is not ours: our statements still run.
         if (!isOver && !isSubmitting) end(error);
         handleError.call(this, error, wire);
       },

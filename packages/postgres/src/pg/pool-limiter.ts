@@ -1,15 +1,15 @@
 import type { PoolSlots, SlotWaiter, Successor } from '../session/connection.ts';
 
 /**
- * Limits how many connections of a pool deduplication transactions hold at once. If they held all of them, handlers that also use the
- * pool would wait for each other for ever.
+ * Limits how many of a pool's connections the deduplicator's transactions hold at once. If they held all of them, a handler that also
+ * queries the pool would wait for ever, since connections are freed only when handlers end.
  */
 export class PoolLimiter implements PoolSlots {
   #limit = Number.POSITIVE_INFINITY;
   #running = 0;
   readonly #waiting: SlotWaiter[] = [];
 
-  /** All stores on one pool share the limiter, and the lowest limit applies. */
+  /** Lowers the limit. All stores on one pool share its limiter, so the lowest of their limits applies. */
   lowerTo(limit: number): void {
     this.#limit = Math.min(this.#limit, limit);
   }
@@ -18,7 +18,10 @@ export class PoolLimiter implements PoolSlots {
     return this.#waiting.length > 0;
   }
 
-  /** `undefined` if a slot was free. The wait has no timeout: the database is fine, and busy with other handlers. */
+  /**
+   * Takes a slot. Returns `undefined` if one was free, or else a promise that resolves when the caller gets one. The wait has no timeout,
+   * because it is no sign of an outage: the pool is only busy with other handlers.
+   */
   take(successor: Successor | null): Promise<void> | undefined {
     if (this.#running >= this.#limit) return new Promise((admit) => this.#waiting.push({ successor, admit }));
     this.#running++;

@@ -5,12 +5,15 @@ type Method = (...args: unknown[]) => unknown;
 
 const pools = new WeakMap<object, object>();
 
-/** The pool behind a view, or else the argument. */
+/** Returns the real pool behind a view from {@link poolView}. Any other object is returned as it is. */
 export function poolBehind<Pool extends object>(pool: Pool): Pool {
   return (pools.get(pool) ?? pool) as Pool;
 }
 
-/** The same pool, except that `connect` and `query` use the connection that `take` gives, if any. `onCall` precedes its other methods. */
+/**
+ * Returns a view of a pool: a proxy that behaves like the pool, except that `connect` and `query` use the connection that `take` returns,
+ * unless that is `null`. `onCall` is called before each of the pool's other methods.
+ */
 export function poolView<Pool extends object>(
   given: Pool,
   take: () => PostgresClient | null,
@@ -34,7 +37,8 @@ export function poolView<Pool extends object>(
       ? process.nextTick(callback, undefined, connection, () => {})
       : Promise.resolve(connection),
   );
-  // A wrapper that is assigned to one of these stays on the view. On the pool, it would call itself.
+  // If the application wraps `connect` or `query` on the view, the wrapper is stored here and not on the pool. The view's method calls the
+  // pool's, so a wrapper on the pool would end up calling itself.
   const own = { connect, query };
   const holderOf = (name: PropertyKey): object => (name === 'connect' || name === 'query' ? own : pool);
   const view: Pool = new Proxy(pool, {

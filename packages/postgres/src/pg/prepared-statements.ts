@@ -7,34 +7,38 @@ export type Columns = readonly { readonly name: string; readonly dataTypeID: num
 
 export interface Prepared {
   readonly name: string;
-  /** `null` until the statement has run once; till then the server may not have it. */
+  /** The statement's result columns, or `null` until it has run once. While this is `null`, the server may not have the statement. */
   columns: Columns | null;
 }
 
-/** Shared by the connections of a pool. */
-export interface Preparing {
-  /** Whether a connection has shown that it is not one lasting session of Postgres, as behind a pooler. */
+/** What the connections of one pool have learnt about whether statements can be prepared. */
+export interface PoolSessionState {
+  /** Whether a connection has turned out not to be one lasting Postgres session, as behind a pooler. The pool then prepares nothing. */
   hasChangingSessions: boolean;
 }
 
-/** Roles, of which a service may have one for each tenant, are the only unbounded source. */
+/** The most statements to prepare on a connection. Only statements with role names can reach it, as with one role for each tenant. */
 const maxStatements = 50;
 const ofWire = new WeakMap<EventEmitter, PreparedStatements>();
 
-/** The statements that we have prepared on one connection. Parsing and planning ours each time adds a seventh to Postgres's work. */
+/**
+ * Tracks the statements that we have prepared on one connection. Parsing and planning our statements every time would add a seventh to
+ * Postgres's work.
+ */
 export class PreparedStatements {
-  readonly #pool: Preparing;
+  readonly #pool: PoolSessionState;
   readonly #bySql = new Map<string, Prepared>();
+  /** Whether the connection is known to reach Postgres without a pooler in between. */
   #isDirect = false;
 
-  static of(wire: EventEmitter, pool: Preparing): PreparedStatements {
+  static of(wire: EventEmitter, pool: PoolSessionState): PreparedStatements {
     if (!ofWire.has(wire)) ofWire.set(wire, new PreparedStatements(wire, pool));
     return ofWire.get(wire)!;
   }
 
-  private constructor(wire: EventEmitter, pool: Preparing) {
+  private constructor(wire: EventEmitter, pool: PoolSessionState) {
     this.#pool = pool;
-    // Also between our checkouts, when applications reset their sessions.
+    // These listeners stay on between our checkouts, because that is when applications reset their sessions.
     wire.on('commandComplete', ({ text }: { readonly text: string }) => {
       if (text.startsWith('DISCARD') || text.startsWith('DEALLOCATE')) this.#bySql.clear();
     });
@@ -43,18 +47,18 @@ export class PreparedStatements {
     });
   }
 
-  /** A pooler gives its client a process ID that is not the backend's. */
+  /** Notes whether the process ID that the client was given when it connected is the backend's real one. A pooler makes one up. */
   noteBackend(hasOwnProcessId: boolean): void {
     this.#isDirect = hasOwnProcessId;
     this.#pool.hasChangingSessions ||= !hasOwnProcessId;
   }
 
-  /** `undefined` if the statement is to be sent unnamed. */
+  /** Returns the name and columns under which a statement is prepared, or `undefined` if it must be sent as an unnamed statement. */
   for({ sql, isFrequent }: Statement): Prepared | undefined {
     if (!isFrequent || !this.#isDirect || this.#pool.hasChangingSessions) return undefined;
     const known = this.#bySql.get(sql);
     if (known !== undefined || this.#bySql.size === maxStatements) return known;
-    // Named by its text, since another copy of this package may use the same connection.
+    // The name is a hash of the SQL, so that another copy of this package on the same connection never uses it for different SQL.
     const prepared = { name: statementPrefix + hash('sha256', sql, 'base64url').slice(0, 12), columns: null };
     this.#bySql.set(sql, prepared);
     return prepared;

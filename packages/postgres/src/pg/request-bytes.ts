@@ -1,17 +1,20 @@
-/** The messages of Postgres's extended protocol for a list of statements. */
+/** Encodes a list of statements as messages of Postgres's extended query protocol. */
 import { ArrayParameter } from '../model/array-parameter.ts';
 import type { Statement, Value } from '../model/statement.ts';
 import type { Prepared } from './prepared-statements.ts';
 
 const sync = Buffer.from('S\0\0\0\x04', 'latin1');
-/** Of the unnamed portal. */
+/** An Execute message for the unnamed portal, with no row limit. */
 const execute = Buffer.from('E\0\0\0\x09\0\0\0\0\0', 'latin1');
 const describeAndExecute = Buffer.concat([Buffer.from('D\0\0\0\x06P\0', 'latin1'), execute]);
 const hasNoRows = /^(BEGIN|SET|LOCK|DECLARE|CLOSE|COMMIT)\b/;
-/** Statements without values are mostly constants. */
+/** Caches the encoded messages of statements without values, since most of those are constants that are sent again and again. */
 const encoded = new WeakMap<Statement | Prepared, Buffer>();
 
-/** `prepared` has an entry for each statement: `undefined` sends it unnamed, for which a pooler needs no session. */
+/**
+ * Encodes a request. `prepared` has an entry for each statement. Where that is `undefined`, the statement is sent unnamed, which also works
+ * through a pooler. `endsRequest` adds the final Sync message.
+ */
 export function requestBytes(
   statements: readonly Statement[],
   prepared: readonly (Prepared | undefined)[],
@@ -23,14 +26,14 @@ export function requestBytes(
 }
 
 function messagesOf(statement: Statement, prepared: Prepared | undefined): Buffer {
-  // An earlier request may have prepared it and then failed, so it is closed first.
+  // An earlier request may have prepared the statement and then failed. Preparing a name twice is an error, so it is closed first.
   if (prepared?.columns === null)
     return Buffer.concat([message('C', `S${prepared.name}\0`), parseAndRun(statement, prepared.name)]);
   const key = prepared ?? statement;
   const known = statement.values === undefined ? encoded.get(key) : undefined;
   if (known !== undefined) return known;
   const bytes = prepared ? bind(prepared.name, statement.values, execute) : parseAndRun(statement, '');
-  // A copy, since a part of Node's shared pool would keep all of it.
+  // The cache gets a copy, because a small Buffer is a slice of Node's shared pool, and would keep that whole pool in memory.
   if (statement.values === undefined) encoded.set(key, Buffer.from(new Uint8Array(bytes).buffer));
   return bytes;
 }
@@ -46,7 +49,7 @@ function message(type: string, body: string): Buffer {
   return bytes;
 }
 
-/** A Bind message, followed by `run`. Arrays are binary, and all else is text. */
+/** Encodes a Bind message, followed by the messages in `run`. Array parameters are sent in binary format, and all others as text. */
 function bind(name: string, given: readonly Value[] | undefined, run: Buffer): Buffer {
   const values = given?.map(wireValue) ?? [];
   let size = 12 + name.length;

@@ -5,7 +5,7 @@ interface Results {
   readonly rows: readonly (readonly unknown[])[];
   readonly fields: readonly { readonly name: string; readonly dataTypeID: number }[];
   readonly affectedRows?: number;
-  /** Missing in older versions of PGlite. */
+  /** The SQL command, such as `INSERT`. Older versions of PGlite do not report it. */
   readonly command?: string;
   readonly rowCount?: number;
 }
@@ -26,7 +26,7 @@ interface QueryConfig {
   readonly types?: { getTypeParser(oid: number, format: 'text'): Parsers[number] };
 }
 
-/** A handler's client on PGlite in the form of `pg`'s, so that an ORM needs no other driver in tests. */
+/** Gives a handler's PGlite client the interface of a `pg` client, so that an ORM can keep its `pg` driver in tests. */
 export class PGliteAsPg extends EventEmitter {
   readonly [sessionKey]: object;
   readonly #client: PGliteClient;
@@ -41,7 +41,7 @@ export class PGliteAsPg extends EventEmitter {
     const config = typeof given === 'string' ? { text: given } : given;
     const values = parameters ?? config.values ?? [];
     const options = { rowMode: 'array', serializers, parsers: config.types === undefined ? pgParsers : unparsed() };
-    // Only text without parameters may have several statements.
+    // As with `pg`, text without parameters may hold several statements, which in PGlite only `exec` accepts.
     const results =
       values.length === 0
         ? await this.#client.exec(config.text, options)
@@ -74,7 +74,7 @@ function pgResult(
   };
 }
 
-/** For common types that `pg` reads differently from PGlite: bytea, bigint, bigint[] and date. */
+/** Parsers that give `pg`'s results for the common types that PGlite reads differently: bytea, bigint, bigint[] and date. */
 const pgParsers: Parsers = {
   17: (text) => Buffer.from(text.slice(2), 'hex'),
   20: String,
@@ -82,16 +82,17 @@ const pgParsers: Parsers = {
   1082: (text) => new Date(`${text}T00:00`),
 };
 
-/** The OIDs of the built-in types that `pg` and the ORMs parse are below this. PGlite has no option that turns all its parsers off. */
+/** The built-in types that `pg` and the ORMs parse all have OIDs below this number. */
 const builtInOids = 4_096;
 let identities: Parsers | undefined;
 
+/** Returns parsers that leave every built-in type as text. PGlite has no option that turns all its parsers off. */
 function unparsed(): Parsers {
   identities ??= new Array(builtInOids).fill(String);
   return identities;
 }
 
-/** `pg` chooses a parameter's text by its JavaScript type, where PGlite goes by the column's. */
+/** Serializes parameters of every type as `pg` does: by the value's JavaScript type. PGlite would go by the parameter's SQL type. */
 const serializers = new Proxy({}, { get: () => textOf });
 
 function textOf(value: unknown): string {
@@ -109,7 +110,10 @@ function elementOf(value: unknown): string {
   return Array.isArray(value) ? textOf(value) : `"${textOf(value).replace(/["\\]/g, '\\$&')}"`;
 }
 
-/** A column without a time zone ignores the offset, and is read as local time. */
+/**
+ * Formats a date in local time with its offset, as `pg` does. A column without a time zone ignores the offset, and is later read as local
+ * time, so UTC would shift the value.
+ */
 function localTime(date: Date): string {
   const offsetMs = -60_000 * date.getTimezoneOffset();
   const offset = new Date(Math.abs(offsetMs)).toISOString().slice(11, 16);

@@ -11,7 +11,7 @@ interface Result {
   readonly rows: unknown[];
 }
 
-/** The part of PGlite's transaction that is used; the handler gets a transaction of PGlite's own type. */
+/** The part of PGlite's transaction that sendonce uses. The handler gets a transaction of PGlite's own type. */
 export interface PGliteTransaction {
   query(sql: string, parameters?: unknown[]): Promise<Result>;
   exec(sql: string): Promise<readonly Result[]>;
@@ -25,19 +25,19 @@ interface WithOptions {
 
 const ownParsers = { parsers: resultParsers };
 
-/** The part of `PGlite` that is used. */
+/** The part of `PGlite` that sendonce uses. */
 export interface PGliteDatabaseLike<Transaction extends PGliteTransaction> {
   transaction(work: (transaction: Transaction) => Promise<unknown>): Promise<unknown>;
 }
 
-/** PGlite: one connection, so transactions run one after the other. */
+/** Runs transactions and scripts on PGlite. PGlite has only one connection, so transactions run one after the other. */
 export class PGliteDatabase<Transaction extends PGliteTransaction> implements SqlDatabase<Transaction> {
   readonly name = 'pglite';
   readonly isRemote = false;
   lastConnection: Connection<Transaction> | undefined;
   readonly #db: PGliteDatabaseLike<Transaction> & WithOptions;
 
-  /** `connect` needs its `transaction`, and `script` its `exec`. */
+  /** `db` needs a `transaction` method only if `connect` is called, and an `exec` method only if `script` is called. */
   constructor(db: PGliteDatabaseLike<Transaction> | { exec(sql: string): Promise<unknown> }) {
     this.#db = db as PGliteDatabaseLike<Transaction> & WithOptions;
   }
@@ -72,13 +72,16 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Sq
   }
 }
 
-/** PGlite has begun the transaction already. A second BEGIN only sets its isolation level. */
+/**
+ * Presents a running `db.transaction()` callback as a connection. PGlite has already begun the transaction, so the BEGIN that we send only
+ * sets its isolation level.
+ */
 class PGliteConnection<Transaction extends PGliteTransaction> implements Connection<Transaction> {
   readonly outage = null;
   readonly isLeaseLost = false;
   readonly mayBeKept = false;
   isOutsideTransaction = false;
-  /** PGlite commits when this resolves, unless the transaction was rolled back before. */
+  /** Resolving this ends the `db.transaction()` callback. PGlite then commits, unless the transaction has been rolled back. */
   readonly end = Promise.withResolvers<void>();
   readonly #completion: () => Promise<unknown>;
   readonly #client: Transaction & WithOptions;

@@ -4,14 +4,14 @@ import { Sender } from '../session/sender.ts';
 import { connectKey, sessionKey } from '../session/session-use.ts';
 import { PGliteAsPg, type PGliteClient } from './pglite-as-pg.ts';
 
-/** PGlite's transaction, as far as it sends SQL. */
+/** The methods of PGlite's transaction that send SQL. */
 interface Transaction {
   query(sql: string, parameters?: unknown, options?: unknown): Promise<unknown>;
   exec(sql: string, options?: unknown): Promise<readonly unknown[]>;
   sql(parts: readonly string[], ...values: unknown[]): Promise<unknown>;
 }
 
-/** What the handler gets: PGlite's transaction, with every query passing through the session. */
+/** Creates the client that a handler receives on PGlite. It looks like PGlite's transaction, but every query passes through the session. */
 export function pgliteHandlerClient<Client extends object>(
   session: HandlerSession,
   sender: Sender = new Sender(),
@@ -40,12 +40,12 @@ export function pgliteHandlerClient<Client extends object>(
         combine: (results) => results.flat(),
       }),
     async sql(parts: readonly string[], ...values: unknown[]): Promise<unknown> {
-      // A value may be raw SQL, so the text is not fully known.
+      // An interpolated value may be raw SQL, so the statement's text is fully known only if there are no values.
       if (values.length === 0) return query(parts[0]!);
       return session.runOpaque(sender, parts.join('?'), () => raw().sql(parts, ...values));
     },
     rollback: async (): Promise<void> => void (await query('ROLLBACK')),
-    /** As on PGlite itself, where ORMs look for it. */
+    /** Runs `work` in an inner transaction. PGlite's own transaction lacks this method, but ORMs expect it, as on the database object. */
     transaction<T>(work: (inner: Client) => Promise<T>): Promise<T> {
       const inner = pgliteHandlerClient<Client & Transaction>(session, new Sender(sender.parent));
       return Attempt.withCallbackMark(async () => {
@@ -67,13 +67,17 @@ export function pgliteHandlerClient<Client extends object>(
   return Object.setPrototypeOf(handle, HandlerTransaction.prototype) as Client;
 }
 
-/** Drizzle 1 reads its argument as options, and would open a database of its own without `client`. Earlier versions do that with a plain object. */
+/**
+ * A prototype that makes Drizzle accept the handler's client. Drizzle 1 treats its argument as options, and opens a database of its own if
+ * `client` is missing. Earlier versions do the same when they are given a plain object.
+ */
 class HandlerTransaction {
   get client(): this {
     return this;
   }
 }
 
+/** Makes an empty PGlite result with this command tag, for a statement such as BEGIN that the session handles itself. */
 function emulate(command: string): unknown {
   return { command, rows: [], fields: [], affectedRows: 0 };
 }

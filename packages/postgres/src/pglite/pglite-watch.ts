@@ -2,7 +2,10 @@ import { type Interceptor, interceptMethods } from '../escape/intercept-methods.
 import { reportingWrite, watchForOwnLock } from '../escape/statements.ts';
 import { Attempt } from '../session/attempt.ts';
 
-/** From now on, an attempt's queries on the database itself are reported if they write, or wait for its only connection. */
+/**
+ * Watches the queries that a handler sends to the PGlite database itself instead of to its client. They are reported if they write, or if
+ * they wait for PGlite's only connection, which the handler's transaction holds.
+ */
 export function observePGlite(db: object & { isInTransaction?(): boolean }): void {
   const query: Interceptor = (proceed, args) => {
     const attempt = Attempt.observed();

@@ -1,4 +1,4 @@
-/** What the migrations of the outbox and the deduplicator are built from. The output of `pinned` is part of released ones. */
+/** Building blocks for the migrations of the outbox and the deduplicator. The SQL that `pinned` returns is part of released migrations. */
 import { schemaOid } from './catalog.ts';
 import { safeSearchPath } from './names.ts';
 
@@ -8,11 +8,11 @@ export interface Setup {
   readonly privileges: readonly (readonly [kind: string, name: string, privileges: string])[];
 }
 
-/** The SQLSTATE with which a migration refuses, with a complete message. */
+/** The SQLSTATE that our migrations raise when they refuse to run. The message of such an error is complete, and is shown as it is. */
 export const ownRefusal = 'SDUP1';
 export const versionsColumns = 'version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now()';
 
-/** Runs statements with a search_path that resolves only PostgreSQL's own functions, operators and types. */
+/** Wraps PL/pgSQL statements in a DO block whose search_path resolves only PostgreSQL's own functions, operators and types. */
 export function pinned(statements: string, declarations = ''): string {
   return `DO $pinned$
 DECLARE
@@ -26,7 +26,10 @@ $pinned$;
 `;
 }
 
-/** For {@link pinned}. IF NOT EXISTS needs a privilege even if the schema exists, and fails if another session creates it meanwhile. */
+/**
+ * Returns PL/pgSQL, for use in {@link pinned}, that creates a schema if it is missing. CREATE SCHEMA IF NOT EXISTS would need a privilege
+ * even if the schema exists, and would fail if another session created the schema at the same time.
+ */
 export function createSchema(schema: string): string {
   return `IF ${schemaOid(schema)} IS NULL THEN
   BEGIN CREATE SCHEMA ${schema};

@@ -1,14 +1,17 @@
-/** Unlisted, `pg_temp` would come first, and the connection's previous user may have left objects there. */
+/**
+ * A search_path that finds PostgreSQL's own objects first. `pg_temp` is listed last because it is otherwise searched first, and the
+ * connection's previous user may have left objects there.
+ */
 export const safeSearchPath = 'pg_catalog, pg_temp';
 
-/** Names are written into SQL, so they are restricted. PostgreSQL silently truncates them to 63 bytes. */
+/** Whether `name` is safe to write into SQL text. The length is limited because PostgreSQL silently truncates names to 63 bytes. */
 export function isIdentifier(name: unknown, maxLength = 63): name is string {
   return typeof name === 'string' && /^[A-Za-z_]\w*$/.test(name) && name.length <= maxLength;
 }
 
 /**
- * Reads a `table` option, `name` or `schema.name`; `null` if it is invalid. The schema defaults to `public`, never to the search_path: where
- * others may create tables and functions, theirs would be found instead.
+ * Parses a `table` option, `name` or `schema.name`, and returns `null` if it is invalid. The schema defaults to `public`. The search_path
+ * is never used, because another role could create a table or function of the same name in a schema that comes earlier.
  */
 export function parseTable(given: unknown, maxLength: number): { schema: string; name(suffix: string): string } | null {
   const [table, schema = 'public', ...rest] = typeof given === 'string' ? given.split('.').reverse() : [];
