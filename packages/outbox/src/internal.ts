@@ -1,4 +1,4 @@
-/** For the client and the command. Internal: any release may change it. */
+/** What the sendonce client and command need from the outbox. This entry point is internal, and any release may change it. */
 
 export { guardCluster } from './outbox.ts';
 export { outboxSetup } from './postgres/schema.ts';

@@ -36,10 +36,7 @@ export interface OutboxOptions {
    * @defaultValue none
    */
   readonly db?: OutboxPGlite | undefined;
-  /**
-   * `name` or `schema.name`. Without a schema it is in `public`.
-   * @defaultValue `'sendonce_outbox'`
-   */
+  /** The outbox's table, as `name` or `schema.name`. Without a schema it is in `public`. */
   readonly table?: string | undefined;
   /**
    * The largest record that `add` accepts, with its batch header. Keep it within the producer's `maxRequestSize`.
@@ -47,12 +44,12 @@ export interface OutboxOptions {
    */
   readonly maxRecordBytes?: number | undefined;
   /**
-   * Gives the key of a record that has no `idempotency-key` header.
+   * Returns the business key of a record that has no `idempotency-key` header.
    * @defaultValue a random UUID for each record
    */
   readonly idempotencyKey?: IdempotencyKeyReader | undefined;
   /**
-   * For tracing and metrics, such as `telemetry.outboxHooks`.
+   * Hooks for tracing and metrics, such as `telemetry.outboxHooks`.
    * @defaultValue none
    */
   readonly hooks?: OutboxHooks | undefined;
@@ -72,7 +69,7 @@ export interface RelayOptions {
    */
   readonly leaseMs?: number | undefined;
   /**
-   * The most rows in memory, and so the most that are sent again after a crash.
+   * The most rows that the relay keeps in memory, and therefore the most that are sent again after a crash.
    * @defaultValue `4000`
    */
   readonly maxBufferedRows?: number | undefined;
@@ -82,7 +79,7 @@ export interface RelayOptions {
    */
   readonly maxBufferedBytes?: number | undefined;
   /**
-   * As for a producer.
+   * Receives the relay's log lines. It takes the same loggers as a producer's `logger` option.
    * @defaultValue warnings go to `process.emitWarning`
    */
   readonly logger?: ProducerOptions['logger'];
@@ -110,7 +107,7 @@ export function resolveOutboxOptions(options: OutboxOptions): OutboxSettings {
   if ((pool === undefined) === (db === undefined)) {
     throw new ConfigError("createOutbox needs either pool (pg's Pool) or db (a PGlite database).", ['pool', 'db']);
   }
-  // On a single client, the relay's statements would run inside the application's transactions.
+  // A single client is refused, because the relay's statements would run inside the application's transactions on it.
   if (pool !== undefined && 'escapeLiteral' in pool) fail('pool', "pg's Pool", 'a Client');
   return { ...rest, database: pool === undefined ? pgliteDatabase(db!) : poolDatabase(pool) };
 }

@@ -20,7 +20,7 @@ import { OutboxTable } from './postgres/table.ts';
 import { ClusterGuard, type GuardSettings } from './relay/cluster-guard.ts';
 import { type OutboxRelay, Relay } from './relay/relay.ts';
 
-/** Records that commit with a Postgres transaction, and are published to Kafka afterwards. */
+/** Stores records in a Postgres transaction, and publishes them to Kafka after it has committed. */
 export interface Outbox {
   /**
    * Creates the schema, applies the missing migrations and recreates dropped objects, or rejects with `OUTBOX_NOT_MIGRATED` naming them.
@@ -52,7 +52,10 @@ export interface Outbox {
   startRelay(options: RelayOptions): OutboxRelay;
   /** Counts the table's rows now. */
   stats(): Promise<OutboxStats>;
-  /** Sends failed rows again, followed by the rows that they held back: all of them without a selector. Resolves to their number. */
+  /**
+   * Sends failed rows again, followed by the rows that they held back. Without a selector, it retries all failed rows. Resolves to the
+   * number of rows retried.
+   */
   retry(selector?: RowSelector): Promise<number>;
   /**
    * Removes rows, failed or not, and releases those that they held back. Resolves to the number removed. A record that is already in
@@ -122,7 +125,7 @@ export function createOutbox(options: OutboxOptions): Outbox {
   return outbox;
 }
 
-/** From now on, `add` and new relays of this outbox follow the guard's decision. */
+/** Creates the outbox's cluster guard. From then on, `add`, `cancel` and new relays of this outbox obey the guard's decision. */
 export function guardCluster(outbox: Outbox, settings: GuardSettings): ClusterGuard {
   return guardFactories.get(outbox)!(settings);
 }

@@ -5,7 +5,7 @@ import { Attempt, type Claim } from '@sendonce/postgres';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
 import type { Due } from './delay.ts';
 
-// On import, since a handler may be the first to create an outbox.
+// Deriving keys needs the running attempt. This is set on import, because the first outbox may be created inside a running handler.
 Attempt.isAlwaysNeeded = true;
 
 export interface AddOptions {
@@ -18,8 +18,8 @@ export interface AddOptions {
 }
 
 /**
- * For a record that a deduplication handler sends without the outbox: the next `idempotency-key` that `add` would derive outside the
- * handler's transaction. `null` outside a handler, or if the message is not known.
+ * Returns an `idempotency-key` for a record that a deduplication handler sends without the outbox. It is the key that `add` would derive
+ * next outside the handler's transaction. Returns `null` outside a handler, or if the message is not known.
  */
 export function deriveIdempotencyKey(
   record: ProducerRecord,
@@ -30,12 +30,18 @@ export function deriveIdempotencyKey(
 
 const keyBasis = Symbol.for('sendonce.key-basis');
 
-/** The client marks a typed event with its JSON before the schema's defaults, which a repeat would compute anew. */
+/**
+ * Returns the record as it is used for deriving a key. For a typed event, the client attaches the JSON from before the schema's defaults
+ * were applied, and that replaces the value. Defaults, such as a timestamp, could differ when the handler runs again.
+ */
 export function withKeyBasis(record: ProducerRecord, given: object): ProducerRecord {
   return keyBasis in given ? { ...record, value: given[keyBasis] as string } : record;
 }
 
-/** `owner` is the claim of the handler whose transaction the record is written in, if any. */
+/**
+ * Derives a record's default `idempotency-key` from the message being handled (rule O4), or returns `null` if it should get a random one.
+ * `owner` is the claim of the handler in whose transaction the record is written, or `null` if it is written elsewhere.
+ */
 export function derivedKey(
   record: ProducerRecord,
   message: object | null | undefined,
@@ -43,14 +49,15 @@ export function derivedKey(
   due: Due | null = null,
 ): string | null {
   if (message === null) return null;
-  // That transaction commits all records of a message or none. So a repeat's nth record for a topic is the same event, even with a new
-  // timestamp or generated ID in it.
+  // The handler's transaction commits all of a message's records or none. So when the handler runs again, its nth record for a topic is the
+  // same event as before, even if it contains a new timestamp or generated ID.
   if (owner !== null) return owner.nextKey(message, record.topic);
   const claim = Attempt.currentClaim();
-  // A handler that has a transaction and writes in another one wants that record whatever becomes of the message.
+  // A handler that has a transaction, but writes the record in another one, wants it published whatever happens to the message.
   if (claim === null || (claim.hasTransaction && message === undefined)) return null;
-  // A repeat may skip what the first call committed, and the context may have leaked to other work. A key that two events share loses
-  // one of them, so only equal records can share it.
+  // Outside the handler's transaction, counting records is not enough: a second run may skip records that the first has committed, and the
+  // async context may have leaked to unrelated work. If two different events got the same key, consumers would drop one of them, so the key
+  // also depends on the record's content.
   return claim.nextKey(message, `${record.topic} ${contentDigest(record)}${due === null ? '' : JSON.stringify(due)}`);
 }
 
@@ -60,7 +67,7 @@ function contentDigest({ key = null, value, partition, headers }: ProducerRecord
   return hash('sha256', JSON.stringify([digest(key), digest(value), partition, pairs]), 'base64');
 }
 
-/** The message of each record. @throws {ConfigError} */
+/** Validates the options of `add`, and returns the message that each record results from. @throws {ConfigError} */
 export function readMessages(options: AddOptions, records: number): readonly (object | null | undefined)[] {
   checkFields('outbox.add', options, ['message']);
   const { message } = options;

@@ -9,26 +9,29 @@ export function unconfirmedError(): SendonceError {
   );
 }
 
-/** For rows that are written in a transaction of ours. */
+/** Explains the failure of an outbox write in a transaction that sendonce commits. */
 export function writeError(cause: unknown): unknown {
   return notMigratedError(cause) ?? explain(cause);
 }
 
-/** SQLSTATE undefined_table and invalid_schema_name. */
+/** The SQLSTATEs undefined_table and invalid_schema_name, which mean that the outbox has not been migrated. */
 const missing: readonly unknown[] = ['42P01', '3F000'];
 
 interface QueryError {
   readonly code?: unknown;
-  /** Drizzle's. Its own message quotes the records. */
+  /** Drizzle puts the driver's error here. Drizzle's own message is not used, because it quotes the records. */
   readonly cause?: QueryError;
-  /** Prisma's. */
+  /** Prisma puts the SQLSTATE here. */
   readonly meta?: {
     readonly code?: unknown;
     readonly driverAdapterError?: { readonly cause?: { readonly originalCode?: unknown } };
   };
 }
 
-/** `undefined` for any other failure: `add` passes those on unchanged, since callers' retry logic depends on them. */
+/**
+ * Returns an `OUTBOX_NOT_MIGRATED` error if a statement failed for a missing table or schema, or else `undefined`. `add` passes other
+ * errors on unchanged, because its callers' retry logic depends on them.
+ */
 export function notMigratedError(cause: unknown): SendonceError | undefined {
   const given = (cause ?? {}) as QueryError;
   const error = given.code === undefined ? (given.cause ?? given) : given;
@@ -40,7 +43,7 @@ export function notMigratedError(cause: unknown): SendonceError | undefined {
   });
 }
 
-/** For the outbox's own statements. */
+/** Wraps the failure of a statement that the outbox runs on its own pool, such as a relay's or a migration. */
 export function databaseError(cause: unknown): SendonceError {
   if (sqlStateOf(cause) === ownRefusal) {
     return new SendonceError((cause as Error).message, { code: 'OUTBOX_NOT_MIGRATED', cause });

@@ -2,19 +2,23 @@ import type { ProducerRecord, RecordHeaders, RecordMetadata } from '@sendonce/pr
 import type { RelayHealth } from './health.ts';
 
 export interface RelayInfo {
-  /** Such as `public.sendonce_outbox`. */
+  /** The name of the outbox's table, such as `public.sendonce_outbox`. */
   readonly table: string;
   health(): RelayHealth;
 }
 
-/** For tracing and metrics; `@sendonce/otel` implements them. A hook that throws is ignored. */
+/** Hooks for tracing and metrics, which `@sendonce/otel` implements. An error that a hook throws is ignored. */
 export interface OutboxHooks {
-  /** Called by `add`, in the caller's context. Returns the headers to store instead of the record's, such as with the trace context. */
+  /**
+   * Called by `add`, in its caller's context. May return headers to store instead of the record's, for example to add the trace context.
+   */
   onAdd?: ((record: ProducerRecord) => RecordHeaders | undefined) | undefined;
-  /** Must call `send` before it returns, in the context that the record's headers carry. */
+  /**
+   * Wraps the relay's send of a record. The hook must call `send` before it returns, in the trace context that the record's headers carry.
+   */
   aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>) => void) | undefined;
-  /** Must call `start` before it returns. The relay's own queries run in the context of that call. */
+  /** Wraps the start of a relay. The hook must call `start` before it returns. The relay's own queries run in the context of that call. */
   aroundRelay?: ((start: () => void, relay: RelayInfo) => void) | undefined;
-  /** A relay has closed. */
+  /** Called when a relay has closed. */
   onRelayClosed?: ((relay: RelayInfo) => void) | undefined;
 }

@@ -38,7 +38,7 @@ export interface NewRow {
   readonly headers: string;
   readonly partition: number | undefined;
   readonly timestamp: number | undefined;
-  /** Of a delayed row: when it is due, and the digest of its `idempotency-key`. */
+  /** Present only on a delayed row: when the row is due, and the digest of its `idempotency-key`. */
   readonly schedule?: Due & { readonly digest: string };
 }
 
@@ -54,17 +54,20 @@ const recordFields: readonly (keyof OutboxRecord)[] = [
 ];
 const maxPartition = 2 ** 31 - 1;
 
-/** The key of a record that has none of its own; `null` for a random one. */
+/** Returns the `idempotency-key` for a record that has none of its own, or `null` to give it a random one. */
 type DefaultKey = (record: ProducerRecord) => string | null;
 
-/** @throws {ConfigError | RecordTooLargeError} for whatever is known to be unsendable without asking a broker. */
+/**
+ * Validates a record, gives it an `idempotency-key`, and converts it to the columns of a row.
+ * @throws {ConfigError | RecordTooLargeError} if it is clear without asking a broker that the record cannot be sent.
+ */
 export function newRow(
   given: OutboxRecord,
   { maxRecordBytes, idempotencyKey, hooks }: RecordRules,
   defaultKey?: DefaultKey,
 ): NewRow {
   checkRecord(given);
-  // A misspelt `headers` would otherwise replace the business key with a random one.
+  // Unknown fields are refused: a misspelt `headers` would drop the caller's business key, and the record would get a random one.
   checkFields('A record', given, recordFields);
   const { topic, key = null, value, partition, timestamp } = given;
   const due = dueOf(given);
@@ -93,7 +96,9 @@ export function newRow(
   return { ...row, schedule: { ...due, digest: digestOf(ownKey!) } };
 }
 
-/** The rows for the outbox, and those that wait. Of the latter, a later one replaces an earlier one with its key. */
+/**
+ * Separates the rows to publish at once from the delayed rows. Of several delayed rows with one `idempotency-key`, only the last is kept.
+ */
 export function splitByDelay(rows: readonly NewRow[]): readonly [plain: readonly NewRow[], delayed: readonly NewRow[]] {
   if (rows.every(({ schedule }) => schedule === undefined)) return [rows, []];
   const last = new Map(rows.map((row) => [row.schedule?.digest, row]));
@@ -105,7 +110,7 @@ export function splitByDelay(rows: readonly NewRow[]): readonly [plain: readonly
 
 const isKey = (name: string): boolean => name.toLowerCase() === 'idempotency-key';
 
-/** A relay may send a row twice, so every row needs one key that the deduplicator accepts. */
+/** Gives a record exactly one valid `idempotency-key`. A relay may send a row twice, and consumers need that key to drop the copy. */
 function withUsableKey(
   record: ProducerRecord,
   read: IdempotencyKeyReader | undefined,
@@ -116,7 +121,7 @@ function withUsableKey(
   if (own.size > 1) {
     throw new ConfigError('The record has idempotency-key headers with different values. Keep one.', ['headers']);
   }
-  // A blank header is a mistake that a random key would hide.
+  // The default key is used only if there is no key header at all. A blank header is a mistake, which a random key would hide.
   return withIdempotencyKey({ ...record, headers }, (each) => {
     const key = read?.(each);
     return key === undefined && own.size === 0 ? (defaultKey?.(each) ?? randomUUID()) : key;
@@ -131,7 +136,7 @@ function base64(bytes: RecordBytes): string | null {
 
 type StoredHeader = readonly [name: string, value: string | null | { readonly base64: string }];
 
-/** JSON in ASCII, so that NUL characters and any text survive in a database of any encoding. */
+/** Encodes headers as JSON with only ASCII characters, so that NUL and any other character survive in a database of any encoding. */
 function encodeHeaders(headers: RecordHeaders | undefined): string {
   const pairs = headerPairs(headers).map(
     ([name, value]): StoredHeader => [name, value instanceof Uint8Array ? { base64: base64(value)! } : value],

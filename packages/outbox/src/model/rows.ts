@@ -1,70 +1,79 @@
 import type { ProducerRecord } from '@sendonce/producer-core';
 
-/** Below every id. A row that was committed with triggers disabled keeps its negative id, and is sent all the same. */
+/**
+ * A value below every row ID. It is not 0, because a row that was committed while triggers were disabled keeps its temporary negative ID,
+ * and must be sent all the same.
+ */
 export const beforeAllIds: number = Number.MIN_SAFE_INTEGER;
 
 /** A committed row, as a relay reads it. */
 export interface StoredRow {
-  /** Ascends in commit order. */
+  /** The row's ID. IDs are assigned at commit, so they ascend in commit order. */
   readonly id: number;
-  /** Distinguishes it from a later row with the same id, which a failover that loses commits can produce. */
+  /**
+   * The microseconds within the minute of the row's `created_at`. After a failover that loses commits, an ID can be assigned again, and
+   * this distinguishes the two rows.
+   */
   readonly stamp: string;
   readonly topic: string;
-  /** In base64; `null` for a record without a key. */
+  /** The record's key in base64, or `null` if it has none. */
   readonly key: string | null;
   readonly bytes: number;
-  /** @throws {ConfigError} if the row was written by other means and is invalid. */
+  /** Decodes the row into a record. @throws {ConfigError} if the row was not written by `add` and is invalid. */
   record(): ProducerRecord;
 }
 
 /** A row that Kafka or the producer refused permanently. Later rows of its key wait until it is retried or discarded. */
 export interface FailedRow {
-  /** For `outbox.retry` and `outbox.discard`. */
+  /** The row's ID, which `outbox.retry` and `outbox.discard` take. */
   readonly id: string;
   readonly topic: string;
   /**
-   * The key that it holds back: its first 256 bytes as text, or as `0x…` if they are not UTF-8; `null` if it has none. Only `stats()`
-   * gives it, since `health()` is often public.
+   * The record key whose later rows are held back, or `null` if the record has none. It is given as the text of its first 256 bytes, or as
+   * `0x…` if they are not UTF-8. Only `stats()` includes it, because `health()` is often exposed publicly.
    */
   readonly key?: string | null;
-  /** How many rows of that key wait for it. Only `stats()` gives it. */
+  /** How many later rows with the same key wait for this row. Only `stats()` includes this number. */
   readonly heldBackRows?: number;
   /** The code of the producer's error, such as `RECORD_TOO_LARGE`. */
   readonly code: string;
   readonly reason: string;
-  /** An ISO 8601 time. */
+  /** When the row failed, as an ISO 8601 time. */
   readonly since: string;
 }
 
-/** What the table holds. */
+/** Counts of the rows in an outbox's tables. */
 export interface OutboxStats {
-  /** Committed rows that have not been removed, failed ones included. */
+  /** The number of committed rows that are still in the table, including failed ones. */
   readonly backlog: number;
-  /** How long the oldest of them has waited since its commit; 0 if there is none. */
+  /** How long the oldest row of the backlog has waited since its commit; 0 if there is no backlog. */
   readonly oldestAgeMs: number;
-  /** Delayed events that are pending, which are no backlog. An estimate above 10,000; `null` if their table is locked or may not be read. */
+  /**
+   * The number of pending delayed events, which do not count as backlog. Above 10,000 it is an estimate. It is `null` if their table is
+   * locked or may not be read.
+   */
   readonly delayed: number | null;
-  /** Rows that were refused permanently. */
+  /** The number of rows that were refused permanently. */
   readonly failedRows: number;
-  /** The first 100 of those. */
+  /** The first 100 rows that were refused permanently. */
   readonly failed: readonly FailedRow[];
 }
 
-/** What the database has of an outbox. */
+/** The state of an outbox's schema in the database. */
 export interface OutboxSchema {
   /** The last migration that was applied; 0 if none was. */
   readonly version: number;
-  /** The version that this release needs, and the one that `ensureSchema()` installs. */
+  /** The lowest version that this release works with. `ensureSchema()` installs `latestVersion`. */
   readonly requiredVersion: number;
   readonly latestVersion: number;
   /** The required objects that do not exist, such as `sequence public.sendonce_outbox_commit_seq`. */
   readonly missing: readonly string[];
 }
 
-/** The ids that bound the table's rows. Without such a row, a first id is `Infinity` and the last is `beforeAllIds`. */
+/** The lowest and highest IDs in the table. If there is no such row, a first ID is `Infinity`, and `lastId` is `beforeAllIds`. */
 export interface IdRange {
   readonly firstId: number;
-  /** Of the rows that have not failed and are not held back. */
+  /** The lowest ID among the rows that have not failed and are not held back by a failed row. */
   readonly firstDueId: number;
   readonly lastId: number;
 }
@@ -72,33 +81,33 @@ export interface IdRange {
 /** Selects rows to retry or discard: one row, or those of a topic. */
 export type RowSelector = { readonly id: string } | { readonly topic: string };
 
-/** The rows that a relay wants next, in id order. */
+/** Selects the rows that a relay wants to read next, in ID order. */
 export interface ReadRequest {
   readonly afterId: number;
   readonly maxRows: number;
-  /** The last row may exceed it. */
+  /** The limit on the rows' total size. The last row that is read may exceed it. */
   readonly maxBytes: number;
   readonly exceptRows: readonly StoredRow[];
   readonly exceptTopics: readonly string[];
   readonly exceptKeys: readonly TopicKey[];
   readonly onlyKey: TopicKey | null;
-  /** Leaves out the keys that have many rows above `afterId`. */
+  /** Whether to read only the keys that have few rows above `afterId`, leaving out those with a backlog. */
   readonly onlyQuietKeys: boolean;
 }
 
 export interface TopicKey {
   readonly topic: string;
-  /** In base64. */
+  /** The record key, in base64. */
   readonly key: string;
 }
 
-/** What a relay has yet to write to the table. */
+/** The results of sends that a relay has yet to write to the table: rows to delete, and rows to mark as failed. */
 export interface Outcomes {
   readonly acknowledged: readonly StoredRow[];
   readonly refused: readonly { readonly row: StoredRow; readonly error: Error }[];
 }
 
-/** The last id that was assigned, and the transactions that had taken ids and not ended just after that. */
+/** The last row ID that the sequence has assigned, and the transactions that had taken IDs and were still running just after that. */
 export interface Committers {
   readonly lastId: number;
   readonly transactions: readonly string[];

@@ -1,29 +1,36 @@
 import type { TableNames } from './names.ts';
 import { type RunStatements, textLiteral } from './run-statements.ts';
 
-/** Another client's row, with another cluster. */
-export interface Rival {
+/** Another client of the same outbox that is registered with a different Kafka cluster. */
+export interface ConflictingClient {
   readonly clusterId: string;
-  /** Changes whenever that client confirms its row. */
+  /** That client's ID and the time of its last confirmation. The value therefore changes whenever it confirms its row. */
   readonly stamp: string;
 }
 
 export interface Registration {
   readonly clusterId: string;
-  /** `asked`: a client of another cluster waits for a confirmation. `due`: the last one was a minute ago. */
+  /**
+   * Whether the client must confirm its row again. `asked`: yes, because a client of another cluster is waiting for that. `due`: yes,
+   * because the last confirmation was over a minute ago.
+   */
   readonly state: 'confirmed' | 'asked' | 'due';
 }
 
+/** The rows of other clients that `register` deletes. */
 export interface Removals {
-  /** Rivals that were asked, and have not confirmed. */
-  readonly silent: readonly Rival[];
-  /** Rows that were due long ago. Only a starting client removes them: after a database outage, all rows look like that. */
+  /** The conflicting clients that were asked to confirm their rows, and have not done so. */
+  readonly silent: readonly ConflictingClient[];
+  /**
+   * Whether to delete rows that have not been confirmed for three minutes. Only a starting client does that, because after a database
+   * outage the rows of all running clients are that old.
+   */
   readonly abandoned: boolean;
 }
 
 const stamp = "id || ' ' || extract(epoch FROM confirmed_at)";
 
-/** The rows of the clients that use an outbox. They all name the same Kafka cluster. */
+/** The table with one row for each client of an outbox. All rows name the same Kafka cluster; see `relay/cluster-guard.ts`. */
 export class ClientTable {
   readonly #run: RunStatements;
   readonly #table: string;
@@ -43,23 +50,26 @@ export class ClientTable {
     return row === undefined ? null : { clusterId: row.cluster_id!, state: row.state as Registration['state'] };
   }
 
-  /** Writes the client's row, unless it has rivals. Then it removes its row, asks them to confirm theirs, and resolves to them. */
-  async register(id: string, clusterId: string, { silent, abandoned }: Removals): Promise<Rival[]> {
+  /**
+   * Writes or confirms a client's row, unless clients of another cluster are registered. In that case it deletes the client's row, asks
+   * those clients to confirm theirs, and resolves to them.
+   */
+  async register(id: string, clusterId: string, { silent, abandoned }: Removals): Promise<ConflictingClient[]> {
     const table = this.#table;
     const cluster = textLiteral(clusterId);
     const removed = [
       `id = '${id}'`,
-      ...silent.map((rival) => `${stamp} = ${textLiteral(rival.stamp)}`),
+      ...silent.map((other) => `${stamp} = ${textLiteral(other.stamp)}`),
       ...(abandoned ? ["confirmed_at < now() - interval '3 min'"] : []),
     ];
-    const rivals = `FROM ${table} WHERE cluster_id <> ${cluster}`;
+    const conflicting = `FROM ${table} WHERE cluster_id <> ${cluster}`;
     const results = await this.#run(
       'clients',
       `SELECT pg_advisory_xact_lock(hashtextextended('${table}', 0))`,
       `DELETE FROM ${table} WHERE ${removed.join(' OR ')}`,
       `UPDATE ${table} SET is_asked = true WHERE cluster_id <> ${cluster} AND NOT is_asked`,
-      `INSERT INTO ${table} (id, cluster_id) SELECT '${id}', ${cluster} WHERE NOT EXISTS (SELECT ${rivals})`,
-      `SELECT cluster_id, ${stamp} AS stamp ${rivals}`,
+      `INSERT INTO ${table} (id, cluster_id) SELECT '${id}', ${cluster} WHERE NOT EXISTS (SELECT ${conflicting})`,
+      `SELECT cluster_id, ${stamp} AS stamp ${conflicting}`,
     );
     return results.at(-1)!.map((row) => ({ clusterId: row.cluster_id!, stamp: row.stamp! }));
   }

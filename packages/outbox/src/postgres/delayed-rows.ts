@@ -1,13 +1,14 @@
 /**
- * The statements of relays and operators on the table of delayed rows. They join a request that is made anyway, which must succeed also
- * without that table: its migration is optional. Hence the DO blocks, which return their results in a setting.
+ * The statements that relays and operators run on the table of delayed rows. They are added to requests that are made anyway, and those
+ * must succeed even if the table is missing, because its migration is optional. So they are DO blocks, which can check for the table first.
+ * A DO block cannot return rows, so each leaves its result in a setting, which the next statement selects.
  */
 
 import type { TableNames } from './names.ts';
 import type { Results } from './run-statements.ts';
 import { recordColumns } from './write-statements.ts';
 
-/** The last row may exceed `maxBytes`. */
+/** Limits on the due rows that one request moves into the outbox. The last row may exceed `maxBytes`. */
 export interface MoveLimits {
   readonly maxRows: number;
   readonly maxBytes: number;
@@ -15,22 +16,22 @@ export interface MoveLimits {
 
 export interface Moved {
   readonly rows: number;
-  /** Whether a limit was reached. */
+  /** Whether the move stopped at a limit, so that more rows may be due. */
   readonly hasMore: boolean;
-  /** Whether delayed events are in use, and this role may not move them. */
+  /** Whether there are delayed events, but the database role lacks the privileges to move them. */
   readonly isDenied: boolean;
 }
 
 const result = `'sendonce.delayed'`;
-/** Above this, counting would cost more than the rest of a measurement. */
+/** Delayed rows are counted exactly only up to this number. Counting more would cost more than all the other statistics together. */
 const maxCounted = 10_000;
 
 /**
- * Runs `body` if the table exists and may be used. It does not wait for the table's lock: TRUNCATE takes locks in any order, and maintenance
- * of this table must not stop the outbox.
+ * Returns statements that run `body` if the table of delayed rows exists and the role may use it. They do not wait for the table's lock:
+ * TRUNCATE locks tables in any order, so waiting could deadlock, and maintenance of this table must not stop the outbox.
  */
 function ifUsable({ delayed }: TableNames, mode: string, isAllowed: string, body: string): string[] {
-  // The server's estimate is the one sign of use that takes neither a privilege nor a lock.
+  // The server's row estimate is the only sign that the table is in use that needs neither a privilege nor a lock.
   return block(`IF to_regclass('${delayed}') IS NULL THEN NULL;
     ELSIF NOT (${isAllowed}) THEN
       outcome := CASE WHEN pg_stat_get_live_tuples(to_regclass('${delayed}')) > 0 THEN 'denied' ELSE 'unknown' END;
@@ -41,7 +42,7 @@ function ifUsable({ delayed }: TableNames, mode: string, isAllowed: string, body
     END IF;`);
 }
 
-/** `body` may assign a number, or why there is none, to `outcome`. */
+/** Returns a DO block that runs `body`, and a SELECT of its result. `body` may set `outcome` to a number, or to why there is none. */
 function block(body: string): string[] {
   return [
     `DO $delayed$ DECLARE outcome text := '0'; BEGIN ${body} PERFORM set_config(${result}, outcome, true); END $delayed$`,
@@ -55,8 +56,9 @@ const may = (table: string, ...privileges: readonly string[]): string =>
 const outcomeOf = (results: Results): string => results.at(-1)![0]!.outcome!;
 
 /**
- * Moves the rows that meet `condition` into the outbox, in the order of their times. One statement removes and inserts,
- * so a row is in exactly one of the tables. As in `add`, a role that may use the sequence spares the trigger.
+ * Returns SQL that moves the delayed rows that meet `condition` into the outbox, in the order of their due times. One statement deletes and
+ * inserts, so a row is always in exactly one of the tables. If the role may use the ID sequence, the rows get their final IDs at once,
+ * which saves running the trigger.
  */
 function moveSql({ delayed, rows, ids }: TableNames, condition: string, outcome: string): string {
   const move = (columns: string, values: string): string => `WITH moved AS (
@@ -71,7 +73,10 @@ function moveSql({ delayed, rows, ids }: TableNames, condition: string, outcome:
 
 const bytesOfRow = 'coalesce(octet_length(key), 0) + coalesce(octet_length(value), 0) + octet_length(headers)';
 
-/** Skips the rows that an open transaction is replacing or cancelling. {@link movedOf} reads the result. */
+/**
+ * Returns statements that move due rows into the outbox. They skip rows that an open transaction is replacing or cancelling.
+ * {@link movedOf} reads their result.
+ */
 export function moveDueSql(names: TableNames, { maxRows, maxBytes }: MoveLimits): string[] {
   const due = `FROM ${names.delayed} WHERE due_at <= statement_timestamp() ORDER BY due_at, position`;
   const selection = `SELECT ctid FROM (
@@ -85,7 +90,10 @@ export function moveDueSql(names: TableNames, { maxRows, maxBytes }: MoveLimits)
   return ifUsable(names, 'ROW EXCLUSIVE', isAllowed, body);
 }
 
-/** Moves every row, due or not. Unlike a relay, it waits for locks, and fails without the table. {@link movedOf} reads the result. */
+/**
+ * Returns statements that move every delayed row into the outbox, due or not. Unlike those of a relay, they wait for locks, and fail if the
+ * table is missing. {@link movedOf} reads their result.
+ */
 export function moveAllSql(names: TableNames): string[] {
   return block(moveSql(names, 'true', 'count(*)'));
 }
@@ -96,8 +104,9 @@ export function movedOf(results: Results): Moved {
 }
 
 /**
- * Counts from the latest row, since the dead ones are at the other end. A large table has its size from the server's statistics, or from the
- * last vacuum once a crash has reset those. {@link countOf} reads the result.
+ * Returns statements that count the delayed rows. The count starts at the latest due time, because the dead rows of earlier moves are at
+ * the other end of the index. For a large table, the server's statistics are used instead, or the last vacuum's estimate if a crash has
+ * reset those. {@link countOf} reads the result.
  */
 export function countSql(names: TableNames): string[] {
   const body = `SELECT CASE WHEN counted < ${maxCounted} THEN counted WHEN live >= counted THEN live ELSE greatest(counted, reltuples::bigint) END
@@ -107,7 +116,7 @@ export function countSql(names: TableNames): string[] {
   return ifUsable(names, 'ACCESS SHARE', may(names.delayed, 'SELECT'), body);
 }
 
-/** `null` if the table cannot be read. */
+/** Returns the number of delayed rows from the results of {@link countSql}, or `null` if their table could not be read. */
 export function countOf(results: Results): number | null {
   return /^\d+$/.test(outcomeOf(results)) ? Number(outcomeOf(results)) : null;
 }

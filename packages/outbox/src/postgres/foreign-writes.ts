@@ -1,3 +1,23 @@
+/**
+ * Writes outbox rows through a foreign client: one that the application or its ORM has made, and that sendonce did not hand out.
+ *
+ * A row must commit with the caller's other writes (rule O1). A plain INSERT cannot ensure that: on a client that is in no transaction, it
+ * would commit at once. Libraries have no common way to say whether a transaction is open, so the server decides:
+ *
+ * 1. The first statement inserts the rows only if its transaction already has an ID, which means that an earlier statement of that
+ *    transaction has written something. If so, this one round trip is all.
+ * 2. Otherwise it leaves a mark: a random UUID in a setting that lasts until the transaction ends.
+ * 3. A second statement inserts the rows only if it still finds the mark. Outside a transaction the mark is gone, so nothing is written,
+ *    and `add` rejects.
+ *
+ * The client may also be an ORM's, inside one of sendonce's own transactions. The ORM hides its connection, so only a statement can reveal
+ * that. The mark is the first parameter of the first statement; if one of our sessions sees it, the session does not send the statement,
+ * and the rows go to `OwnWrites` instead.
+ *
+ * The first statement only leaves the mark, and inserts nothing, in two cases: when an earlier `add` on the same client is unfinished and
+ * must not be overtaken, and when the rows' keys depend on whether this is a handler's transaction.
+ */
+
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
 import {
@@ -15,22 +35,25 @@ import { notMigratedError, unconfirmedError } from '../model/errors.ts';
 import { type NewRow, splitByDelay } from '../model/record.ts';
 import type { TableNames } from './names.ts';
 import type { OwnWrites } from './own-writes.ts';
-import { cancelSql, insertSql, scheduleSql, untilSettled } from './write-statements.ts';
+import { cancelSql, insertSql, retryWhileChanged, scheduleSql } from './write-statements.ts';
 
-/** `owner` is the claim of the handler whose transaction the rows are written in, if any. */
+/** Builds the rows to write. `owner` is the claim of the handler in whose transaction they are written, or `null` if there is none. */
 type RowsFor = (owner: Claim | null) => readonly NewRow[];
 
-/** The last unfinished insert of each client, which the next must not overtake. */
+/** For each client, a promise that resolves when its writes so far have ended. The next write waits for it, to keep the order of calls. */
 const unfinished = new WeakMap<OutboxClient, Promise<unknown>>();
 
 const setting = `'sendonce.add_' || pg_catalog.left($1::text, 2)`;
-/** Lasts until the transaction ends, or its savepoint is rolled back. 256 settings share the marks, so that each stays short. */
+/**
+ * SQL that appends the mark $1 to a setting, where it lasts until the transaction ends or its savepoint is rolled back. The mark's first
+ * two characters choose one of 256 settings, so that each stays short in a transaction with many marks.
+ */
 const setMark = `pg_catalog.set_config(${setting}, pg_catalog.concat(pg_catalog.current_setting(${setting}, true), $1::text), true)`;
 const hasMark = `pg_catalog.strpos(pg_catalog.current_setting(${setting}, true), $1::text) > 0`;
-/** Only inside a transaction does a statement begin with an ID already assigned. */
+/** SQL that is true if an earlier statement of the same transaction has written. Outside a transaction, no statement starts with an ID. */
 const hasWritten = 'pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL';
 
-/** Writes through any client but our own: at once, and only if it is in a transaction. An ORM's client may turn out to be in one of ours. */
+/** Adds and cancels records through a client that sendonce did not hand out. The rows are written at once, and only in a transaction. */
 export class ForeignWrites {
   readonly #names: TableNames;
   readonly #own: OwnWrites;
@@ -40,17 +63,20 @@ export class ForeignWrites {
     this.#own = own;
   }
 
-  /** Writes nothing and rejects if the client is in no transaction. */
+  /**
+   * Inserts the rows, or rejects and writes nothing if the client is in no transaction. `namesMessage` is whether the caller has passed the
+   * `message` option.
+   */
   add(client: OutboxClient, rowsFor: RowsFor, namesMessage: boolean): Promise<void> {
-    return inTurn(client, this.#insert(client, rowsFor, namesMessage, unfinished.get(client)));
+    return trackAsLatestWrite(client, this.#insert(client, rowsFor, namesMessage, unfinished.get(client)));
   }
 
-  /** Takes its turn among the calls of `add`. */
+  /** Cancels a delayed record, after the client's earlier calls of `add` and `cancel` have ended. */
   cancel(client: OutboxClient, digest: string): Promise<unknown> {
-    return inTurn(client, this.#cancel(client, digest, unfinished.get(client)));
+    return trackAsLatestWrite(client, this.#cancel(client, digest, unfinished.get(client)));
   }
 
-  /** Finds the transaction by a mark, as `#insert` does. */
+  /** Leaves a mark, and then deletes the row only if the mark is still there, which proves that the client is in a transaction. */
   async #cancel(client: OutboxClient, digest: string, earlier: Promise<unknown> | undefined): Promise<unknown> {
     const query = explainedQueryOf(client);
     const values = [randomUUID()];
@@ -67,14 +93,10 @@ export class ForeignWrites {
     reportEscape('cancel with another transaction');
     await earlier;
     const sql = cancelSql(this.#names, digest, values, hasMark);
-    return untilSettled(() => query(sql, values));
+    return retryWhileChanged(() => query(sql, values));
   }
 
-  /**
-   * The server decides whether there is a transaction. After any write, one statement suffices. Otherwise, and behind an unfinished insert, the
-   * first statement leaves a mark, and the second inserts only where that still is. If the first reaches one of our own transactions, the
-   * client is an ORM's in it.
-   */
+  /** Inserts the rows by the steps at the top of this file. `earlier` resolves when the client's earlier writes have ended. */
   async #insert(
     client: OutboxClient,
     rowsFor: RowsFor,
@@ -83,9 +105,9 @@ export class ForeignWrites {
   ): Promise<void> {
     const query = explainedQueryOf(client);
     const owner = Attempt.claimOf(client);
-    // The keys depend on whether this is the handler's transaction.
-    const mustWait = owner === null && (Attempt.currentClaim()?.hasTransaction ?? namesMessage);
-    let rows = mustWait ? null : rowsFor(owner);
+    // If the rows' keys depend on whether the client is in the handler's transaction, they are built after the first statement shows that.
+    const keysDependOnTransaction = owner === null && (Attempt.currentClaim()?.hasTransaction ?? namesMessage);
+    let rows = keysDependOnTransaction ? null : rowsFor(owner);
     if (rows?.length === 0) return;
     const mark = randomUUID();
     const insertIf = (condition: string, more = ''): Promise<unknown> => {
@@ -105,7 +127,7 @@ export class ForeignWrites {
     let deferred: Promise<void> | undefined;
     const addOwn = async (use: SessionUse): Promise<void> =>
       this.#own.add(use, rows ?? rowsFor(use.session.attempt?.claim ?? null));
-    // Hooks read the caller's async context while the rows are made.
+    // If the rows are built later, that must happen in the caller's async context, because hooks read it, for example for the trace.
     const defer = rows === null ? AsyncLocalStorage.bind(addOwn) : addOwn;
     let added = await intercept(
       mark,
@@ -115,7 +137,7 @@ export class ForeignWrites {
           : insertIf(hasWritten, `, CASE WHEN pg_catalog.count(*) = 0 THEN ${setMark} END AS mark`),
       (use: SessionUse) => {
         deferred = defer(use);
-        // The ORM would wrap the error.
+        // The error is kept from the ORM, which would wrap it. The caller gets it from `deferred` below.
         return deferred.catch(() => {});
       },
     );
@@ -131,8 +153,8 @@ export class ForeignWrites {
   }
 }
 
-/** Makes `writing` the client's last unfinished write. */
-function inTurn<T>(client: OutboxClient, writing: Promise<T>): Promise<T> {
+/** Records `writing` as the client's latest write, so that the next write waits for it. */
+function trackAsLatestWrite<T>(client: OutboxClient, writing: Promise<T>): Promise<T> {
   const ended = Promise.allSettled([unfinished.get(client), writing]).then(() => {
     if (unfinished.get(client) === ended) unfinished.delete(client);
   });

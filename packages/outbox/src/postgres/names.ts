@@ -1,27 +1,27 @@
 import { fail } from '@sendonce/kafka-protocol/option-reader';
 import { parseTable, unquoted } from '@sendonce/postgres';
 
-/** Quoted and schema-qualified, so that no search_path can redirect them. */
+/** The names of an outbox's database objects. They are quoted and schema-qualified, so that no search_path can redirect them. */
 export interface TableNames {
-  /** Unquoted, for messages and metrics. */
+  /** The name of the main table without quotes, for messages and metrics. */
   readonly label: string;
   readonly schema: string;
   readonly rows: string;
   /** The sequence that numbers rows at their commit. */
   readonly ids: string;
-  /** One row: the active relay. */
+  /** The table whose single row names the active relay. */
   readonly lease: string;
-  /** One row for each migration that was applied. */
+  /** The table with one row for each migration that was applied. */
   readonly versions: string;
-  /** One row for each live client, with its Kafka cluster. */
+  /** The table with one row for each live client and its Kafka cluster. */
   readonly clients: string;
-  /** The rows that are not due yet. Earlier releases do not know it. */
+  /** The table of delayed rows that are not due yet. Earlier releases do not know this table. */
   readonly delayed: string;
   readonly dueIndex: string;
-  /** The triggers, and their functions. */
+  /** `assignId` and `release` each name both a trigger and its function. */
   readonly assignId: string;
   readonly release: string;
-  /** Finds the keys that failed rows hold back. */
+  /** The index of failed rows, which finds the keys that they hold back. */
   readonly failedIndex: string;
 }
 

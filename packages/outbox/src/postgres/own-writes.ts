@@ -2,15 +2,16 @@ import { type SessionHost, type SessionUse, type Writer, watchTable } from '@sen
 import { writeError } from '../model/errors.ts';
 import { type NewRow, splitByDelay } from '../model/record.ts';
 import type { TableNames } from './names.ts';
-import { cancelSql, insertOneSql, insertSql, scheduleSql, untilSettled } from './write-statements.ts';
+import { cancelSql, insertOneSql, insertSql, retryWhileChanged, scheduleSql } from './write-statements.ts';
 
 /**
- * Writes in a transaction that we commit. New rows go with its COMMIT. Scheduling and cancelling are sent at once: so they see each other,
- * and lock the pending row, which the relay then leaves alone until the transaction ends.
+ * Adds and cancels records in a transaction that sendonce commits. New rows wait in memory, and are inserted in the request that commits.
+ * Scheduling and cancelling are sent at once, so that each sees the earlier ones, and so that they lock the delayed row: the relay then
+ * leaves that row alone until the transaction ends.
  */
 export class OwnWrites {
   readonly #names: TableNames;
-  /** By database, since the role decides which applies. */
+  /** The writer for each database. They can differ, because the INSERT depends on the privileges of the database's role. */
   #writers = new WeakMap<object, Writer<NewRow>>();
 
   constructor(names: TableNames) {
@@ -18,7 +19,7 @@ export class OwnWrites {
     watchTable(names.label.split('.')[1]!);
   }
 
-  /** The rows have their turn among the transaction's statements before this returns. */
+  /** Adds rows to the transaction. They are queued among its statements synchronously, so their order holds even if this is not awaited. */
   async add(use: SessionUse, given: readonly NewRow[]): Promise<void> {
     const [rows, delayed] = splitByDelay(given);
     if (delayed.length > 0) return void (await Promise.all([this.#schedule(use, delayed), this.add(use, rows)]));
@@ -33,7 +34,7 @@ export class OwnWrites {
     const values: string[] = [];
     const sql = cancelSql(this.#names, digest, values);
     return session
-      .runOwn(sender, (host) => untilSettled(async () => (await host.query({ sql, values }))[0]?.outcome))
+      .runOwn(sender, (host) => retryWhileChanged(async () => (await host.query({ sql, values }))[0]?.outcome))
       .catch(rethrowExplained);
   }
 
@@ -43,7 +44,10 @@ export class OwnWrites {
     return session.runOwn(sender, (host) => host.query({ sql, values })).catch(rethrowExplained);
   }
 
-  /** A row that gets its ID with its INSERT needs no trigger. That takes a privilege which earlier releases did not ask for. */
+  /**
+   * Creates the writer for a database, after checking whether its role may use the ID sequence. If so, rows can get their final IDs from
+   * the INSERT, which saves running the trigger. Earlier releases did not ask for that privilege, so the role may lack it.
+   */
   async #newWriter(host: SessionHost): Promise<Writer<NewRow>> {
     const names = this.#names;
     const explain = (error: unknown): unknown => {

@@ -2,29 +2,29 @@ import { PGliteDatabase, PgDatabase, type PostgresPool, type SqlDatabase } from 
 import { databaseError } from '../model/errors.ts';
 import { maxTimeoutMs, responseMarginMs, type StatementKind, Timeouts } from './timeouts.ts';
 
-/** The part of `pg`'s `Pool` that is used. */
+/** The part of `pg`'s `Pool` that the outbox uses. */
 export interface OutboxPool {
   query(config: { text: string }): Promise<unknown>;
 }
 
-/** The part of `PGlite` that is used. */
+/** The part of `PGlite` that the outbox uses. */
 export interface OutboxPGlite {
   exec(sql: string): Promise<unknown>;
 }
 
-/** Every column is selected as text, so that the application's type parsers do not matter. */
+/** A result row. The outbox selects every column as text, so that the application's type parsers do not matter. */
 export type Row = Readonly<Record<string, string | null>>;
 
 /**
- * Runs statements in one transaction, and resolves to the rows of each. They travel in one message of the simple protocol: the server
- * never waits for a frozen client while it holds row locks, and PgBouncer needs no session. Without a `kind` they get
- * the longest timeout.
+ * Runs statements in one transaction, and resolves to the rows of each. They travel in one message of the simple protocol, so the server
+ * never holds row locks while it waits for a frozen client, and PgBouncer needs no session. `kind` selects their timeout; with `null` they
+ * get the longest.
  */
 export type RunStatements = (kind: StatementKind | null, ...statements: readonly string[]) => Promise<Results>;
 
 export type Results = readonly (readonly Row[])[];
 
-/** The statistics of a queue table are always out of date, so the planner is left no choice but the indexes. */
+/** The settings of every request. A queue table's statistics are always out of date, so the planner is forced to use the indexes. */
 const settings = [
   'SET TRANSACTION ISOLATION LEVEL READ COMMITTED',
   'SET LOCAL search_path = pg_catalog, pg_temp',
@@ -58,7 +58,10 @@ export function pgliteDatabase(db: OutboxPGlite): RunStatements {
   return batchesOn(new PGliteDatabase(db));
 }
 
-/** The simple protocol has no parameters. In hexadecimal, no text can end its literal, whatever the server's settings. */
+/**
+ * Returns a SQL expression for any text, since the simple protocol has no parameters. The text is written in hexadecimal, so that it cannot
+ * break out of its literal, whatever the server's settings.
+ */
 export function textLiteral(text: string): string {
   return `convert_from(decode('${Buffer.from(text).toString('hex')}', 'hex'), 'UTF8')`;
 }

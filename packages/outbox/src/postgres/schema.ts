@@ -14,13 +14,14 @@ import {
 import { assignIdFunction, migrations, objectsOfMigration1, requiredVersion } from './migrations.ts';
 import { type TableNames, tableNames } from './names.ts';
 
+/** A database object of the outbox, or a property of one, that can be checked and perhaps repaired. */
 interface Part {
   readonly name: string;
-  /** A condition that needs no privilege. */
+  /** A SQL condition that is true if the part is missing. Evaluating it needs no privilege. */
   readonly isMissing: string;
-  /** `null` if that could hide a loss of rows. */
+  /** The SQL that restores the part, or `null` if restoring it automatically could hide a loss of rows. */
   readonly repair: string | null;
-  /** The outbox works without it, so a role that may not repair it goes on. */
+  /** Whether the outbox works without this part, so that a role that may not repair it can carry on. */
   readonly isOptional?: boolean;
 }
 
@@ -31,11 +32,11 @@ const versionsTable = ({ versions }: TableNames): string => `CREATE TABLE ${vers
 const hasColumns = (table: string, columns: string): string =>
   `${columnNames(relation(table))} @> string_to_array('${columns}', ' ')`;
 
-/** In the order of their repair. */
+/** Lists the parts of an outbox, in the order in which they must be repaired. */
 function partsOf(names: TableNames): Part[] {
   const { rows, ids, lease, versions, failedIndex } = names;
   const sql = objectsOfMigration1(names);
-  // The triggers run as the owner of their functions, who must be able to use the other objects.
+  // A recreated object is given to the table's owner, because the triggers run as their functions' owner and must be able to use it.
   const likeTable = (object: string): string => `EXECUTE 'ALTER ${object} OWNER TO ' || table_owner::regrole;`;
   const table = (name: string, repair: string | null, columns: string): Part[] => [
     { name: `table ${unquoted(name)}`, isMissing: `${relation(name)} IS NULL`, repair },
@@ -92,14 +93,14 @@ function partsOf(names: TableNames): Part[] {
   ];
 }
 
-/** An array of the names of the required objects that are missing. */
+/** Returns SQL for an array of the names of the required objects that are missing. */
 export function missingPartsSql(names: TableNames): string {
   const required = partsOf(names).filter(({ isOptional }) => !isOptional);
   const cases = required.map(({ name, isMissing }) => `CASE WHEN ${isMissing} THEN '${name}' END`);
   return `array_remove(ARRAY[\n${cases.join(',\n')}], NULL)`;
 }
 
-/** Only the table's owner repairs, and only a table that has the outbox's columns. */
+/** Returns SQL that restores missing parts. It does nothing unless the role owns the outbox's table and that has the expected columns. */
 function repairSql(names: TableNames): string {
   const { rows, ids, lease } = names;
   const repairs = partsOf(names).flatMap(({ isMissing, repair }) =>
@@ -126,7 +127,10 @@ EXCEPTION WHEN insufficient_privilege OR undefined_column THEN NULL;
 END; END IF;`;
 }
 
-/** On a logical replica the sequence starts anew, which would put new delayed rows before the waiting ones of the same time. */
+/**
+ * Returns SQL that moves the delayed table's `position` sequence past its rows. On a logical replica the sequence starts again, which would
+ * put new delayed rows before waiting ones that have the same due time.
+ */
 function repairPositionsSql({ delayed }: TableNames): string {
   const isBehind = `(SELECT max(position) FROM ${delayed}) > coalesce(pg_sequence_last_value(positions), 0)`;
   return `IF pg_has_role(${relation(delayed, 'relowner')}, 'USAGE') THEN DECLARE positions regclass; BEGIN
@@ -142,14 +146,14 @@ END; END IF;`;
 }
 
 /**
- * Repairs, applies the missing migrations, and fails if a required object is still missing, all in one statement. With nothing missing,
- * it needs only SELECT on the versions table.
+ * Returns one statement that repairs the schema, applies the missing migrations, and fails if a required object is still missing. If
+ * nothing is missing, it needs only the SELECT privilege on the versions table.
  */
 export function schemaSql(names: TableNames): string {
   const { schema, versions, lease } = names;
   const isOwner = `pg_has_role(${relation(names.rows, 'relowner')}, 'USAGE')`;
   const steps = migrations.map((sql, index) => {
-    // Migrations 3 and 4 are also the repairs of their tables, which need no lock on the outbox.
+    // Migrations 3 and 4 also run again if their table was dropped. Unlike the other repairs, they need no lock on the outbox.
     const table = { 3: names.clients, 4: names.delayed }[index + 1];
     const isDropped = table === undefined ? '' : ` OR ${relation(table)} IS NULL`;
     const isPending = `(NOT EXISTS (SELECT FROM ${versions} WHERE version = ${index + 1})${isDropped})`;
@@ -178,7 +182,7 @@ END IF;`;
   return pinned(statements, declarations);
 }
 
-/** For `sendonce migrate`. */
+/** Returns the outbox's installation SQL and the privileges that its users need, for `sendonce migrate`. */
 export function outboxSetup(table: string): Setup {
   const names = tableNames(table);
   return {
@@ -190,7 +194,7 @@ export function outboxSetup(table: string): Setup {
       ['TABLE', names.clients, 'SELECT, INSERT, UPDATE, DELETE'],
       ['TABLE', names.delayed, 'SELECT, INSERT, UPDATE, DELETE'],
       ['TABLE', names.versions, 'SELECT'],
-      // USAGE lets the client's own transactions number their rows, without the trigger.
+      // With USAGE, the client's own transactions can assign their rows' IDs themselves, without the trigger.
       ['SEQUENCE', names.ids, 'SELECT, USAGE'],
     ],
   };

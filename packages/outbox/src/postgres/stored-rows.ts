@@ -1,16 +1,23 @@
-/** How rows travel to a relay, and how it names them again. Both are most of what a record costs. */
+/**
+ * Encodes rows for a relay's reads, and builds the conditions that select the same rows again, as for their deletion. These two steps are
+ * most of the cost of relaying a record.
+ */
 import type { ProducerRecord } from '@sendonce/producer-core';
 import { decodeHeaders } from '../model/record.ts';
 import type { StoredRow } from '../model/rows.ts';
 import type { Row } from './run-statements.ts';
 
+/** SQL for a row's stamp, which distinguishes it from another row that gets the same ID after a failover. */
 export const stampOfRow = `date_part('microseconds', created_at)::int`;
 const noStamp = '-1';
 
 const nullable = ['partition::text', 'timestamp_ms::text', `encode(key, 'base64')`, `encode(value, 'base64')`];
 const nullField = '-';
 
-/** One column, since pg spends more time per column than on its bytes. Only the headers, which come last, can contain a comma. */
+/**
+ * SQL that packs a row into one comma-separated column, because `pg` spends more time on each column than on its bytes. Only the headers
+ * can contain a comma, so they come last.
+ */
 export const packedRow: string = `concat_ws(',', id, ${stampOfRow}, bytes,
   ${nullable.map((field) => `coalesce(${field}, '${nullField}')`).join(', ')}, headers)`;
 
@@ -41,16 +48,21 @@ export function storedRow(row: Row): StoredRow {
   return { id, stamp, topic, key, bytes, record };
 }
 
-/** A condition that excludes exactly these rows, and not later ones with their ids. */
+/**
+ * Returns a SQL condition that excludes exactly these rows. It compares stamps too, so that a later row with a reused ID is not excluded.
+ */
 export function isNoneOf(rows: readonly StoredRow[]): string {
   const [ids, stamps] = [rows.map(({ id }) => id), rows.map(({ stamp }) => stamp)];
   return `(id, ${stampOfRow}) NOT IN (SELECT unnest('{${ids.join()}}'::bigint[]), unnest('{${stamps.join()}}'::int[]))`;
 }
 
-/** Passing over this many rows costs about as much as another statement. */
+/** A larger gap between IDs starts a new range, because scanning past this many rows costs about as much as another statement. */
 const maxGap = 100;
 
-/** Conditions that together select exactly these rows. Each scans a range, which costs half as much as looking up its ids. */
+/**
+ * Returns SQL conditions that together select exactly these rows. Each scans a range of IDs, which costs half as much as looking the IDs up
+ * one by one. An array of stamps picks the wanted rows from the range.
+ */
 export function conditionsFor(rows: readonly StoredRow[]): string[] {
   const ranges: { readonly first: number; readonly stamps: string[] }[] = [];
   let previous = Number.NEGATIVE_INFINITY;

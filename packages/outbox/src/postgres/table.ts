@@ -23,14 +23,17 @@ import { conditionsFor, isNoneOf, packedRow, stampOfRow, storedRow } from './sto
 import type { StatementKind } from './timeouts.ts';
 
 export interface ReadResult {
-  /** Changes when rows that were skipped may be due: the lease changed hands, rows were retried or discarded, or commits were lost. */
+  /**
+   * The lease's revision. It differs from the one that the relay knows if rows behind the relay's cursor may need sending: the lease has
+   * changed hands, rows were retried or discarded, or the database has lost commits. See `relay/row-forwarder.ts`.
+   */
   readonly revision: string;
   readonly rows: readonly StoredRow[];
-  /** The due rows that the next read will find; `null` if none were asked for. */
+  /** The result of moving due delayed rows into the outbox, where the next read finds them; `null` if no move was requested. */
   readonly moved: Moved | null;
 }
 
-/** A relay's lease, and the revision at which it read its rows. */
+/** A relay's ID as the holder of the lease, and the revision at which it read its rows. */
 export interface Position {
   readonly holder: string;
   readonly revision: string;
@@ -43,11 +46,11 @@ const keyBytesShown = 256;
 const maxRowsOfQuietKey = 16;
 const maxScannedRows = 500_000;
 
-/** The statements of relays and operators. */
+/** Runs the statements that relays and operators need on an outbox's tables. */
 export class OutboxTable {
   readonly names: TableNames;
   readonly #run: RunStatements;
-  /** A condition on `r`: neither it nor another row of its key has failed. */
+  /** A SQL condition that the row `r` is due, which means that neither it nor another row of its key has failed. */
   readonly #isDue: string;
 
   constructor(database: RunStatements, names: TableNames) {
@@ -97,8 +100,9 @@ export class OutboxTable {
   }
 
   /**
-   * `nextval` locks its sequence until the transaction ends, so the locks show who may still commit an id above `settledId`. Since the
-   * relay's cursor may then advance, it gets a new revision.
+   * Returns the last assigned ID, and the transactions that may still commit a row with an ID above `settledId`. `nextval` locks its
+   * sequence until the transaction ends, so the sequence's locks reveal those transactions. The result may let the relay advance its
+   * cursor, so a new revision is committed too if any ID is above `settledId`.
    */
   async committers(position: Position, settledId: number): Promise<Committers & { readonly revision: string }> {
     const { ids } = this.names;
@@ -117,8 +121,8 @@ export class OutboxTable {
   }
 
   /**
-   * Reads the rows and the revision in one snapshot. `null` if `holder` has lost the lease. With `move` it then moves due rows into the
-   * outbox: not before the read, since they may get their ids only at the commit.
+   * Reads rows and the revision in one snapshot. Resolves to `null` if `holder` has lost the lease. With `move`, the request then moves due
+   * delayed rows into the outbox. The move comes after the read, because the moved rows may get their final IDs only at commit.
    */
   async read(holder: string, request: ReadRequest, move: MoveLimits | null): Promise<ReadResult | null> {
     const { afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey, onlyQuietKeys } = request;
@@ -145,7 +149,7 @@ export class OutboxTable {
       ...moving,
     );
     const rows = results.at(-1 - moving.length)!;
-    // Only the lease's row has no topic.
+    // The row without a topic is the one from the lease table, and carries the revision.
     const lease = rows.find(({ topic }) => topic === null);
     if (lease === undefined) return null;
     const stored = rows.filter((row) => row !== lease).map(storedRow);
@@ -156,13 +160,16 @@ export class OutboxTable {
     return movedOf(await this.#run(null, 'SET LOCAL enable_seqscan = on', ...moveAllSql(this.names))).rows;
   }
 
-  /** Any relay may remove a row that Kafka has acknowledged. */
+  /** Deletes rows that Kafka has acknowledged. The lease is not checked, because that is safe for any relay. */
   async remove(acknowledged: readonly StoredRow[]): Promise<void> {
     const deletes = conditionsFor(acknowledged).map((condition) => `DELETE FROM ${this.names.rows} WHERE ${condition}`);
     await this.#runOnBothTables('write', ...deletes);
   }
 
-  /** Only the active relay may mark a row as failed. Its cursor then passes the row, so this resolves to its new revision. */
+  /**
+   * Marks refused rows as failed, if the relay still holds the lease. The relay's cursor will then move past those rows, so this also
+   * commits a new revision, and resolves to it.
+   */
   async markFailed(position: Position, refused: Outcomes['refused']): Promise<string> {
     const { rows, lease } = this.names;
     const results = await this.#runOnBothTables(
@@ -177,7 +184,10 @@ export class OutboxTable {
     return results.at(-1)![0]?.revision ?? position.revision;
   }
 
-  /** For `health`, it leaves out the keys of failed rows, which are private, and the rows behind them, which are slow to count. */
+  /**
+   * Counts the rows. For `health`, it leaves out the keys of failed rows, which are private, and the number of rows that they hold back,
+   * which is slow to count.
+   */
   async stats(use: 'operator' | 'health' = 'operator'): Promise<OutboxStats> {
     const { rows } = this.names;
     const details = `, encode(substr(key, 1, ${keyBytesShown + 1}), 'hex') AS key, coalesce(held_back, 0)::text AS held_back`;
@@ -222,7 +232,7 @@ export class OutboxTable {
     return Number(counts![0]!.count);
   }
 
-  /** Whether a row that is due has an id up to `id`. */
+  /** Whether the table has a row with an ID up to `id` that has not failed and is not held back. */
   async hasDueRowUpTo(id: number): Promise<boolean> {
     const [rows] = await this.#run(
       'ids',
@@ -241,8 +251,9 @@ export class OutboxTable {
   }
 
   /**
-   * A condition on `r`. It selects all of a key's rows in the scanned range or none, so no row passes an earlier one of its key. An index
-   * on the key would spare the scan, but every commit would pay for it.
+   * Returns a SQL condition that the row `r` has a quiet key: one with few rows in the scanned range. It selects all of a key's rows in
+   * that range or none, so no row overtakes an earlier one of its key. An index on the key would save the scan, but would slow every
+   * commit.
    */
   #hasQuietKey(afterId: number): string {
     return `r.id = ANY (ARRAY(SELECT unnest(array_agg(id))
@@ -250,7 +261,7 @@ export class OutboxTable {
       GROUP BY topic, key HAVING count(*) <= ${maxRowsOfQuietKey}))`;
   }
 
-  /** The new revision also makes the active relay drop its copies of the rows. */
+  /** Runs an operator's UPDATE or DELETE, and counts its rows. It also changes the revision, so that the active relay drops its copies. */
   async #change(statement: string): Promise<number> {
     const [counts] = await this.#runOnBothTables(
       null,
@@ -261,15 +272,16 @@ export class OutboxTable {
   }
 
   /**
-   * Ties what a relay has learnt in this transaction to the database's history. A failover, crash or restore that loses any earlier commit
-   * loses this one too, so the relay's next read finds another revision. Returns no row if the revision has changed already.
+   * Returns an UPDATE that gives the lease a new, random revision. A failover, crash or restore that loses any earlier commit loses this
+   * update too, so the relay's next read finds another revision and starts again. The UPDATE returns no row if the revision has changed
+   * already.
    */
   #newRevision({ holder, revision }: Position, condition = 'true'): string {
     return `UPDATE ${this.names.lease} SET revision = ${randomInt(2 ** 47)}
       WHERE holder = '${holder}' AND revision = ${revision} AND ${condition} RETURNING revision::text`;
   }
 
-  /** For statements that use both tables, if only through a trigger. */
+  /** Runs statements that use both the outbox's table and the lease table, perhaps only through a trigger. Both are locked first. */
   #runOnBothTables(kind: StatementKind | null, ...statements: readonly string[]): Promise<Results> {
     return this.#runWithLease(kind, `LOCK ${this.names.rows} IN ACCESS SHARE MODE`, ...statements).then((all) =>
       all.slice(1),
@@ -277,8 +289,9 @@ export class OutboxTable {
   }
 
   /**
-   * Locks the lease's table after the `first` statement. TRUNCATE and DROP lock tables in any order, so waiting for it with another lock
-   * held could deadlock. It waits in a transaction of its own instead.
+   * Runs `first`, locks the lease table, and runs the rest. TRUNCATE and DROP lock tables in any order, so waiting for this lock while
+   * holding another could deadlock. If the lock is not free, the request therefore fails, waits for it in a separate transaction, and is
+   * tried again.
    */
   async #runWithLease(kind: StatementKind | null, first: string, ...rest: readonly string[]): Promise<Results> {
     const lock = `LOCK ${this.names.lease} IN ACCESS SHARE MODE`;
@@ -301,7 +314,7 @@ function hasKey({ topic, key }: TopicKey): string {
   return `(r.topic = (SELECT ${textLiteral(topic)}) AND r.key = decode('${key}', 'base64'))`;
 }
 
-/** The database's encoding may lack any other character. */
+/** Replaces all characters outside ASCII, because the database's encoding may not have them. */
 function inAscii(text: string): string {
   return text.replaceAll('’', "'").replace(/[^ -~]/gu, '?');
 }
@@ -311,7 +324,7 @@ function keyAsText(hex: string): string {
   const shown = bytes.subarray(0, keyBytesShown);
   const rest = bytes.length > shown.length ? '…' : '';
   try {
-    // As a stream, it accepts a character that was cut in two.
+    // With `stream`, the decoder accepts a last character that the truncation has cut in two.
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(shown, { stream: rest !== '' }) + rest;
   } catch {
     return `0x${shown.toString('hex')}${rest}`;

@@ -1,6 +1,6 @@
 import { sqlStateOf } from '../model/errors.ts';
 
-/** The statements that a relay repeats. Those of one kind take about equally long. */
+/** The kinds of statement that a relay repeats. Statements of one kind take about equally long, so they share a timeout. */
 export type StatementKind = 'lease' | 'committers' | 'read' | 'scan' | 'write' | 'stats' | 'ids' | 'clients';
 
 export const maxTimeoutMs = 60_000;
@@ -10,8 +10,9 @@ export const responseMarginMs = 1_000;
 const queryCanceled = '57014';
 
 /**
- * A server that vanishes resets no connection, so only a timeout leads a relay to its successor. The timeout is short, and grows for a
- * kind of statement that proves to be slow on a server that responds.
+ * Chooses the timeouts of a relay's statements. A server that vanishes does not reset its connections, so only a timeout makes the relay
+ * reconnect to its replacement. Timeouts therefore start short. They grow for a kind of statement that proves slow while the server is
+ * known to be responding.
  */
 export class Timeouts {
   readonly #kinds = new Map<StatementKind, { timeoutMs: number; responses: number }>();

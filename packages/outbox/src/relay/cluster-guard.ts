@@ -1,41 +1,50 @@
 import { randomUUID } from 'node:crypto';
 import { type LogDetails, type Runtime, type SendonceError, within } from '@sendonce/kafka-protocol/common';
 import { clusterMismatchError, isSetupError } from '../model/errors.ts';
-import type { ClientTable, Rival } from '../postgres/client-table.ts';
+import type { ClientTable, ConflictingClient } from '../postgres/client-table.ts';
 import { Loop } from './loop.ts';
 
 /** The Kafka cluster that a client publishes to. */
 export interface ClusterSource {
-  /** As last seen. `undefined` until Kafka has been reached, and `null` if its brokers report none. */
+  /** Returns the cluster ID that was last seen: `undefined` until Kafka has been reached, and `null` if its brokers report none. */
   id(): string | null | undefined;
-  /** Requests the ID again. */
+  /** Requests the cluster ID from Kafka again. */
   refresh(): Promise<unknown>;
 }
 
 export interface GuardSettings {
   readonly cluster: ClusterSource;
   readonly runtime: Runtime;
-  /** A line with a code is a warning. */
+  /** Logs a message: as a warning if `details` has a code, and otherwise as information. */
   log(message: string, details?: LogDetails): void;
 }
 
 const pollMs = 1_000;
 const uncheckedPollMs = 60_000;
 const refreshTimeoutMs = 2_000;
-/** A rival that confirms nothing for this many polls in a row has crashed. Time would also count an outage of the database. */
+/**
+ * A conflicting client that has not confirmed its row for this many polls in a row is taken to have crashed. Polls are counted rather than
+ * time, so that an outage of the database does not count against it.
+ */
 const maxSilentPolls = 6;
 
 /**
- * Rule O5: the live clients of an outbox agree on the Kafka cluster, since any relay sends every row to its own.
+ * Ensures that all live clients of an outbox use the same Kafka cluster (rule O5). Any client's relay may send any row, so with two
+ * clusters, events would go to the wrong one.
  *
- * Each client has a row, and reads it every second. One that finds rows of another cluster asks their clients to confirm them. Those first
- * request their cluster ID again, because the cluster at their address may have been replaced. If one confirms, the newcomer refuses to
- * publish; if none does, it removes their rows. Heartbeats would need no asking, but would write all day.
+ * 1. Each client has a row with its cluster ID, and reads that row every second.
+ * 2. A new client that finds rows with another cluster ID flags them, which asks their clients to confirm them.
+ * 3. Each of those clients first requests its cluster ID again, because the cluster at its address may have been replaced. Then it rewrites
+ *    its row.
+ * 4. If one of them confirms the other cluster, the new client refuses to publish. If none responds, they have crashed, and the new client
+ *    deletes their rows.
+ *
+ * With heartbeats, nobody would have to ask, but every client would write to the database all day.
  */
 export class ClusterGuard {
-  /** Why this client must not publish. */
+  /** The error that says why this client must not publish, or `null` if it may. */
   refusal: SendonceError | null = null;
-  /** False also while that is undecided. */
+  /** Whether this client's relay may publish. It is also false until the check has reached a decision. */
   mayRelay = false;
   readonly #id = randomUUID();
   readonly #table: ClientTable;
@@ -43,7 +52,7 @@ export class ClusterGuard {
   readonly #settings: GuardSettings;
   readonly #loop: Loop;
   #started: PromiseWithResolvers<void> | null = Promise.withResolvers();
-  #rivals: readonly Rival[] = [];
+  #conflicting: readonly ConflictingClient[] = [];
   #silentPolls = 0;
   #hasRegistered = false;
   #isUnchecked = false;
@@ -59,7 +68,10 @@ export class ClusterGuard {
     );
   }
 
-  /** Rejects with the {@link refusal}. Resolves without a decision while Kafka or the database is unavailable. */
+  /**
+   * Starts checking, and rejects with the {@link refusal} if the clusters conflict. While Kafka or the database is unavailable, it resolves
+   * without a decision.
+   */
   async start(): Promise<void> {
     const { promise } = this.#started!;
     this.#loop.start();
@@ -67,7 +79,7 @@ export class ClusterGuard {
     if (this.refusal !== null) throw this.refusal;
   }
 
-  /** Never rejects: a row that stays behind is like that of a crash. */
+  /** Stops checking, and deletes this client's row. Never rejects: a row that is left behind is cleaned up as after a crash. */
   async close(): Promise<void> {
     await this.#loop.stop();
     if (this.#hasRegistered) await this.#table.remove(this.#id).catch(() => {});
@@ -78,9 +90,9 @@ export class ClusterGuard {
     try {
       await this.#check();
       this.#isUnchecked = false;
-      isWaiting = !this.mayRelay && this.refusal === null && this.#rivals.length > 0;
+      isWaiting = !this.mayRelay && this.refusal === null && this.#conflicting.length > 0;
     } catch (error) {
-      // The relay and the client's probe report outages.
+      // An outage is not logged here, because the relay and the client's health probe already report it.
       this.#silentPolls = 0;
       if (isSetupError(error)) this.#goOnUnchecked(error);
     }
@@ -99,7 +111,7 @@ export class ClusterGuard {
     const own = this.#hasRegistered ? await this.#table.read(this.#id) : null;
     if (own?.state === 'confirmed' && own.clusterId === known) return this.#admit();
     if (this.#hasRegistered) {
-      // While its Kafka is down, a client confirms the cluster that it last saw.
+      // If Kafka does not respond in time, the client confirms the cluster ID that it last saw.
       await within(
         refreshTimeoutMs,
         cluster.refresh().catch(() => {}),
@@ -110,14 +122,14 @@ export class ClusterGuard {
   }
 
   async #register(clusterId: string): Promise<void> {
-    const asked = this.#rivals;
+    const asked = this.#conflicting;
     const silent = this.#silentPolls >= maxSilentPolls ? asked : [];
-    const rivals = await this.#table.register(this.#id, clusterId, { silent, abandoned: !this.#hasRegistered });
+    const conflicting = await this.#table.register(this.#id, clusterId, { silent, abandoned: !this.#hasRegistered });
     this.#hasRegistered = true;
-    if (rivals.length === 0) return this.#admit();
+    if (conflicting.length === 0) return this.#admit();
     this.mayRelay = false;
-    this.#rivals = rivals;
-    const live = asked.length > 0 && rivals.find(({ stamp }) => !asked.some((each) => each.stamp === stamp));
+    this.#conflicting = conflicting;
+    const live = asked.length > 0 && conflicting.find(({ stamp }) => !asked.some((each) => each.stamp === stamp));
     this.#silentPolls = live ? 0 : this.#silentPolls + 1;
     if (!live || this.refusal !== null) return;
     const err = clusterMismatchError(this.#label, clusterId, live.clusterId);
@@ -129,7 +141,7 @@ export class ClusterGuard {
     if (this.refusal !== null) this.#settings.log(`This client publishes through the outbox ${this.#label} again.`);
     this.refusal = null;
     this.mayRelay = true;
-    this.#rivals = [];
+    this.#conflicting = [];
     this.#silentPolls = 0;
   }
 

@@ -4,9 +4,9 @@ import type { OutboxTable } from '../postgres/table.ts';
 import { Loop } from './loop.ts';
 
 export interface Flushed {
-  /** Of the rows that were committed before the call; `null` if the table could not be read in time. */
+  /** The highest ID of the rows that were committed before the flush began; `null` if the table could not be read in time. */
   readonly lastId: number | null;
-  /** `null` if all of them have left the table. */
+  /** Why the flush failed, or `null` if all the rows that it waited for have left the table. */
   readonly error: Error | null;
 }
 
@@ -19,7 +19,9 @@ interface Waiter {
 const minPauseMs = 2;
 const maxPauseMs = 100;
 
-/** Waits for rows to leave the table, so it does not matter which relay publishes them. All callers share one poll. */
+/**
+ * Implements `flush` by waiting for rows to leave the table, so it does not matter which relay publishes them. All callers share one poll.
+ */
 export class Flushes {
   readonly loop: Loop;
   readonly #table: OutboxTable;
@@ -28,7 +30,7 @@ export class Flushes {
   readonly #waiters = new Set<Waiter>();
   #pauseMs = minPauseMs;
 
-  /** `expediteWrites` is called while rows are awaited. */
+  /** `expediteWrites` is called after each poll that leaves a flush waiting, to have acknowledged rows deleted without the usual delay. */
   constructor(table: OutboxTable, runtime: Runtime, expediteWrites: () => void) {
     this.#table = table;
     this.#runtime = runtime;
@@ -63,7 +65,7 @@ export class Flushes {
   }
 
   async #poll(): Promise<number> {
-    // A later caller's commit may be missing from this snapshot.
+    // Only the current waiters are checked. One that arrives during the query may have committed rows that the query does not see.
     const waiters = [...this.#waiters];
     if (waiters.length === 0) return Number.POSITIVE_INFINITY;
     const { firstId, firstDueId, lastId } = await this.#table.idRange();
@@ -73,7 +75,7 @@ export class Flushes {
       if (firstId > waiter.lastId) waiter.end(null);
       else if (firstDueId > waiter.lastId) blocked.push(waiter);
     }
-    // The row may have been retried meanwhile.
+    // The failed row may have been retried since the query above. Then none is found, and the waiters keep waiting.
     const [failed] = blocked.length === 0 ? [] : (await this.#table.stats('health')).failed;
     if (failed !== undefined) for (const waiter of blocked) waiter.end(rowFailedError(failed));
     if (this.#waiters.size === 0) return Number.POSITIVE_INFINITY;

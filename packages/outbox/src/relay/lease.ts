@@ -6,7 +6,7 @@ const renewalsPerLease = 3;
 const standbyPollMs = 500;
 const pollsPerOffer = 3;
 
-/** Elects one relay. That only avoids duplicates: order holds even if two relays believe that they have the lease. */
+/** Elects the one active relay of a table. The lease only avoids duplicates: order holds even if two relays believe that they have it. */
 export class Lease {
   readonly holder: string = randomUUID();
   readonly #table: OutboxTable;
@@ -26,11 +26,15 @@ export class Lease {
     return Math.min(standbyPollMs, this.#leaseMs / renewalsPerLease);
   }
 
+  /** Whether this relay has held the lease for at least `leaseMs` without a break. */
   get isPastFirstTerm(): boolean {
     return this.isHeld() && this.#runtime.monotonicMs() - this.#takenAtMs >= this.#leaseMs;
   }
 
-  /** Counted from before the request, so it ends here before it does in the database. */
+  /**
+   * Whether this relay holds the lease. Its time counts from before the renewal was sent, so it expires here before it does in the
+   * database.
+   */
   isHeld(nowMs = this.#runtime.monotonicMs()): boolean {
     return nowMs - this.#renewedAtMs < this.#leaseMs;
   }

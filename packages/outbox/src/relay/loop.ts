@@ -1,9 +1,12 @@
 import { backoffMs, guarded, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
 import { retryPolicy } from './row-buffer.ts';
 
-/** Repeats a step that uses the database, with backoff after errors. The step resolves to the pause before the next one, which may be infinite. */
+/**
+ * Repeats a step that uses the database, with backoff after errors. The step resolves to the pause before the next step, which may be
+ * infinite.
+ */
 export class Loop {
-  /** Of the last step; `null` if it succeeded. */
+  /** The error of the last step, or `null` if that step succeeded. */
   error: Error | null = null;
   readonly #runtime: Runtime;
   readonly #step: () => Promise<number>;
@@ -30,13 +33,13 @@ export class Loop {
     this.#running = this.#run();
   }
 
-  /** Skips the current or next pause, unless it is a backoff. */
+  /** Skips the current or next pause, unless that pause is the backoff after an error. */
   wake(): void {
     this.#isWoken = true;
     if (this.error === null) this.#endPause();
   }
 
-  /** Resolves when the current step has ended. */
+  /** Stops the loop, and resolves when the current step has ended. */
   stop(): Promise<void> {
     this.#isStopped = true;
     this.#endPause();
@@ -61,7 +64,7 @@ export class Loop {
       }
       this.#stepStartedAtMs = null;
       await new Promise<void>((resolve) => {
-        // PGlite responds without a turn of the event loop, which the producer needs.
+        // Even without a pause, the loop yields to the event loop. PGlite responds without doing so, which would starve the producer.
         if (pauseMs <= 0 || this.#isStopped) return runtime.endOfTurn(resolve);
         this.#resume = resolve;
         this.#timer = Number.isFinite(pauseMs) ? runtime.schedule(pauseMs, () => this.#endPause()) : null;

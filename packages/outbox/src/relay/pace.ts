@@ -1,15 +1,18 @@
 const minPauseMs = 10;
-/** Under load each row of a read lengthens the next pause by a millisecond, since a read costs as much as dozens of its rows. */
+/**
+ * Under load, each row that a read returns lengthens the next pause by a millisecond, up to this limit. A read costs as much as dozens of
+ * rows, so fewer and larger reads are cheaper.
+ */
 const maxBusyPauseMs = 30;
-/** With the lease's and the health's statements, an idle relay stays under five transactions a second. */
+/** The pause of an idle relay. It keeps the relay under five transactions a second, including those for the lease and for health. */
 const maxPauseMs = 265;
-/** Between these times without a row, the pause grows from the shortest to the longest. */
+/** The pause grows from the shortest to the longest while the time without a row goes from `slowDownAfterMs` to `idleAfterMs`. */
 const slowDownAfterMs = 200;
 const idleAfterMs = 2_000;
 
 /**
- * How often the active relay polls. LISTEN would spare the polls, but NOTIFY serialises the commits of a whole server, and PgBouncer in
- * transaction mode cannot deliver it.
+ * Decides how often the active relay polls. LISTEN would make polling unnecessary, but NOTIFY serialises the commits of a whole server, and
+ * PgBouncer in transaction mode cannot deliver notifications.
  */
 export class Pace {
   readonly #fixedPauseMs: number | undefined;
@@ -20,7 +23,7 @@ export class Pace {
     this.#fixedPauseMs = pollIntervalMs;
   }
 
-  /** Rows were added or sent. Returns whether the current pause is now too long to wait for. */
+  /** Notes that rows were added or sent. Returns whether that shortens the pause so much that the current one should be ended. */
   noteActivity(nowMs: number): boolean {
     const pauseBeforeMs = this.pauseMs(nowMs);
     this.#activeAtMs = nowMs;

@@ -23,7 +23,7 @@ import { type ForwarderOptions, RowForwarder } from './row-forwarder.ts';
 
 export interface RelayCloseOptions {
   /**
-   * How long closing may take. Half of it, and at most five seconds, is for publishing the backlog.
+   * How long closing may take. Half of this time, and at most five seconds, is spent on publishing the backlog.
    * @defaultValue `10000`
    */
   readonly timeoutMs?: number | undefined;
@@ -37,7 +37,7 @@ export interface RelayFlushOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-/** Publishes an outbox's rows until it is closed. It retries every outage, and keeps the process alive. */
+/** Publishes an outbox's rows until it is closed. It keeps retrying through every outage, and keeps the process alive. */
 export interface OutboxRelay extends AsyncDisposable {
   health(): RelayHealth;
   /**
@@ -81,7 +81,7 @@ export class Relay implements OutboxRelay {
   readonly #flushes: Flushes;
   #state: RelayState = 'starting';
   #measured: { readonly stats: OutboxStats; readonly at: string } | null = null;
-  /** What has been logged and is still so. */
+  /** The problems that have been logged and still exist, so that they are not logged again. */
   #reported = new Set<string>();
   #isDatabaseFailing = false;
   #closing: Promise<void> | null = null;
@@ -164,7 +164,9 @@ export class Relay implements OutboxRelay {
     return this.close();
   }
 
-  /** Measures without the usual pause, after rows were retried or discarded. */
+  /**
+   * Reads rows and updates the health figures without the usual pauses. It is called after rows have failed, or were retried or discarded.
+   */
   refresh(): void {
     this.expectRows();
     this.#measuring.wake();
@@ -183,7 +185,7 @@ export class Relay implements OutboxRelay {
       new Promise((resolve) => {
         if (Number.isFinite(delayMs)) timers.push(runtime.schedule(delayMs, resolve));
       });
-    // The rest of the time is for removing what was acknowledged and releasing the lease.
+    // Records in flight get 80% of the time. The rest is for deleting the acknowledged rows and releasing the lease.
     const [drainEnded, ended] = [after(timeoutMs * 0.8), after(timeoutMs)];
     const canSend = !guard?.refusal && (producer.state === 'ready' || producer.state === 'initializing');
     const flushMs = canSend ? Math.min(timeoutMs / 2, maxClosingFlushMs) : 0;
@@ -220,8 +222,8 @@ export class Relay implements OutboxRelay {
   }
 
   /**
-   * A relay that cannot send offers the lease to others, whose network may work. It takes it back if none does: the cause may be a
-   * single partition, and other topics must not wait for that.
+   * Takes, renews or gives up the lease. A relay that cannot send offers the lease to the others, whose network may be working. If none
+   * takes it, the relay takes it back: the cause may be a single partition, and other topics must not wait for that.
    */
   async #elect(): Promise<number> {
     const { producer, guard } = this.#settings;
@@ -245,7 +247,7 @@ export class Relay implements OutboxRelay {
     const startedAtMs = runtime.monotonicMs();
     const stats = await this.#table.stats('health');
     this.#measured = { stats, at: new Date(runtime.wallClockMs()).toISOString() };
-    // Finds rows that came back behind the cursor, as when a failover undoes their removal.
+    // Look for rows that have reappeared behind the cursor, as when a failover undoes their deletion. Normal reads would never find them.
     const { doneUpTo } = this.#forwarder.buffer;
     const mayHaveSkipped = stats.backlog > stats.failedRows && doneUpTo > beforeAllIds && this.#closing === null;
     if (mayHaveSkipped && (await this.#table.hasDueRowUpTo(doneUpTo))) this.#forwarder.requestRewind();
@@ -264,7 +266,7 @@ export class Relay implements OutboxRelay {
     const { producer } = this.#settings;
     const { canSend, reason } = producer.health();
     if (!canSend) return `The producer cannot send: ${reason}`;
-    // A pool's settings are unknown until it has started.
+    // A producer pool's `acks` is unknown until the pool has started, so `startRelay` may have been unable to check it.
     return producer.guarantees.acks === 'all' ? null : "The producer could lose records: create it with acks: 'all'.";
   }
 

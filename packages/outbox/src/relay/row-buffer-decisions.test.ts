@@ -22,7 +22,7 @@ function setUp() {
   /** Begins the longest run that the buffer allows. */
   const send = (nowMs = 0, topic = 't'): Lane => {
     const lane = buffer.next(buffer.topics.get(topic)!, nowMs)!;
-    while (lane !== undefined && buffer.follower(lane) !== undefined) buffer.addToRun(lane);
+    while (lane !== undefined && buffer.nextInRun(lane) !== undefined) buffer.addToRun(lane);
     return lane;
   };
   /** Sends and acknowledges runs until none is left. Returns their lengths. */

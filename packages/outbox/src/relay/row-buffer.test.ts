@@ -111,7 +111,7 @@ class Model {
   #send(): void {
     for (const topic of this.buffer.topics.values()) {
       for (let lane = this.buffer.next(topic, this.#nowMs); lane; lane = this.buffer.next(topic, this.#nowMs)) {
-        while (this.buffer.follower(lane) !== undefined && this.below(8) > 0) this.buffer.addToRun(lane);
+        while (this.buffer.nextInRun(lane) !== undefined && this.below(8) > 0) this.buffer.addToRun(lane);
         const due = this.undelivered.filter((each) => each === lane.rows[0] || sameKey(each, lane.rows[0]!));
         const wrong = runOf(lane).find((row, index) => row !== due[index]);
         if (wrong !== undefined) throw new Error(`Row ${wrong.id} is out of turn.`);

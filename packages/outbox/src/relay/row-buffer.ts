@@ -1,3 +1,27 @@
+/**
+ * The relay's row buffer: the rows in its memory, and the cursors that say where to read next.
+ *
+ * The plain way is to read the oldest rows, send them, delete them, and repeat. That fails in two ways. Every read from the start of the
+ * table would scan the dead rows that a long transaction keeps from vacuum. And one topic or key that Kafka does not accept would fill
+ * every read, and hold up all the others. Instead:
+ *
+ * 1. The relay reads the rows above a cursor, in ID order, except those that it already has. The cursor never passes the settled ID,
+ *    because a row with a higher ID can still appear (`settled-ids.ts`).
+ * 2. Each row joins the lane of its key (`topic-queue.ts`). A lane has one run in flight at a time: its first rows, which the producer
+ *    keeps in one batch, so that they succeed or fail together (rules C20 and O3).
+ * 3. Acknowledged rows stay in the buffer until they have been deleted from the table, so that they are not read again.
+ *
+ * When the buffer is short of room, it drops rows that are in the way, and reads them again later:
+ *
+ * - A stalled topic is one that has made no progress for a second. It keeps only its rows in flight, or one row to probe with, and is left
+ *   out of reads until it makes progress.
+ * - A slow key is one whose rows wait long and take more than their share of the buffer. It keeps that share, and is read separately.
+ *
+ * A stalled topic and a slow key each have a cursor of their own. The invariant is that every due row is either in the buffer, or above its
+ * cursor: that of its key if the key is slow, that of its topic if the topic is stalled, and otherwise the main cursor. So whatever drops a
+ * row must lower its cursor. Since reads are in ID order, a lane always starts with the oldest row of its key.
+ */
+
 import { backoffMs } from '@sendonce/kafka-protocol/common';
 import { codeOf } from '../model/errors.ts';
 import { beforeAllIds, type Outcomes, type ReadRequest, type StoredRow, type TopicKey } from '../model/rows.ts';
@@ -9,25 +33,26 @@ export interface BufferLimits {
 }
 
 export const retryPolicy = { retryBackoffMs: 100, retryBackoffMaxMs: 2_000 };
-/** A topic without progress for this long gives up its room, if that is scarce. */
+/** A topic without progress for this long counts as stalled, and its rows are dropped from the buffer if room is short. */
 const stalledAfterMs = 1_000;
 const idleTopicMs = 60_000;
-/** The most of the buffer that one run takes, and that a slow key keeps. Such a key is read separately; further ones wait in line. */
+/** The largest fraction of the buffer that one run may take, and that a slow key may keep. */
 const keyShare = 1 / 8;
+/** The most keys that are treated as slow at once, since each needs its own reads. Further ones keep their rows until one has caught up. */
 const maxSlowKeys = 4;
 const slowAfterMs = 250;
-/** Runs leave the rest of a topic's room to single rows, so that a few keys on a partition without a leader do not take it all. */
+/**
+ * Runs of several rows may use only this fraction of a topic's room for rows in flight. The rest is left to single rows, so that a few keys
+ * on a partition without a leader do not take it all.
+ */
 const runsShare = 3 / 4;
 
-/** What a read is for: the oldest rows, the rows of keys that have few, or those of one slow key. */
+/** Which rows a read is for: the oldest ones, those of quiet keys (keys that have few rows), or those of one slow key's lane. */
 export type ReadTarget = 'oldest' | 'quiet' | Lane;
 
 /**
- * The rows in a relay's memory: which to read, which to send, and what their outcomes mean. It does no I/O.
- *
- * Invariant: a due row is in the buffer or above its cursor. A row's cursor is that of its key if the key is slow, that of its topic if
- * the topic is stalled, and the main cursor otherwise. Whatever drops a row lowers its cursor. Since reads are in id order, a lane
- * therefore starts with the oldest row of its key. During a read, rows may only be sent and their outcomes reported.
+ * Decides which rows a relay reads and sends, and what the results of sends mean. It does no I/O. While a read is running, callers may only
+ * send rows and report their results.
  */
 export class RowBuffer {
   readonly topics = new Map<string, TopicQueue>();
@@ -37,14 +62,16 @@ export class RowBuffer {
   hasBusyKeys = false;
   #sendingBytes = 0;
   readonly #limits: BufferLimits;
-  /** With the time of their read, oldest first. After a failover, two may have the same id. */
+  /** The buffered rows and when each was read, oldest first. They are not keyed by ID, because after a failover two rows may share one. */
   readonly #rows = new Map<StoredRow, number>();
   #cursor = beforeAllIds;
+  /** The cursor of each stalled topic. */
   readonly #stalled = new Map<TopicQueue, number>();
+  /** The cursor of each slow key. */
   readonly #slow = new Map<Lane, number>();
   #acknowledged: StoredRow[] = [];
   #acknowledgedBytes = 0;
-  /** With the error if the lane's first row was refused permanently. */
+  /** The lanes whose rows will be dropped at the next write. The value is the error if the lane's first row was refused permanently. */
   readonly #stopped = new Map<Lane, Error | null>();
 
   constructor(limits: BufferLimits) {
@@ -55,7 +82,7 @@ export class RowBuffer {
     return this.#rows.size;
   }
 
-  /** Whether a write and a read would now move enough rows to be worth their round trips. */
+  /** Whether deleting the acknowledged rows would leave enough room to make another read worth its round trips. */
   get hasRoom(): boolean {
     const { maxBufferedRows, maxBufferedBytes } = this.#limits;
     return (
@@ -64,23 +91,23 @@ export class RowBuffer {
     );
   }
 
-  /** No due row should have an id up to this one. */
+  /** The ID up to which the relay has dealt with every row. A due row at or below it has reappeared, and would not be read. */
   get doneUpTo(): number {
     let id = Math.min(this.#cursor, ...this.#stalled.values(), ...this.#slow.values());
     for (const each of this.#rows.keys()) id = Math.min(id, each.id - 1);
     return id;
   }
 
-  /** The slow keys that are running out of rows. */
+  /** Returns the lanes of the slow keys that are running out of buffered rows. */
   keysToRefill(): Lane[] {
     return [...this.#slow.keys()].filter((lane) => this.#shareOf(lane) <= keyShare / 2);
   }
 
-  /** `null` if there is no room. */
+  /** Returns the next read for `target`, or `null` if the buffer has no room. */
   request(target: ReadTarget): ReadRequest | null {
     const { maxBufferedRows, maxBufferedBytes } = this.#limits;
     const lane = typeof target === 'string' ? null : target;
-    // Half at most, so that one half is sent while the other is read.
+    // A read fills at most half of the buffer, so that one half is being sent while the other is read.
     const share = target === 'oldest' ? 1 / 2 : keyShare / 2;
     const maxRows = Math.min(maxBufferedRows - this.rows, Math.ceil(maxBufferedRows * share));
     const maxBytes = Math.min(maxBufferedBytes - this.bytes, Math.ceil(maxBufferedBytes * share));
@@ -98,7 +125,10 @@ export class RowBuffer {
     };
   }
 
-  /** Takes the result of a request. `settledId` is from before the read. Returns whether the table may hold more. */
+  /**
+   * Adds the rows that a read has returned, and advances its cursor. `settledId` must be from before the read. Returns whether the table
+   * may hold more rows for this target.
+   */
   received(
     target: ReadTarget,
     request: ReadRequest,
@@ -116,12 +146,15 @@ export class RowBuffer {
       this.hasBusyKeys = hasMore && repeatedKeys * 2 >= rows.length;
     } else if (target !== 'quiet') {
       this.#slow.set(target, cursor);
-      if (!hasMore) this.#rejoin(target);
+      if (!hasMore) this.#unmarkSlow(target);
     }
     return hasMore;
   }
 
-  /** The lane whose first row is to be sent now, if any. Its outcome must be reported. */
+  /**
+   * Starts a run with the first row of the topic's next lane, and returns that lane, if any. The caller must send the run, and report its
+   * result to `acknowledged` or `failed`.
+   */
   next(topic: TopicQueue, nowMs: number): Lane | undefined {
     if (nowMs < topic.retryAtMs) return undefined;
     const lane = topic.next(this.#mayUse(topic, 1));
@@ -129,8 +162,8 @@ export class RowBuffer {
     return lane;
   }
 
-  /** The row that may join the run that {@link next} has just begun, if any. */
-  follower(lane: Lane): StoredRow | undefined {
+  /** Returns the lane's next row if it may be added to the run that {@link next} has just started. */
+  nextInRun(lane: Lane): StoredRow | undefined {
     const { topic, sendingRows, sendingBytes } = lane;
     const row = lane.rows[sendingRows];
     if (row === undefined || !topic.allowsRuns || !this.#mayUse(topic, runsShare)) return undefined;
@@ -140,7 +173,7 @@ export class RowBuffer {
     return sendingRows + 1 <= maxRows && sendingBytes + row.bytes <= maxBytes ? row : undefined;
   }
 
-  /** The lane's next row is in flight. */
+  /** Adds the lane's next row to its run, and counts the row as in flight. */
   addToRun(lane: Lane): void {
     this.#countSending(lane, 1, lane.rows[lane.sendingRows]!.bytes);
   }
@@ -168,7 +201,7 @@ export class RowBuffer {
     if (lane.isStale) {
       this.#stop(lane, null);
     } else if (sendingRows > 1 && blame !== 'none') {
-      // Any of its rows may be the cause, or only their number.
+      // Any row of the run may be the cause, or just the run's size. The lane is sent again, starting with a single row.
       if (blame === 'row' && codeOf(error) === 'RECORD_TOO_LARGE')
         topic.maxRunBytes = Math.min(topic.maxRunBytes, sendingBytes / 2);
       topic.enqueue(lane);
@@ -185,7 +218,7 @@ export class RowBuffer {
     }
   }
 
-  /** What to write to the table, and the function to call once it is written. `null` if there is nothing. */
+  /** Returns the results of sends that must be written to the table, with a function to call afterwards; `null` if there are none. */
   outcomes(): (Outcomes & { written(): void }) | null {
     if (this.#acknowledged.length === 0 && this.#stopped.size === 0) return null;
     const acknowledged = [...this.#acknowledged];
@@ -200,15 +233,16 @@ export class RowBuffer {
       for (const [lane] of stopped) {
         this.#stopped.delete(lane);
         this.#truncate(lane, 0);
-        this.#rejoin(lane);
+        this.#unmarkSlow(lane);
       }
     };
     return { acknowledged, refused, written };
   }
 
   /**
-   * Leaves a stalled topic's rows in the table, except those in flight or one to probe with, until the topic makes progress. While there
-   * is room no topic counts as stalled: the cause may be one partition, and rows for the others can be sent.
+   * Updates which topics are stalled and which keys are slow. A stalled topic's rows are dropped until it makes progress, except those in
+   * flight, or else one to probe with. A topic becomes stalled only when room is short: the cause may be one partition, and the rows for
+   * its other partitions can still be sent.
    */
   reviewTopics(nowMs: number): void {
     if (!this.hasRoom) this.#limitSlowKeys(nowMs);
@@ -218,7 +252,7 @@ export class RowBuffer {
       const isStalled = topic.rows > 0 && idleMs >= stalledAfterMs && (cursor !== undefined || !this.hasRoom);
       if (isStalled && cursor === undefined) {
         this.#stalled.set(topic, this.#cursor);
-        this.#shed(topic, topic.sendingRows === 0);
+        this.#dropRowsOf(topic, topic.sendingRows === 0);
       } else if (!isStalled && cursor !== undefined) {
         this.#stalled.delete(topic);
         this.#cursor = Math.min(this.#cursor, cursor);
@@ -227,10 +261,10 @@ export class RowBuffer {
     }
   }
 
-  /** Drops every row that is not in flight, and reads from the start. */
+  /** Drops every row that is not in flight, and resets the cursors, so that the table is read again from the start. */
   rewind(): void {
     for (const topic of this.topics.values()) {
-      this.#shed(topic, false);
+      this.#dropRowsOf(topic, false);
       for (const lane of topic.lanes.values()) lane.isStale = true;
     }
     this.#stalled.clear();
@@ -261,7 +295,10 @@ export class RowBuffer {
     this.bytes -= row.bytes;
   }
 
-  /** A topic gets at most half of what the others leave, since records in flight cannot be taken back if it stalls. */
+  /**
+   * Whether a topic may put more rows in flight. It gets at most half of the room that the other topics leave, because records in flight
+   * cannot be taken back if it stalls.
+   */
   #mayUse(topic: TopicQueue, share: number): boolean {
     return (
       topic.sendingRows + this.sendingRows < this.#limits.maxBufferedRows * share &&
@@ -288,7 +325,10 @@ export class RowBuffer {
     return Math.max(rows.length / this.#limits.maxBufferedRows, bytes / this.#limits.maxBufferedBytes);
   }
 
-  /** The backlog of a key that is refused, has no leader or cannot travel in runs must not keep the buffer from other keys. */
+  /**
+   * Finds slow keys, and drops their rows beyond `keyShare`. Otherwise the backlog of a key that is refused, has no leader or cannot be
+   * sent in runs would fill the buffer and keep other keys out.
+   */
   #limitSlowKeys(nowMs: number): void {
     for (const [row, readAtMs] of this.#rows) {
       if (nowMs - readAtMs < slowAfterMs || this.#slow.size >= maxSlowKeys) return;
@@ -302,18 +342,19 @@ export class RowBuffer {
     }
   }
 
-  #shed(topic: TopicQueue, keepsProbe: boolean): void {
+  /** Drops a topic's rows, except those in flight and the first of each stopped lane. With `keepsProbe`, one more is kept to retry with. */
+  #dropRowsOf(topic: TopicQueue, keepsProbe: boolean): void {
     const lanes = [...topic.lanes.values()];
     const ready = keepsProbe ? lanes.filter(({ state, rows }) => state === 'ready' && rows.length > 0) : [];
     const probe = ready.find(({ wasRefused }) => !wasRefused) ?? ready[0];
     for (const lane of lanes) {
       this.#truncate(lane, lane.state === 'stopped' || lane === probe ? 1 : 0);
-      this.#rejoin(lane);
+      this.#unmarkSlow(lane);
     }
     topic.requeue();
   }
 
-  /** Keeps at least the run in flight. */
+  /** Drops all but the first `length` rows of a lane, and lowers its cursor so that they are read again. Rows in flight are always kept. */
   #truncate(lane: Lane, length: number): void {
     for (const row of lane.rows.splice(Math.max(length, lane.sendingRows))) {
       lane.bytes -= row.bytes;
@@ -323,8 +364,8 @@ export class RowBuffer {
     }
   }
 
-  /** Ends the separate reading of a key, and forgets its lane if that is empty. */
-  #rejoin(lane: Lane): void {
+  /** Stops treating a key as slow, so that its rows are read with all others again. Its lane is removed if it is empty. */
+  #unmarkSlow(lane: Lane): void {
     const cursor = this.#slow.get(lane);
     this.#slow.delete(lane);
     if (cursor !== undefined) this.#lowerCursor(lane, cursor);

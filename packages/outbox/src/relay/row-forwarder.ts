@@ -1,3 +1,18 @@
+/**
+ * Moves rows from the outbox's table to Kafka, and notices when the table must be read again from the start.
+ *
+ * A relay reads only above its cursor (see `row-buffer.ts`), which assumes that no row appears below it. A database failover breaks that
+ * assumption: the new primary may lack the latest commits, and then assigns their IDs again, to new rows that the relay would skip. The
+ * relay cannot count on seeing an error, since its pool may simply connect to the new primary. So the lease row has a `revision`:
+ *
+ * 1. Whenever the relay learns something that lets its cursor advance, it commits a new random revision, and remembers it.
+ * 2. A failover loses the latest commits first. If it loses a commit that the cursor relies on, it also loses that later revision.
+ * 3. Every read returns the revision, from the same snapshot as its rows. If that is not the one that the relay remembers, the relay
+ *    rewinds: it drops its buffered rows and reads from the start.
+ *
+ * The revision also changes when the lease changes hands, and when rows are retried or discarded, which need a rewind too.
+ */
+
 import { setMaxListeners } from 'node:events';
 import { type Runtime, runWrapped } from '@sendonce/kafka-protocol/common';
 import type { Producer, ProducerRecord, RecordMetadata, SendOptions } from '@sendonce/producer-core';
@@ -20,26 +35,26 @@ export interface ForwarderOptions extends BufferLimits {
 }
 
 export interface ForwarderListener {
-  /** The next step is worth taking now. */
+  /** Called when the next step should run now, without waiting for the pause to end. */
   wake(): void;
   lostLease(): void;
-  /** The row has been marked as failed. */
+  /** Called when a row has been marked as failed in the table. */
   refused(row: StoredRow, error: Error): void;
 }
 
 type ReadOutcome = 'more' | 'all' | 'outdated';
 
-/** Reading the locks briefly contends with other sessions, so it is done less often than polling. */
+/** How often the settled ID is updated. That reads `pg_locks`, which briefly contends with other sessions, so not every poll does it. */
 const settleEveryMs = 250;
-/** While no rows arrive, it only notices a sequence that was dropped or reset. */
+/** How often the settled ID is updated while no rows arrive. The update then only serves to notice a sequence that was dropped or reset. */
 const idleSettleEveryMs = 5_000;
-/** A removal is a commit that waits for the disk, so it collects the rows of several polls. */
+/** How often acknowledged rows are deleted. Each deletion is a commit that waits for the disk, so it collects the rows of several polls. */
 const writeEveryMs = 100;
-/** Finding the keys behind a backlog scans it, which may take a fifth of the time at most. */
+/** Finding the quiet keys behind a backlog means scanning it. The pauses between scans keep them to at most a fifth of the time. */
 const minScanPauseMs = 100;
 const pausePerScannedMs = 4;
 
-/** Moves rows from the table through the buffer to the producer. Its statements run one at a time, while sends continue. */
+/** Moves rows from the table through the buffer to the producer. Its SQL statements run one at a time, while sends continue. */
 export class RowForwarder {
   readonly buffer: RowBuffer;
   readonly dueMoves: DueMoves = new DueMoves();
@@ -54,11 +69,13 @@ export class RowForwarder {
   #writeAtMs = Number.NEGATIVE_INFINITY;
   #scanAtMs = Number.NEGATIVE_INFINITY;
   #revision: string | null = null;
-  /** Withdraws the records that wait in the producer for metadata or memory. */
+  /** Aborting this withdraws the records that are waiting in the producer for metadata or memory. */
   #waiting = newController();
   #mustRewind = false;
   #hasMore = false;
-  /** Thrown while handling a response, where it would end the process. The next step reports it. */
+  /**
+   * An error that was thrown while handling the result of a send. Rethrowing it there would end the process, so the next step throws it.
+   */
   #internalError: unknown = null;
   #onDrained: (() => void) | null = null;
 
@@ -71,7 +88,7 @@ export class RowForwarder {
     this.#pace = new Pace(options.pollIntervalMs);
   }
 
-  /** Writes outcomes, reads rows and sends them. Resolves to the pause before the next step. */
+  /** Writes the results of earlier sends to the table, then reads rows and sends them. Resolves to the pause before the next step. */
   async step(): Promise<number> {
     try {
       const internalError = this.#internalError;
@@ -89,7 +106,7 @@ export class RowForwarder {
       if (result === 'outdated' || (this.#hasMore && this.buffer.hasRoom)) return 0;
       return this.#pace.pauseMs(this.#options.runtime.monotonicMs());
     } catch (error) {
-      // After a crash or a failover, removed rows may be back and ids may be assigned again.
+      // The error may mean a database crash or failover, after which deleted rows may be back, and IDs may be assigned again.
       this.requestRewind();
       throw error;
     }
@@ -99,7 +116,7 @@ export class RowForwarder {
     if (this.#pace.noteActivity(this.#options.runtime.monotonicMs())) this.#listener.wake();
   }
 
-  /** A flush waits for rows to leave the table. */
+  /** Has acknowledged rows deleted without the usual delay, because a flush is waiting for them to leave the table. */
   expediteWrites(): void {
     this.#writeAtMs = Number.NEGATIVE_INFINITY;
     this.#listener.wake();
@@ -120,7 +137,7 @@ export class RowForwarder {
     for (const { row, error } of refused) this.#listener.refused(row, error);
   }
 
-  /** Sends no more, and resolves when no record is in flight. */
+  /** Stops sending, and resolves when no record is in flight. */
   drain(): Promise<void> {
     return new Promise((resolve) => {
       this.#onDrained = resolve;
@@ -135,7 +152,7 @@ export class RowForwarder {
     return this.#hasMore || nowMs >= this.#writeAtMs || !this.#lease.isHeld(nowMs);
   }
 
-  /** Known once a row has been read. */
+  /** Returns the lease's holder and revision. It must not be called before the first read, which gets the revision. */
   #position(): Position {
     return { holder: this.#lease.holder, revision: this.#revision! };
   }
@@ -150,6 +167,7 @@ export class RowForwarder {
     this.#waiting = newController();
   }
 
+  /** Updates the settled ID, up to which cursors may advance, if that is due. Rewinds if the ID sequence has gone backwards. */
   async #settle(): Promise<void> {
     const nowMs = this.#options.runtime.monotonicMs();
     const everyMs = this.#pace.isIdle(nowMs) ? idleSettleEveryMs : settleEveryMs;
@@ -179,7 +197,7 @@ export class RowForwarder {
       target === 'oldest' && request !== null
         ? this.dueMoves.limitsFor(request, this.#options.runtime.monotonicMs())
         : null;
-    // Without a request it reads only the revision: a full buffer must learn of a discard, which may be what makes room.
+    // Without a request, only the revision is read. Even a full buffer must notice a discard, which may be the only way to make room.
     const result = await this.#table.read(this.#lease.holder, request ?? noRows, move);
     if (result === null) {
       this.#lease.lost();
@@ -213,17 +231,17 @@ export class RowForwarder {
     }
   }
 
-  /** Sends the lane's first row, and as many of the next as the producer keeps in one batch with it (rule O3). */
+  /** Sends a run: the lane's first row, and as many of the following rows as the producer can keep in the same batch (rule O3). */
   #sendRun(lane: Lane): Promise<unknown> {
     const { buffer } = this;
     const { signal } = this.#waiting;
     const sends: Promise<unknown>[] = [];
     try {
       const first = lane.rows[0]!.record();
-      if (buffer.follower(lane) === undefined) return this.#send(first, { signal });
+      if (buffer.nextInRun(lane) === undefined) return this.#send(first, { signal });
       const run = new RecordRun(signal);
       sends.push(this.#send(first, run.options));
-      for (let row = buffer.follower(lane); row !== undefined; row = buffer.follower(lane)) {
+      for (let row = buffer.nextInRun(lane); row !== undefined; row = buffer.nextInRun(lane)) {
         const record = row.record();
         if (!run.accepts(record)) break;
         const sending = this.#send(record, run.options);
@@ -235,7 +253,7 @@ export class RowForwarder {
         buffer.addToRun(lane);
       }
     } catch (error) {
-      // A later row fails when it is the first.
+      // If a later row has thrown, the run just ends before it. That row's error is reported once it is the first of its lane.
       if (sends.length === 0) return Promise.reject(error);
     }
     return Promise.all(sends);

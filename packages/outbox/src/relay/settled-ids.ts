@@ -1,12 +1,18 @@
 import type { Committers } from '../model/rows.ts';
 
 /**
- * The id up to which no row can appear any more. Commits become visible out of id order, so a relay reads again above it. It reads
- * nothing again below it, and so never pays for the dead rows that a long transaction keeps from vacuum. Only transactions that are
- * committing outbox rows hold it back.
+ * Tracks the settled ID: the ID up to which no new row can appear in the table. A relay's cursor may advance only this far.
+ *
+ * A transaction takes its rows' IDs just before it commits, so row 8 can become visible before row 7. A cursor that simply followed the
+ * last row read would then skip row 7. So the relay regularly observes the last assigned ID, and the transactions that have taken IDs and
+ * are still running. Once all of those have ended, that ID is settled.
+ *
+ * The relay reads the range above the settled ID again and again. It does not reread the range below, so it never pays for the dead rows
+ * there that a long transaction keeps from vacuum. Only transactions that are committing outbox rows hold the settled ID back.
  */
 export class SettledIds {
   #upTo = 0;
+  /** An earlier observation whose transactions must all end before its `lastId` is settled. */
   #awaited: Committers | null = null;
 
   get upTo(): number {

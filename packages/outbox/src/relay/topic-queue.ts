@@ -2,22 +2,30 @@ import { ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { DeliveryError } from '@sendonce/producer-core';
 import type { StoredRow } from '../model/rows.ts';
 
-/** The buffered rows of one key, or one row without a key. One run of its first rows is in flight at a time, so none can overtake another. */
+/**
+ * A lane holds the buffered rows of one record key, or a single row that has no key. It has only one run of rows in flight at a time, taken
+ * from its front, so no row can overtake another.
+ */
 export class Lane {
   readonly topic: TopicQueue;
   readonly name: string | number;
   readonly rows: StoredRow[] = [];
   bytes = 0;
-  /** `stopped`: waits to be dropped and read again. */
+  /** A `stopped` lane sends nothing, and waits for its rows to be dropped from the buffer and read again. */
   state: 'ready' | 'sending' | 'stopped' = 'ready';
-  /** The run in flight. */
+  /** The number and size of the lane's rows that are in flight. */
   sendingRows = 0;
   sendingBytes = 0;
-  /** A failure resets it to one row, which shows whether that row is the cause. Each success doubles it. */
+  /**
+   * The most rows in the lane's next run. A failure resets it to 1, to find out whether the first row is the cause. Each success doubles
+   * it.
+   */
   maxRunRows: number = Number.POSITIVE_INFINITY;
-  /** The rows in flight may have been discarded, so they are not retried from memory. */
+  /**
+   * Whether the rows in flight may have been discarded from the table. If their send fails, they are read again, not retried from memory.
+   */
   isStale = false;
-  /** The broker refused its first row alone, so that row is a poor probe for the topic. */
+  /** Whether the broker has refused the lane's first row when it was sent alone. Such a row is a poor probe of whether the topic works. */
   wasRefused = false;
 
   constructor(topic: TopicQueue, name: string | number) {
@@ -27,8 +35,13 @@ export class Lane {
 }
 
 /**
- * What an error says about the row. `batch`: some record of its batch is invalid. `unknown`: the batch was refused for a reason that may
- * pass, such as a quota or a fault of the broker. The row never fails for that, but it is isolated in case it is the cause.
+ * What caused the failure of a send:
+ *
+ * - `row`: the row itself is invalid.
+ * - `batch`: some record in the row's batch is invalid.
+ * - `unknown`: the batch was refused for a reason that may be temporary, such as a quota or a broker fault. The row is never marked as
+ *   failed for that, but it is sent alone in case it is the cause.
+ * - `none`: nothing about the row, as in an outage.
  */
 export type Blame = 'row' | 'batch' | 'unknown' | 'none';
 
@@ -36,7 +49,7 @@ export function blameOf(error: Error, row: StoredRow): Blame {
   if (!(error instanceof SendonceError) || error.retriable) return 'none';
   const { code, cause } = error;
   switch (code === 'REFUSED' && cause instanceof ProtocolError ? cause.errorName : code) {
-    // The producer does not split a batch that may be written.
+    // The producer does not split a batch that may have been stored, so in that case another record of the batch may be too large.
     case 'RECORD_TOO_LARGE':
       return error instanceof DeliveryError && error.deliveryStatus === 'unknown' ? 'batch' : 'row';
     case 'CONFIG':
@@ -45,7 +58,7 @@ export function blameOf(error: Error, row: StoredRow): Blame {
       return 'row';
     case 'INVALID_RECORD':
       return 'batch';
-    // Unless the row gives them, the partition and the timestamp are chosen again at each send.
+    // The row is to blame only if it specifies the partition or timestamp. Otherwise the producer chooses them again at each send.
     case 'UNKNOWN_PARTITION':
       return row.record().partition === undefined ? 'none' : 'row';
     case 'INVALID_TIMESTAMP':
@@ -64,18 +77,24 @@ export class TopicQueue {
   rows = 0;
   sendingRows = 0;
   sendingBytes = 0;
-  /** Until then only `maxProbes` records are in flight, so that a missing topic takes up little room in the producer. */
+  /**
+   * Whether a row of this topic has been acknowledged or permanently refused. Until then at most `maxProbes` records are in flight, so that
+   * a missing topic takes up little room in the producer.
+   */
   hasResponded = false;
-  /** When a row last left it, or it last ceased to be empty. */
+  /** When a row of the topic was last acknowledged or permanently refused, or when the topic last got a row after having none. */
   progressAtMs = 0;
-  /** Of the failures since the last progress. */
+  /** The latest error after which the topic's sends were retried with backoff, or `null` if the topic has made progress since. */
   error: Error | null = null;
   failures = 0;
   retryAtMs = 0;
-  /** Lowered when a run exceeds the topic's `max.message.bytes`. */
+  /** The most bytes in a run. It is lowered when a run exceeds the topic's `max.message.bytes`. */
   maxRunBytes: number = Number.POSITIVE_INFINITY;
   #ready: Lane[] = [];
-  /** Lanes of refused batches. They are sent again in halves, with nothing else in flight, until the cause is alone. */
+  /**
+   * The lanes whose rows were in a refused batch. To find the row that caused the refusal, they are split in halves. Each half, a trial, is
+   * sent with nothing else in flight, and split again if it is refused, until the row is alone.
+   */
   #suspects: Lane[] = [];
   #trials: Lane[][] = [];
   #trial: { readonly size: number; readonly unsent: Lane[] } | null = null;
@@ -89,7 +108,7 @@ export class TopicQueue {
     return this.#trial?.size === 1;
   }
 
-  /** Whether the topic accepts records, and no refusal is being traced to its cause. */
+  /** Whether runs of several rows may be sent: the topic has responded, and no refused batch is being split to find its cause. */
   get allowsRuns(): boolean {
     return this.hasResponded && !this.#isIsolating;
   }
@@ -106,7 +125,7 @@ export class TopicQueue {
     this.#suspects.push(lane);
   }
 
-  /** `hasRoom`: whether the topic has less in flight than its share. */
+  /** Returns the lane to send next, if any. `hasRoom` is whether the topic has fewer rows in flight than its share. */
   next(hasRoom: boolean): Lane | undefined {
     if (this.#trial?.unsent.length) return this.#trial.unsent.shift();
     if (this.sendingRows === 0) return this.#nextTrial() ?? this.#ready.shift();
@@ -114,7 +133,7 @@ export class TopicQueue {
     return hasRoom && !isProbed && !this.#isIsolating ? this.#ready.shift() : undefined;
   }
 
-  /** Starts the order of sending again from the lanes that are left. */
+  /** Rebuilds the queue from the lanes that remain after rows were dropped, and abandons any search for the cause of a refusal. */
   requeue(): void {
     this.#ready = [...this.lanes.values()].filter(({ state }) => state === 'ready');
     this.#suspects = [];
