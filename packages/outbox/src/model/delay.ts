@@ -62,7 +62,7 @@ export function digestOf(idempotencyKey: string | Uint8Array): string {
   return hash('sha256', idempotencyKey, 'hex');
 }
 
-/** @throws {ConfigError} */
+/** Validates the key that `cancel` is given. @throws {ConfigError} */
 export function readIdempotencyKey(given: unknown): string {
   return typeof given === 'string' && given.trim() !== ''
     ? given

@@ -144,7 +144,7 @@ function encodeHeaders(headers: RecordHeaders | undefined): string {
   return JSON.stringify(pairs).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** @throws {ConfigError} */
+/** Decodes the `headers` column of a row. @throws {ConfigError} if it is malformed. */
 export function decodeHeaders(text: string): RecordHeaders {
   try {
     return (JSON.parse(text) as StoredHeader[]).map(([name, value]): HeaderPairs[number] => [

@@ -25,7 +25,7 @@ export interface TableNames {
   readonly failedIndex: string;
 }
 
-/** @throws {ConfigError} */
+/** Derives the names of all of an outbox's objects from its `table` option. @throws {ConfigError} */
 export function tableNames(given: unknown = 'sendonce_outbox'): TableNames {
   const parsed = parseTable(given, 48);
   if (parsed === null) {

@@ -6,7 +6,7 @@
  * every read, and hold up all the others. Instead:
  *
  * 1. The relay reads the rows above a cursor, in ID order, except those that it already has. The cursor never passes the settled ID,
- *    because a row with a higher ID can still appear (`settled-ids.ts`).
+ *    because above that ID, rows can still appear out of order (`settled-ids.ts`).
  * 2. Each row joins the lane of its key (`topic-queue.ts`). A lane has one run in flight at a time: its first rows, which the producer
  *    keeps in one batch, so that they succeed or fail together (rules C20 and O3).
  * 3. Acknowledged rows stay in the buffer until they have been deleted from the table, so that they are not read again.

@@ -64,15 +64,15 @@ export function queryOf(client: OutboxClient): ForeignQuery {
 
 function senderOf(client: Methods): (sql: string, parameters: string[]) => PromiseLike<unknown> {
   const has = (method: string): boolean => typeof client[method] === 'function';
-  // MikroORM. Its transaction context is a Kysely transaction or, before version 7, a Knex one.
+  // A MikroORM entity manager. Its transaction context is a Kysely transaction or, before version 7, a Knex one.
   if (has('getTransactionContext')) {
     const transaction: unknown = client.getTransactionContext!();
     if (transaction === undefined || transaction === null) throw noTransactionError();
     return senderOf(transaction as Methods);
   }
-  // Prisma
+  // A Prisma transaction.
   if (has('$queryRawUnsafe')) return (sql, parameters) => client.$queryRawUnsafe!(sql, ...parameters);
-  // Kysely
+  // A Kysely transaction.
   if (has('executeQuery') && has('selectFrom')) {
     if (client.isCommitted || client.isRolledBack) throw noTransactionError();
     return (sql, parameters) => {
@@ -80,11 +80,11 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
       return client.executeQuery!({ sql, parameters, query, queryId: { queryId: 'sendonce-outbox' } });
     };
   }
-  // Drizzle
+  // A Drizzle transaction.
   if (has('execute') && has('select')) {
     return (sql, params) => client.execute!({ getSQL: () => ({ toQuery: () => ({ sql, params }) }) });
   }
-  // Knex
+  // A Knex transaction.
   if (has('raw') && has('transaction')) {
     const knex = client as unknown as KnexTransaction;
     if (knex.isTransaction !== true) throw noTransactionError();
@@ -95,7 +95,7 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
       return connection.query!(sql, parameters);
     };
   }
-  // Sequelize
+  // A Sequelize instance is refused, because only its transaction objects are bound to a connection.
   if (has('getQueryInterface')) throw noTransactionError();
   if (has('afterCommit') && 'sequelize' in client) {
     const transaction = client as unknown as SequelizeTransaction;
@@ -107,13 +107,13 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
       return connection.query(sql, parameters);
     };
   }
-  // postgres.js
+  // A postgres.js transaction.
   if (has('unsafe')) return (sql, parameters) => client.unsafe!(sql, parameters);
   // pg's Pool is in no transaction. It is refused without a query, which could wait for ever for the connection that the caller holds.
   if (typeof client.totalCount === 'number') throw noTransactionError();
   // A PGlite database itself is refused even after a BEGIN: the relay shares its only connection, and would read the uncommitted rows.
   if (has('execProtocol')) throw noTransactionError();
-  // pg, PGlite and TypeORM
+  // A pg client, a PGlite transaction or a TypeORM manager.
   if (has('query')) return (sql, parameters) => client.query!(sql, parameters);
   throw new ConfigError(
     'The transaction must be one of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js.',
