@@ -2,16 +2,23 @@ import type { CallStore } from '../model/calls.ts';
 import { StoreSetupError } from '../model/errors.ts';
 import type { TopicPartition } from '../model/message.ts';
 
-/** After this many events without a call, a consumer claims first again. */
+/** After this many events without an external call, the consumer checks again whether it still needs to look up call records in advance. */
 const eventsPerCheck = 100;
 
 /**
- * Decides whether a consumer looks up an event's call records before its handler: while its handlers make calls, and while its namespace has
- * records, which a handler may fail to reach. Other consumers pay only for a check whenever they may get another member's event.
+ * Decides whether a consumer looks up an event's call records (the stored states and results of its external calls) before the handler
+ * runs.
+ *
+ * Doing so for every event would cost a request even where no handler makes calls. Looking only at the handler's first call is not enough
+ * either: an earlier run may have recorded a call that this run never reaches. So records are looked up in advance while handlers make
+ * calls, and while the namespace has any records.
+ *
+ * Any other consumer only checks whether the namespace has records, whenever it may get an event that another member has begun: once for
+ * each assignment of a partition, and for every message of a retry topic.
  */
 export class CallForecast {
   readonly namespace: string;
-  /** `null` once the check is over. */
+  /** For each partition assignment, the running check of whether the namespace has call records, or `null` once that check has ended. */
   #checks = new WeakMap<object, Promise<boolean> | null>();
   #eventsLeft = 0;
 
@@ -45,7 +52,10 @@ export class CallForecast {
   }
 }
 
-/** Without the table or its privileges, only a handler that makes a call has to wait. */
+/**
+ * Turns a missing call table, or missing privileges on it, into `null`, and rethrows other errors. Handlers that make no external calls
+ * thus keep working, and only one that makes a call has to wait for the migration.
+ */
 export function unlessNotSetUp(error: unknown): null {
   if (error instanceof StoreSetupError) return null;
   throw error;

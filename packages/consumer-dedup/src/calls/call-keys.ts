@@ -6,9 +6,12 @@ import { memoryStore } from '../memory/memory-store.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { resolveOptions } from '../options.ts';
 
-/** For a consumer without a deduplicator: the keys that its calls would have with the client's default one. Throws for an unusable key. */
+/**
+ * Returns a function that derives the idempotency key of an external call, for a consumer without a deduplicator. The key is the same as
+ * with the client's default deduplicator. The function throws if the message's key is unusable.
+ */
 export function callKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition, name: string) => string {
-  // A group ID need not be a valid namespace, and reading uses neither that nor the store.
+  // The store and the namespace are placeholders, since reading a key uses neither. The group ID might not be a valid namespace.
   const options = { store: memoryStore(), namespace: 'none', onMissingKey: 'use-position' } as const;
   const reader = new MessageReader(resolveOptions(options));
   return (message, at, name) => {

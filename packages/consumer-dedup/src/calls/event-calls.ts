@@ -9,7 +9,10 @@ import { type CallForecast, unlessNotSetUp } from './call-forecast.ts';
 
 const noCalls: FoundCalls = new Map();
 
-/** The call records of one event, in one transaction. */
+/**
+ * Reads and writes the records of one event's external calls, for one run of its handler. If another run has changed them meanwhile, this
+ * run fails with {@link StaleRun} and starts again: see `postgres/call-statements.ts`.
+ */
 export class EventCalls implements CallRecords {
   found: FoundCalls | null = null;
   readonly #store: CallStore;
@@ -19,7 +22,9 @@ export class EventCalls implements CallRecords {
   readonly #forecast: CallForecast;
   #finding: Promise<FoundCalls> | undefined;
 
-  /** `claim` resolves to whether the key is still new. */
+  /**
+   * `claim` claims the event's key whenever the transaction begins or resumes after a call, and resolves to whether the key is still new.
+   */
   constructor(
     transaction: CallingTransaction,
     entry: Entry<unknown>,
@@ -36,7 +41,10 @@ export class EventCalls implements CallRecords {
     });
   }
 
-  /** Before the handler. Resolves to whether the key is known to be new, so that its claim can wait for the handler's first statement. */
+  /**
+   * Looks up the event's call records before its handler runs. Resolves to whether the event's key is known to be new, in which case the
+   * claim can wait for the handler's first statement.
+   */
   async lookAhead(): Promise<boolean> {
     const found = await this.#store.lookUp(this.#view).catch(unlessNotSetUp);
     if (found === null || found.isProcessed) return false;
@@ -76,7 +84,7 @@ export class EventCalls implements CallRecords {
   async record(name: string, result: string | null, isLate = false): Promise<string | null> {
     const view = isLate ? { ...this.#view, seen: new Map() } : this.#view;
     const rows = await this.#store.write(view, [{ name, result }], 0);
-    // The handler's next statement or call finds the duplicate.
+    // `null` means that another consumer has committed the event. The handler's next statement or call finds that out and ends this run.
     return rows === null ? result : rows[0]!.result;
   }
 
@@ -92,7 +100,7 @@ export class EventCalls implements CallRecords {
     this.#transaction.onEnd(listener);
   }
 
-  /** The transaction rejects with `error`, whatever the handler makes of it. */
+  /** Throws `error`, and makes the transaction reject with it even if the handler catches it. */
   #fail(error: Error): never {
     this.#transaction.suspension.fail(error);
     throw error;

@@ -1,7 +1,10 @@
 import { withTimeout } from '@sendonce/postgres';
 import { InProgressError } from '../model/errors.ts';
 
-/** Keeps a consumer from running two copies of an event at once. The database cannot, since no key is claimed during a call. */
+/**
+ * Keeps a consumer from running two copies of an event at once. The claim in the database cannot ensure that, because the transaction is
+ * rolled back during an external call, which frees the key.
+ */
 export class RunningKeys {
   readonly #running = new Map<string, Promise<unknown>>();
 

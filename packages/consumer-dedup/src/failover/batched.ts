@@ -1,4 +1,7 @@
-/** Runs the items that are requested together as one batch. Batches run one at a time, so that an old one cannot undo a newer one. */
+/**
+ * Returns a function that collects items and passes those that arrive together to one call of `run`. Calls of `run` never overlap, so an
+ * older batch cannot overwrite what a newer one has written.
+ */
 export function batched<Item>(run: (items: readonly Item[]) => Promise<void>): (item: Item) => Promise<void> {
   let next: { readonly items: Set<Item>; readonly done: Promise<void> } | null = null;
   let lastEnded: Promise<unknown> = Promise.resolve();

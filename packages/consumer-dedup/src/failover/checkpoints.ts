@@ -1,24 +1,62 @@
+/**
+ * How a database failover that has lost commits is noticed. This is the overview of the folder; the rest of this file implements step 2.
+ *
+ * The problem: a handler commits its effect and its key, and the consumer commits the offset to Kafka. Then the database fails over to a
+ * replica that had not received that transaction. Kafka does not deliver the message again, so the effect is lost. Keys cannot reveal this,
+ * because nobody asks for the key of a message that is not delivered.
+ *
+ * Every check rests on one fact: a failover loses only the end of the database's history. A database that has a transaction also has every
+ * transaction that committed before it, provided that no failover came between the two.
+ *
+ * 1. The stored offset (option `commitOffsets`). The database has a row with each partition's next offset. A transaction that updates the
+ *    row also passes the offset that the row must have reached. If the row is lower, the transaction rolls back with `StoreBehindError`. An
+ *    unchecked update would move the row past the lost messages and hide the loss for ever. See `postgres/offsets.ts`.
+ * 2. The previous message's key (`Checkpoint` below). Updating the row for every message is costly, so a transaction normally only checks
+ *    that the key of the transaction before it exists. Before each commit to Kafka, a separate transaction, the checkpoint, looks for the
+ *    last key and brings the row up to date. If a key is missing, the row stays behind, and the check of step 1 fails.
+ * 3. Every key (`concurrent-checkpoints.ts`). With the consumer's option `concurrency`, a partition's transactions commit in any order, so
+ *    there is no "previous" one. Transactions store no offset, and the checkpoint stores one only after it has found every key.
+ * 4. The order within a record key (`key-order.ts`). Step 3 finds a loss only at the next checkpoint. So that no message overtakes a lost
+ *    one until then, each transaction also looks for the key of the previous message with the same record key.
+ * 5. The commit count (`commit-counter.ts`). With `holdKeys` the stored offset stays at a waiting message, and proves nothing about later
+ *    ones that have finished. A second row counts the partition's transactions, and the checks of steps 3 and 4 compare that count too.
+ *
+ * This package only detects a loss; `@sendonce/consumer` rewinds the partition and handles the lost messages again. Its
+ * `store/store-watch.ts` compares the row with what the consumer has handled, also periodically, because an idle partition has no
+ * transaction that could fail. Its `start/stored-start.ts` compares the row with the group's commit, so the next owner of the partition
+ * finds the loss too. The outbox relay guards its cursor against the same problem with the `revision` column: see
+ * `outbox/src/postgres/table.ts`.
+ *
+ * A key can also be missing because it has expired (`postgres/generations.ts`). So steps 2 and 4 then fall back on the stored offset, and
+ * step 3 ignores keys that are older than the retention.
+ *
+ * For what an operator sees and can tune, see "Stored offsets" and "Held keys" in docs/internals/mechanisms.md.
+ */
 import type { OffsetCheckpoint, TopicPartition } from '../model/message.ts';
 import type { CommittedKey, DedupTransaction, NextOffset, StoredOffset, TransactionStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { batched } from './batched.ts';
 
-/** Until the checkpoint, only its key keeps a message from being handled again after a crash. */
+/**
+ * Checkpoints need at least this key retention. After a crash, the messages since the last checkpoint are read again, and only their keys
+ * keep them from being handled twice.
+ */
 const shortestRetentionMs = 3_600_000;
 
 /**
- * Consecutive transactions of one reader in one partition. The first stored its offset, and each later one found the key of the one
- * before. So a database that has the last key has them all.
+ * Consecutive transactions of one consumer in one partition. The first transaction stored its offset, and each later one found the key of
+ * the one before it. So a database that has the last key has all transactions of the chain.
  */
 interface Chain {
-  /** Where the last transaction ended. */
+  /** The offset that the chain's last transaction has reached. The offset row may not have it yet. */
   last: NextOffset;
+  /** A key that the chain's last transaction committed. */
   key: CommittedKey;
-  /** What the offset row is known to have reached. */
+  /** The offset that the partition's row in the database is known to have reached. */
   storedTo: bigint;
 }
 
-/** Stores the checkpoints of one deduplicator. Those that are requested together share a transaction. */
+/** Stores the checkpoints of one deduplicator's partitions. Checkpoints that are requested together share a transaction. */
 export class Checkpoints {
   readonly #store: TransactionStore<unknown>;
   readonly #namespace: string;
@@ -35,7 +73,7 @@ export class Checkpoints {
     this.#track = track;
   }
 
-  /** `null` for another deduplicator's, whose database or namespace may differ. */
+  /** Returns `at.checkpoint`, or `null` if there is none or another deduplicator created it, whose database or namespace may differ. */
   of(at: TopicPartition | undefined): Checkpoint | null {
     return at?.checkpoint instanceof Checkpoint && at.checkpoint.owner === this ? at.checkpoint : null;
   }
@@ -56,20 +94,28 @@ export class Checkpoints {
   }
 }
 
-/** A chain as it was when its checkpoint began. */
+/** A snapshot of a chain, taken when its checkpoint began. Further transactions may extend the chain while the checkpoint runs. */
 interface DueCheckpoint {
   readonly offset: NextOffset;
   readonly key: CommittedKey;
-  /** `row` is `null` if it or the key is missing. */
+  /**
+   * Whether the checkpoint may overwrite the stored offset `row`, which is `null` if the database lacks the row or the chain's last key.
+   */
   mayReplace(row: StoredOffset | null): boolean;
   end(isStored: boolean): void;
 }
 
 /**
- * Saves a partition's transactions the update of its offset row, whose old versions pile up under an open snapshot.
+ * Lets the transactions of one partition skip the update of its offset row. Each update leaves an old row version, and while a long
+ * snapshot (such as `pg_dump`'s) is open, those pile up and slow down every further update.
  *
- * A broken chain is only forgotten. The row is then behind what the consumer expects, as after any failover, and the next transaction or
- * comparison finds that.
+ * 1. A transaction stores its offset, which starts a {@link Chain}.
+ * 2. Each later transaction looks for the chain's last key in its claim statement. If it finds the key and has processed a new message, it
+ *    stores no offset and becomes the chain's end.
+ * 3. `store()` looks for the last key once more, and writes the chain's offset to the row.
+ *
+ * A missing key is not reported here. A transaction that misses it stores its own offset, and a checkpoint that misses it drops the chain.
+ * If commits were lost, the row is behind what the consumer expects, which the next update or the consumer's comparison finds.
  */
 export class Checkpoint implements OffsetCheckpoint {
   readonly owner: Checkpoints;
@@ -84,7 +130,8 @@ export class Checkpoint implements OffsetCheckpoint {
 
   store(): Promise<void> {
     if (isAhead(this.#chain)) return this.owner.store(this);
-    // In a quiet partition, an update in the next transaction costs less than another checkpoint.
+    // No transaction has skipped its update since the last checkpoint, so the partition is quiet. Letting the next transaction update the
+    // row then costs less than a separate checkpoint transaction.
     this.interrupt();
     return Promise.resolve();
   }
@@ -93,7 +140,10 @@ export class Checkpoint implements OffsetCheckpoint {
     this.#isInterrupted = true;
   }
 
-  /** Stores and ends the chain unless messages at `at` continue it, as after a seek. `null` if there is nothing to wait for. */
+  /**
+   * Called before a transaction. If the messages at `at` do not continue the chain, as after a seek, stores the chain's offset and ends the
+   * chain. Returns `null` if there is nothing to wait for.
+   */
   prepare({ reader, expectedOffset }: TopicPartition): Promise<void> | null {
     const last = this.#chain?.last;
     if (last === undefined || (last.reader === reader && last.nextOffset === expectedOffset)) return null;
@@ -102,7 +152,7 @@ export class Checkpoint implements OffsetCheckpoint {
     });
   }
 
-  /** For each attempt at a transaction, before its claim. */
+  /** Has the transaction's claim look for the chain's last key. Call it before the claim, again in each attempt at the transaction. */
   link(transaction: DedupTransaction<unknown>): Link {
     const chain = this.#chain;
     if (chain !== null) transaction.expectKey?.(chain.key);
@@ -128,12 +178,13 @@ export class Checkpoint implements OffsetCheckpoint {
     };
   }
 
+  /** Returns what a checkpoint has to check and store, or `null` if the offset row is up to date. */
   due(): DueCheckpoint | null {
     const chain = this.#chain;
     if (chain === null || !isAhead(chain)) return null;
     const { last, key, storedTo } = chain;
     return {
-      // It never moves the row back: the next owner may have passed it.
+      // Without `processedFrom` the update never moves the row back. The partition's next owner may have stored a higher offset.
       offset: { ...last, processedFrom: null, expectedOffset: storedTo },
       key,
       mayReplace: (row) =>
@@ -149,11 +200,14 @@ export class Checkpoint implements OffsetCheckpoint {
   }
 }
 
-/** One transaction's part in a chain. */
+/** Connects one transaction to its partition's {@link Chain} of transactions that each found the key of the one before. */
 export interface Link {
-  /** Of the transaction before it; `null` at the start of a chain. */
+  /** The key that the partition's previous transaction committed, or `null` if this transaction starts a chain. */
   readonly previousKey: CommittedKey | null;
-  /** Returns what the transaction must store itself, if anything. `key` is one that it has processed. */
+  /**
+   * Leaves `offset` to the next checkpoint and returns `null` if possible. Otherwise returns the offset that the transaction must store
+   * itself. `key` is a key that the transaction has newly processed, or `null` if it has none.
+   */
   defer(offset: NextOffset, key: CommittedKey | null): NextOffset | null;
   committed(): void;
 }

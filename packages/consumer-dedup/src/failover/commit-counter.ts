@@ -1,24 +1,35 @@
 /**
- * With `holdKeys`, a partition's stored offset stays at a waiting message, so it vouches for none of the messages that finish after it. Keeping
- * all their keys for the checkpoints to look for would grow without bound. Instead a second row of the offsets table counts the partition's
- * transactions. A checkpoint raises the count once it has found their keys, and then forgets them: a database with the count has them too.
+ * Notices lost commits with the consumer's option `holdKeys` (step 5 of the overview in `checkpoints.ts`).
  *
- * The consumer commits the count to Kafka with what has finished, and the next owner compares it with the row. After a loss the count starts a new
- * series, so that it cannot make an outdated commit valid again by catching up with it.
+ * With `holdKeys`, a partition's stored offset stays at a waiting message, so it proves nothing about the later messages that finish
+ * meanwhile. Checkpoints could keep looking for all their keys, but that list would grow without bound. Instead, a second row of the
+ * offsets table counts the partition's transactions:
+ *
+ * 1. Each finished message raises the count in memory.
+ * 2. A checkpoint that has found the keys of those messages writes the count to the row, and the keys are forgotten. A database that has
+ *    the count has those transactions too, so a row that is later found below the written count reveals a loss.
+ * 3. The consumer commits the count to Kafka, together with the list of what has finished. The partition's next owner trusts that list only
+ *    if the row has reached the count. Otherwise it handles all messages from the committed offset again.
+ *
+ * A count belongs to a series, a random number that the row keeps in its `reader` column. After a loss a new series begins. Otherwise the
+ * count could catch up with that of an outdated Kafka commit, and make the commit look valid again.
  */
 import type { CommitCount, NextOffset, StoredOffset } from '../model/offsets.ts';
 
 type Row = Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>;
 
-/** Each owner starts this far above the row, so that one which was expelled unnoticed cannot reach its counts. */
+/**
+ * A partition's new owner starts counting this far above the stored count. A former owner that has not yet noticed its expulsion from the
+ * group may still be counting, and must not reach the new owner's numbers.
+ */
 const ownerStep = 2 ** 24;
 
-/** A topic's name has no space, so this row is nobody's offset. */
+/** Returns the key of the row that holds a partition's commit count. Topic names have no spaces, so it cannot be a real partition's row. */
 export function countRowOf({ topic, partition, topicId }: Row): Row {
   return { topic: `${topic} commits`, partition, topicId };
 }
 
-/** Whether the row has the transactions up to this count. */
+/** Whether the stored count `row` is of the same series as the given count, and at least as high. */
 export function reaches(row: StoredOffset | null, { series, count }: CommitCount): boolean {
   return row?.reader === String(series) && row.nextOffset >= count;
 }
@@ -29,7 +40,10 @@ export class CommitCounter {
   #count: number;
   #stored: number;
 
-  /** `found` is the row as it is. Its series goes on if `isContinued`. */
+  /**
+   * `found` is the count's row as the database has it. With `isContinued` the counter keeps that row's series; otherwise it starts a new
+   * one.
+   */
   constructor(row: Row, found: StoredOffset | null, isContinued: boolean) {
     this.row = row;
     this.#series = (isContinued && Number(found?.reader)) || 1 + Math.floor(Math.random() * 2 ** 40);
@@ -37,7 +51,7 @@ export class CommitCounter {
     this.#stored = this.#count;
   }
 
-  /** It includes the transactions that the next checkpoint will store. */
+  /** The count of all transactions so far, including those that no checkpoint has stored yet. */
   get current(): CommitCount {
     return { series: this.#series, count: this.#count };
   }
@@ -46,7 +60,7 @@ export class CommitCounter {
     return { series: this.#series, count: this.#stored };
   }
 
-  /** Counts a transaction, and returns the count that vouches for it. */
+  /** Counts a committed transaction and returns the new count. A database that has stored this count has the transaction too. */
   next(): bigint {
     return BigInt(++this.#count);
   }

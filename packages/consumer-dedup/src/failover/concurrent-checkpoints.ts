@@ -1,3 +1,16 @@
+/**
+ * Notices lost commits in a partition whose messages run concurrently (step 3 of the overview in `checkpoints.ts`).
+ *
+ * Concurrent transactions commit in any order, and on either side of a failover: message 5 may commit on the old primary and be lost, while
+ * message 6 commits on the new one. So neither the last key nor an offset that a transaction stores would prove anything about the others.
+ *
+ * 1. A transaction stores no offset. After its commit, `PendingKeys.note` remembers its key in memory, also if it was a duplicate.
+ * 2. Before each commit to Kafka, the consumer calls `PendingKeys.store` with the offset of its oldest unfinished message.
+ * 3. One transaction, the checkpoint, looks for all remembered keys. If all exist, it stores the offset, and the keys below it are
+ *    forgotten.
+ * 4. If a key is missing, nothing is stored and the result names the first lost offset. The row stays behind the group's commit, so this
+ *    consumer or the partition's next owner rewinds.
+ */
 import type { Found } from '../job/batch-plan.ts';
 import type { AliasesOf } from '../legacy/alias.ts';
 import type { Keyed } from '../legacy/alias-reader.ts';
@@ -10,9 +23,9 @@ import { batched } from './batched.ts';
 import { CommitCounter, countRowOf, reaches } from './commit-counter.ts';
 import { KeyOrder } from './key-order.ts';
 
-/** A partition's part in a checkpoint's transaction. */
+/** What one partition needs read and written in a checkpoint's transaction, which several partitions can share. */
 interface Request {
-  /** The topics whose stored offsets it needs. */
+  /** The topics whose stored offsets `decide` needs. */
   readonly topics: readonly string[];
   readonly keys: readonly CommittedKey[];
   /** Returns the offsets to store. */
@@ -21,11 +34,14 @@ interface Request {
 
 type RowKey = Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>;
 
-/** Above every offset. It stands for a loss whose first offset only the consumer knows: its oldest unfinished message. */
+/**
+ * A value above every real offset. As `lostFrom`, it reports a loss whose first offset is not known here. The consumer then rewinds to its
+ * oldest unfinished message, or further.
+ */
 const unknownOffset = BigInt(Number.MAX_SAFE_INTEGER);
 const behind = { code: 'STORE_BEHIND', retriable: true };
 
-/** The checkpoints of one deduplicator's concurrent partitions. Those that are requested together share a transaction. */
+/** Sends the checkpoints of one deduplicator's concurrent partitions. Checkpoints that are requested together share a transaction. */
 export class ConcurrentCheckpoints {
   readonly aliasesOf: AliasesOf<Keyed>;
   readonly send: (request: Request) => Promise<void>;
@@ -52,31 +68,34 @@ export class ConcurrentCheckpoints {
     this.send = (request) => track(send(request));
   }
 
-  /** `null` for another deduplicator's, whose database or namespace may differ. */
+  /** Returns `at.concurrent`, or `null` if there is none or another deduplicator created it, whose database or namespace may differ. */
   of(at: TopicPartition | undefined): PendingKeys | null {
     return at?.concurrent instanceof PendingKeys && at.concurrent.owner === this ? at.concurrent : null;
   }
 }
 
 /**
- * The keys of a partition's messages above its stored offset. Concurrent transactions commit in any order, and on either side of a
- * failover, so none vouches for another: the checkpoint looks for every key.
+ * Remembers the keys of one partition's finished messages, until a checkpoint has found them in the database and stored an offset or a
+ * commit count that covers them.
  */
 export class PendingKeys implements ConcurrentCheckpoint {
   readonly owner: ConcurrentCheckpoints;
   readonly order: KeyOrder = new KeyOrder();
-  /** By offset. One of a message's keys is enough, since an earlier release may have stored it under an alias. */
+  /**
+   * The keys of each finished message, by its offset. A duplicate has several, because an earlier release may have stored its key under
+   * another name (an alias). Finding any one of them is enough.
+   */
   readonly #keys = new Map<bigint, readonly CommittedKey[]>();
-  /** Set for a consumer that holds keys. */
+  /** Counts the partition's transactions if the consumer uses `holdKeys`. `null` until `startCounting`, and again after `restart`. */
   #counter: CommitCounter | null = null;
-  /** Each start after the first follows a loss, and begins a new series of counts. */
+  /** How often `restart` was called. Every call but the first follows a loss of commits, so the commit count must begin a new series. */
   #starts = 0;
 
   constructor(owner: ConcurrentCheckpoints) {
     this.owner = owner;
   }
 
-  /** Called when the outcomes are committed. */
+  /** Remembers the keys of a transaction's processed and duplicate messages. Call it after the transaction has committed. */
   note<M, R>(found: Found<M, R>): void {
     for (const [group, { outcome, record }] of found) {
       if (!isCommittable(outcome) || record === null) continue;
@@ -137,7 +156,7 @@ export class PendingKeys implements ConcurrentCheckpoint {
       decide: (rowOf) => {
         const found = rowOf(row);
         if (!mayReplace(rowOf(partition)) || (running !== null && !reaches(found, running.stored))) return [];
-        // A count that is running vouches for what this owner has finished, stored or not.
+        // If this consumer is counting already, its own count covers what it has finished, so `previous` need not be compared.
         hasPrevious = running !== null || (previous !== null && reaches(found, previous));
         counter = running ?? new CommitCounter(row, found, previous === null ? this.#starts <= 1 : hasPrevious);
         return running === null ? [counter.offsetOf(counter.current)] : [];

@@ -1,43 +1,69 @@
+/**
+ * Keeps a message from overtaking an earlier one with the same record key that a failover has lost (step 4 of the overview in
+ * `checkpoints.ts`). With `concurrency`, the checkpoint finds a loss only before the next commit to Kafka. By then a later message of the
+ * record key could have committed, and the lost one would be handled again after it, out of order.
+ *
+ * 1. When a message commits, its key is remembered as the predecessor of the next message with that record key.
+ * 2. The next message's claim statement also looks for the predecessor's key, which costs no further request.
+ * 3. If that key is missing, or there is none to look for, the transaction reads the stored offset before the handler's statements run. It
+ *    fails with `StoreBehindError` unless the offset covers the predecessor and has reached what checkpoints have stored.
+ *
+ * Predecessors cannot be remembered for ever, and reading the offset for every message without one would cost a request each. So a
+ * transaction that has read and checked the stored offset leaves its own key as the fallback key. A database that has this key also has
+ * every message below that offset. Those predecessors are forgotten, and a message without a predecessor looks for the fallback key
+ * instead.
+ *
+ * An external call cannot be rolled back, so the statements on call records make the same check (`postgres/call-statements.ts`). They do so
+ * even where a claim cannot look for keys, as under `serializable`.
+ */
 import type { KeyGroup } from '../job/batch-plan.ts';
 import type { Predecessor } from '../model/calls.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { TopicPartition } from '../model/message.ts';
 import type { CommittedKey, DedupTransaction, StoredRecord } from '../model/store.ts';
 
-/** With more record keys than this, one transaction after each checkpoint becomes the new witness. */
+/**
+ * While more record keys than this are remembered, one transaction after each checkpoint reads the stored offset and provides a new
+ * fallback key, so that the record keys below that offset can be forgotten.
+ */
 const recordKeysMax = 256;
 
-/**
- * Keeps a message from overtaking one with its record key that a failover has lost, until a checkpoint finds the loss.
- *
- * Each claim looks for the key of that predecessor. Old predecessors are forgotten in favour of a witness: a transaction that saw a stored
- * offset above them, so that a database with the witness has them too. Only a transaction that finds no key reads the offset.
- * Calls cannot be rolled back, so the statements on their records make the same check, also where a claim cannot.
- */
+/** Remembers the last committed message of each record key in one partition, and checks that the database still has it. */
 export class KeyOrder {
-  /** By record key. A stored offset of at least `provenBy` shows that the database has the message. */
+  /**
+   * The last committed message of each record key. A stored offset (or commit count) of at least `provenBy` shows that the database has it.
+   */
   readonly #latest = new Map<string, CommittedKey & { readonly offset: bigint; readonly provenBy: bigint }>();
-  /** The row of a `CommitCounter`, whose count then takes the place of the partition's stored offset. */
+  /** With `holdKeys`, the row of the partition's `CommitCounter`. Its count is then checked instead of the partition's stored offset. */
   #row: Pick<Predecessor, 'topic' | 'partition'> | null = null;
-  /** The stored offsets that running transactions have verified. */
+  /** For each message whose transaction had no key to rely on, the value that it has checked the stored offset to have reached. */
   readonly #verified = new WeakMap<object, bigint>();
-  #witness: CommittedKey | null = null;
-  /** A witness must have seen this offset. */
+  /**
+   * The key that a message without a remembered predecessor looks for. Its presence proves that the database has all forgotten messages.
+   */
+  #fallbackKey: CommittedKey | null = null;
+  /** Messages below this stored offset may have been forgotten, so only a transaction that has checked it can provide the fallback key. */
   #forgottenTo = 0n;
   #storedTo = 0n;
-  #wantsWitness = false;
-  /** Remembered, since a retried transaction does not offer it. */
+  #wantsNewFallback = false;
+  /**
+   * Whether the store can look for a key during a claim. A retried transaction reports that it cannot, so the first attempt's value is
+   * kept.
+   */
   #findsKeys = false;
 
-  /** Called before the transaction's claim. Returns what the database must have before the message's handler may run. */
+  /**
+   * Has the transaction's claim look for the key of the message's predecessor, so call it before the claim. Returns what the database must
+   * have before the message's handler may run.
+   */
   expect(transaction: DedupTransaction<unknown>, group: KeyGroup<unknown>, at: TopicPartition): Predecessor {
     this.#findsKeys ||= transaction.findsKeys === true && transaction.readOffset !== undefined;
     const offset = group.source.offset!;
     const recordKey = recordKeyOf(group);
     const latest = recordKey === null ? undefined : this.#latest.get(recordKey);
     const predecessor = latest !== undefined && latest.offset < offset ? latest : null;
-    const key = predecessor ?? (this.#wantsWitness ? null : this.#witness);
-    if (key === null) this.#wantsWitness = false;
+    const key = predecessor ?? (this.#wantsNewFallback ? null : this.#fallbackKey);
+    if (key === null) this.#wantsNewFallback = false;
     else if (this.#findsKeys) transaction.expectKey?.(key);
     const storedTo =
       this.#row === null
@@ -48,18 +74,25 @@ export class KeyOrder {
     return { key, topic, partition, expectedOffset };
   }
 
-  /** Called while no transaction runs. The new count vouches for every predecessor that is not lost, and may never reach those that are. */
+  /**
+   * Switches the checks to the row of a new commit counter. Call it while no transaction runs. The remembered messages are dropped: the new
+   * count was stored after them, so it covers those that survived, and it may never reach the `provenBy` of those that were lost.
+   */
   useRow(row: Pick<Predecessor, 'topic' | 'partition'>): void {
     this.#row = row;
     this.#latest.clear();
-    this.#witness = null;
+    this.#fallbackKey = null;
   }
 
-  /** Called after each claim of a new message, before its handler's statements. @throws {StoreBehindError} */
+  /**
+   * Checks the stored offset, unless the claim has found the expected key. Call it after each claim of a new message, before the handler's
+   * statements.
+   * @throws {StoreBehindError} if the database has lost an earlier message.
+   */
   async verify(transaction: DedupTransaction<unknown>, group: KeyGroup<unknown>, expected: Predecessor): Promise<void> {
     this.#verified.delete(group);
     if (!this.#findsKeys || transaction.hasExpectedKey) return;
-    // A missing key may only have expired.
+    // A missing key does not prove a loss, because it may have expired. The stored offset decides.
     const { topic, partition, expectedOffset } = expected;
     if (expectedOffset > 0n) checkExpectedOffset(expected, await transaction.readOffset!(topic, partition));
     this.#verified.set(group, expectedOffset);
@@ -72,30 +105,35 @@ export class KeyOrder {
     provenBy: bigint,
   ): void {
     const { key, source: own } = group;
-    // An event that was sent twice had its turn as another record.
+    // This message repeats an event that was processed at another offset, so its key says nothing about the order at this offset.
     if (source.offset !== own.offset) return;
     const recordKey = recordKeyOf(group);
     if (recordKey !== null) this.#latest.set(recordKey, { key, processedAtMs, offset: own.offset!, provenBy });
-    // A duplicate cannot become the witness, so a long run of them would never be forgotten.
-    if (isDuplicate && this.#latest.size > recordKeysMax) this.#witness = null;
+    // A duplicate cannot provide a new fallback key, so a long run of duplicates would grow `#latest` without bound. Dropping the fallback
+    // key lets `stored` forget them.
+    if (isDuplicate && this.#latest.size > recordKeysMax) this.#fallbackKey = null;
     const storedTo = isDuplicate ? undefined : this.#verified.get(group);
     if (storedTo === undefined || storedTo < this.#forgottenTo) return;
-    this.#witness = { key, processedAtMs };
+    this.#fallbackKey = { key, processedAtMs };
     this.#forgetBelow(storedTo);
   }
 
+  /** Notes that a checkpoint has stored this offset, or with `holdKeys` this commit count. */
   stored(nextOffset: bigint): void {
     this.#storedTo = nextOffset;
     if (nextOffset < this.#forgottenTo) this.#forgottenTo = nextOffset;
-    if (this.#witness === null && this.#latest.size > recordKeysMax) this.#forgetBelow(nextOffset);
-    this.#wantsWitness = this.#latest.size > recordKeysMax;
+    if (this.#fallbackKey === null && this.#latest.size > recordKeysMax) this.#forgetBelow(nextOffset);
+    this.#wantsNewFallback = this.#latest.size > recordKeysMax;
   }
 
-  /** Keeps the predecessors, for transactions that are still waiting for a connection. */
+  /**
+   * Called when the partition is read again. The remembered messages stay, because transactions from before the restart may still be
+   * waiting for a connection, and must check their predecessors when they get one.
+   */
   restart(): void {
     this.#storedTo = 0n;
     this.#forgottenTo = 0n;
-    this.#witness = null;
+    this.#fallbackKey = null;
   }
 
   #forgetBelow(nextOffset: bigint): void {

@@ -1,13 +1,31 @@
-// Two consumers can run one event at once: a duplicate in another partition, or an old owner that was paused. So a run writes states, and
-// commits, only if the event's rows are as it last saw them. It shows that by the sum of their hashes, which needs no column of its own and
-// also reveals the writes of earlier releases. An advisory lock on the event, taken in the same request, orders the check with other writes.
+// The SQL for call records, and how it fences off a stale run of a handler.
+//
+// Two consumers can run one event at once: one has a duplicate in another partition, or is a former owner that was paused. Normally the
+// claim of the event's key makes the second wait. But a transaction is rolled back during an external call, so no claim is held then, and
+// each run could act on records that the other has changed since. Runs therefore use optimistic concurrency control:
+//
+// 1. `lookUp` returns the event's rows, each with a hash. The run remembers the hashes of all rows that it reads or writes
+//    (`CallView.seen`).
+// 2. `write` stores a call's state only if the key is not processed, and the hashes of the event's rows still add up to the sum that the
+//    run has seen. A call's result describes what has happened already, so it needs no such sum. The first result that is stored stays.
+// 3. `remove` is sent with the handler's COMMIT. It compares the same sum, and raises an error on a difference, which stops the commit.
+// 4. A run that fails either comparison ends with `StaleRun`. `DatabaseStore.transaction` then runs the handler again, on the current rows.
+//
+// A version column would need a migration, and would miss the writes of earlier releases; the sum of hashes has neither drawback. An
+// advisory lock on the event, taken earlier in the same request, keeps other runs from writing between a comparison and its commit.
+//
+// The `inOrder` forms also check that a failover has not lost the event's predecessor, so that no call is made out of order: see
+// `failover/key-order.ts`.
 
 import { onPrimary, type Statement, safeSearchPath } from '@sendonce/postgres';
 import { statePrefix } from '../model/call-rows.ts';
 import { generationTables } from './generations.ts';
 import type { TableNames } from './names.ts';
 
-/** A plan that was cached for an empty table must still use its index. */
+/**
+ * The settings for the statements on call records. Sequential scans are off, so that a plan that was cached while a table was empty still
+ * uses its index after the table has grown.
+ */
 export const useIndexes: Statement = {
   sql: `${onPrimary} SELECT ${Object.entries({
     search_path: safeSearchPath,
@@ -18,40 +36,53 @@ export const useIndexes: Statement = {
   isFrequent: true,
 };
 
-/** A scalar subquery that returns two rows raises this, which is how a statement without a function of its own stops a commit. */
+/**
+ * The SQLSTATE for a scalar subquery that returns two rows. The `remove` statement provokes it to stop the commit of a stale run, because
+ * plain SQL cannot raise an error without a function.
+ */
 export const staleView = '21000';
 
-/** The second form also takes predecessors, as its last parameters: keys, their times, topics, partitions and offsets. Only it needs the offsets table. */
+/**
+ * The two forms of a statement. `inOrder` also checks each event's predecessor, and takes five more arrays as its last parameters: the
+ * predecessors' keys, processing times, topics, partitions and expected offsets. `alone` does not need the offsets table.
+ */
 type Forms = Readonly<Record<'alone' | 'inOrder', string>>;
 
 export interface CallStatements {
-  /** 1 namespaces. */
+  /** Selects those of the namespaces in $1 that have any call record. */
   readonly hasRecords: string;
-  /** 1 namespaces, 2 keys. Also checks the privileges, since a call that cannot be recorded must not be made. */
+  /**
+   * Selects each event's call records, and whether its key is processed. Also checks the privileges to write, since a call that cannot be
+   * recorded must not be made. Parameters: $1 namespaces, $2 keys.
+   */
   readonly lookUp: Forms;
-  /** 1 the events' lock IDs. */
+  /** Takes the advisory locks of several events until the transaction ends. $1 is the array of their lock IDs. */
   readonly lock: string;
   /**
-   * 1 namespaces, 2 keys, 3 names, 4 results, 5 milliseconds until the retention begins, 6 sums of the hashes that were seen, 7 this process's
-   * time in seconds.
+   * Writes the states and results of calls, and returns the rows that it has accepted. Parameters: $1 namespaces, $2 keys, $3 row names, $4
+   * contents, $5 milliseconds until the retention begins, $6 sums of the hashes that each run has seen, $7 this process's time in seconds.
    */
   readonly write: Forms;
-  /** 1 the event's lock ID. Runs under the application's search_path. */
+  /** Takes the advisory lock with the ID $1 in the handler's transaction, so it runs under the application's search_path. */
   readonly lockOne: string;
-  /** 1 namespace, 2 key in hexadecimal, 3 names, 4 the sum of the hashes that were seen. Runs under the application's search_path. */
+  /**
+   * Deletes call records in the handler's transaction, under the application's search_path. Fails with {@link staleView} if the event's
+   * rows have changed. Parameters: $1 namespace, $2 key in hexadecimal, $3 row names, $4 the sum of the hashes that the run has seen.
+   */
   readonly remove: string;
 }
 
 export function callStatementsFor({ calls, keys, offsets, state }: TableNames): CallStatements {
   const ofEvent = 'key = given.key AND namespace = given.namespace';
-  // The spare table may still hold expired keys. OFFSET 0 keeps the planner from hashing a whole table.
+  // The key table that is out of use (the spare, see `generations.ts`) is skipped, because it may still hold expired keys. OFFSET 0 keeps
+  // the planner from hashing a whole table.
   const spare = `(SELECT CASE epoch % 2 WHEN 0 THEN (epoch / 2 + 1) % ${generationTables} ELSE -1 END FROM ${state})`;
   const hasKey = (condition: string): string =>
     keys
       .map((table, index) => `${spare} <> ${index} AND EXISTS (SELECT FROM ${table} WHERE ${condition} OFFSET 0)`)
       .join(' OR ');
   const isProcessed = hasKey(ofEvent);
-  // The time has been rounded, as in `migration-6.ts`.
+  // The predecessor's processing time was rounded on its way to this process, so it is compared with a tolerance of 1 ms.
   const hasPredecessor = hasKey(
     "key = given.earlier_key AND namespace = given.namespace AND abs(date_part('epoch', processed_at) * 1000 - given.earlier_ms::float8) < 1",
   );

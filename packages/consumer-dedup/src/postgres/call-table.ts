@@ -22,18 +22,22 @@ import { type TableNames, useSafeSearchPath } from './names.ts';
 import { commitDurably } from './offsets.ts';
 import { ownClockSeconds, readClocks } from './retention.ts';
 
-/** The migration that creates the table. One of that name is trusted only once the migration has checked its owner. */
+/** The migration that creates the call table. Before it has run, a table of that name may be another role's, and must not be used. */
 const callsVersion = 7;
 const durably: Statement = { sql: commitDurably, isFrequent: true };
-/** The table is small. Under `serializable` a scan of it would make the transactions of all partitions conflict. */
+/**
+ * The planner would scan the call table because it is small. Under `serializable`, a scan would make the transactions of all partitions
+ * conflict with each other.
+ */
 const avoidScans: Statement = { sql: 'SET LOCAL enable_seqscan = off', isFrequent: true };
 const allowScans: Statement = { sql: 'SET LOCAL enable_seqscan TO DEFAULT', isFrequent: true };
 
 interface Dependencies {
   readonly database: SqlDatabase<unknown>;
   readonly names: TableNames;
-  /** The schema version at the last inspection, and by a new one. */
+  /** Returns the schema version that the last inspection of the tables found. */
   knownVersion(): number;
+  /** Inspects the tables again, and resolves to their schema version. */
   inspectVersion(): Promise<number>;
 }
 
@@ -41,9 +45,12 @@ interface HashedRow extends CallRow {
   readonly hash: string;
 }
 
-interface Found extends LookedUp {
+interface LookUpResult extends LookedUp {
   readonly rows: readonly HashedRow[];
-  /** The expected offset, unless the predecessor is missing: then the stored one. */
+  /**
+   * The offset that the database is known to have reached: the expected offset if it has the predecessor's key, otherwise the stored
+   * offset.
+   */
   readonly reachedOffset: bigint;
 }
 
@@ -55,12 +62,12 @@ interface Write {
 
 const isSqlError = (error: unknown): boolean => sqlState(error) !== null;
 
-/** The table of call records. Concurrent events share its statements. */
+/** Reads and writes the table of external calls' records, with the SQL of `call-statements.ts`. Concurrent events share requests. */
 export class CallTable implements CallStore {
   readonly #deps: Dependencies;
   readonly #sql: CallStatements;
   readonly #checks = new Batcher<string, boolean>((all) => this.#checkAll(all), isSqlError);
-  readonly #lookUps = new Batcher<CallView, Found>((all) => this.#lookUpAll(all), isSqlError);
+  readonly #lookUps = new Batcher<CallView, LookUpResult>((all) => this.#lookUpAll(all), isSqlError);
   readonly #writes = new Batcher<Write, readonly CallRow[] | null>((all) => this.#writeAll(all), isSqlError);
 
   constructor(deps: Dependencies) {
@@ -91,7 +98,10 @@ export class CallTable implements CallStore {
       transaction.withCommit(statement, explainRemoval);
   }
 
-  /** Called once in each retention period, so that an event's records are kept for one to two after the last, as a key is. */
+  /**
+   * Deletes the records of events whose last write is older than the retention. It is called once per retention period, so records are kept
+   * for one to two periods, as keys are.
+   */
   async expire(): Promise<void> {
     const { database, names, inspectVersion } = this.#deps;
     if ((await inspectVersion()) < callsVersion) return;
@@ -107,7 +117,7 @@ export class CallTable implements CallStore {
     return namespaces.map((each) => rows.some(({ namespace }) => namespace === each));
   }
 
-  async #lookUpAll(views: readonly CallView[]): Promise<Found[]> {
+  async #lookUpAll(views: readonly CallView[]): Promise<LookUpResult[]> {
     const { names, knownVersion, inspectVersion } = this.#deps;
     // The migration may have run since the store was opened.
     if (knownVersion() < callsVersion && (await inspectVersion()) < callsVersion) {
@@ -134,7 +144,10 @@ export class CallTable implements CallStore {
     }));
   }
 
-  /** One statement does not see its own writes, so a second view of an event waits for the next. */
+  /**
+   * Sends a batch of writes. If two runs of one event are in the batch, the second is sent in a later statement: its check must see the
+   * first run's writes, and a statement does not see its own.
+   */
   async #writeAll(writes: readonly Write[]): Promise<(CallRow[] | null)[]> {
     const results = new Map<Write, CallRow[] | null>();
     for (let left = writes; left.length > 0; left = left.filter((write) => !results.has(write))) {
@@ -144,7 +157,7 @@ export class CallTable implements CallStore {
       for (const write of due) {
         const ofEvent = (written.get(idOf(write.view)) ?? []) as unknown as HashedRow[];
         const own = ofEvent.filter(({ name }) => write.rows.some((row) => row.name === name));
-        // Before the next batch is built, which may have further writes of this view.
+        // The hashes are noted here, not by the caller, because the next batch may have further writes of this run and needs the new sum.
         noteSeen(write.view, own);
         results.set(write, own.length === write.rows.length ? own : null);
       }
@@ -169,7 +182,7 @@ export class CallTable implements CallStore {
       ownClockSeconds(),
       ...predecessors,
     ];
-    // A fixed order keeps two batches from deadlocking.
+    // Taking the locks in a fixed order keeps two batches from deadlocking.
     const lockIds = writes.map(({ view }) => lockIdOf(view)).sort((a, b) => Number(a - b));
     const lock = { sql: this.#sql.lock, values: [new ArrayParameter('int8', lockIds)], isFrequent: true };
     return this.#send(this.#sql.write[predecessors.length > 0 ? 'inOrder' : 'alone'], values, durably, lock);
@@ -184,7 +197,9 @@ function idOf({ key, namespace }: EventId): string {
   return `${key.toString('hex')} ${namespace}`;
 }
 
-/** Releases that run side by side must derive the same. */
+/**
+ * Returns the ID of an event's advisory lock. The derivation must not change, since different releases run side by side during an upgrade.
+ */
 function lockIdOf(event: EventId): bigint {
   return hash('sha256', `sendonce calls ${idOf(event)}`, 'buffer').readBigInt64BE();
 }
@@ -199,7 +214,7 @@ function sumOf({ seen }: CallView): string {
   return String(sum);
 }
 
-/** Empty if no view has a predecessor. */
+/** Returns the additional parameters of a statement's `inOrder` form, or none if no event has a predecessor to check. */
 function predecessorColumns(views: readonly CallView[]): ArrayParameter[] {
   if (views.every(({ predecessor }) => predecessor === null)) return [];
   const column = columnsOf(views.map(({ predecessor }) => predecessor));
