@@ -1,6 +1,6 @@
 import { fail } from './model/option-values.ts';
 
-/** The largest batch. A larger one would hold its keys or leases for too long. */
+/** The most messages that one batch may have. A larger batch would hold its keys or leases for too long. */
 export const maxBatchMessages = 10_000;
 /** @deprecated Use {@link maxBatchMessages}. */
 export const MAX_BATCH_MESSAGES = 10_000;

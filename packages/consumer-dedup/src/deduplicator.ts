@@ -86,9 +86,9 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
     options?: BatchOptions,
   ): Promise<Outcome<R | undefined>[]>;
   /**
-   * For consumer libraries, with a transaction store: claims the messages of one partition together, and calls `work` at most once to
-   * run them in one transaction. It commits all that ran, or none. Never rejects. Resolves to one outcome for each message that ran, all
-   * committable or all failed; a message's own outcome is that of its `finish`.
+   * For consumer libraries, with a transaction store: claims the messages of one partition together, and calls `work` at most once to run
+   * them in one transaction, which commits all messages that ran or none. Never rejects. Resolves to one outcome for each message that ran,
+   * all committable or all failed. These are provisional: a message's final outcome comes from its `SharedCall.finish`.
    */
   shareTransaction?<T extends M>(
     messages: readonly T[],
@@ -116,7 +116,7 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
   ready(): Promise<void>;
   /** Whether the option `commitOffsets` is on. */
   readonly commitsOffsets: boolean;
-  /** True: `process` and `processBatch` check `at.expectedOffset`. */
+  /** True if `process` and `processBatch` check `at.expectedOffset`, as those of `createDeduplicator` always do. */
   readonly checksOffsets?: boolean | undefined;
   /** The option `namespace`. */
   readonly namespace?: string | undefined;
@@ -126,15 +126,19 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
    */
   offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]>;
   /**
-   * For consumer libraries: one for each assigned partition, to pass as `at.checkpoint`. It does not replace an offset for which
-   * `isSuperseded` is true, such as a later owner's. Present with `commitOffsets` on Postgres and a retention of an hour or more.
+   * For consumer libraries: creates the checkpoint of one assigned partition, to pass as `at.checkpoint`. Transactions can then leave their
+   * offsets to it. It does not replace a stored offset for which `isSuperseded` is true, such as a later owner's. Present with
+   * `commitOffsets` on Postgres and a retention of an hour or more.
    */
   createCheckpoint?(isSuperseded: (stored: StoredOffset) => boolean): OffsetCheckpoint;
-  /** Instead, for a partition whose messages run concurrently, to pass as `at.concurrent`. Present with `commitOffsets` on Postgres. */
+  /**
+   * For consumer libraries: creates the checkpoint of a partition whose messages run concurrently, to pass as `at.concurrent` instead of
+   * `at.checkpoint`. Present with `commitOffsets` on Postgres.
+   */
   createConcurrentCheckpoint?(): ConcurrentCheckpoint;
   /**
-   * For consumer libraries: starts to watch for other groups that use this namespace. `@sendonce/consumer` and the KafkaJS adapters call it.
-   * `null` with `allowSharedNamespace`.
+   * For consumer libraries: starts to watch for other groups that use this namespace. `@sendonce/consumer` and the KafkaJS adapters call
+   * it. Returns `null` if `allowSharedNamespace` is on.
    */
   watchGroup?(groupId: string, topics: readonly string[]): GroupWatch | null;
   /**
@@ -265,10 +269,10 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   }
 }
 
-/** A transaction's effects commit or roll back together: there is nothing to mark. A lease store's context has its own. */
+/** `markDone` for transaction stores. It does nothing, because a transaction's effects commit or roll back together. */
 const markInTransaction: BatchMarks['markDone'] = () => Promise.resolve();
 
-/** The context of a batch of one, as a single-message handler gets it. */
+/** Converts the context of a batch of one message into the context that a single-message handler gets. */
 function single({ fences, attempts, signal }: LeaseBatchContext): LeaseContext {
   return { fence: fences[0]!, attempt: attempts[0]!, signal };
 }

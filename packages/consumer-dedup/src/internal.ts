@@ -1,4 +1,4 @@
-/** For the command and the client. Internal: any release may change it. */
+/** Exports for the `sendonce` command and `@sendonce/client`. They are internal: any release may change them. */
 
 export { callKeyReader } from './calls/call-keys.ts';
 export { callKeyOf } from './job/handler-call.ts';

@@ -113,22 +113,22 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
   readonly logger?: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
 }
 
-/** The key of an internal option. */
+/** The property under which `@sendonce/client` passes its internal {@link ClientSettings} among the options. */
 export const clientSettings: unique symbol = Symbol.for('sendonce.client-settings');
 
 interface ClientSettings {
-  /** The rules that messages will bring, so that a wrong one fails at the start. */
+  /** The rules of each consumed topic. Messages carry their own; listing them here makes an invalid rule fail at startup. */
   readonly topics: readonly TopicRules[];
-  /** Whether a repeat under another record key is a conflict. */
+  /** Whether a message whose business key was processed under another Kafka record key is a conflict instead of a duplicate. */
   readonly refusesSharedKeys: boolean;
-  /** Whether a tombstone is invalid if the option `key` finds none in it. */
+  /** Whether a tombstone is invalid if the option `key` finds no business key in it. */
   readonly refusesKeylessTombstones: boolean;
 }
 
 type Options = DeduplicatorOptions<DedupStore>;
 type Combined = 'store' | 'scope' | 'tenant' | 'originalTopics' | 'onInProgress' | 'logger';
 
-/** The options with their defaults. `onInProgress: 'report'` is a `waitMs` of 0. */
+/** The validated options, with defaults filled in. `onInProgress: 'report'` is represented as a `waitMs` of 0. */
 export type Settings = { readonly [Name in Exclude<keyof Options, Combined>]: NonNullable<Options[Name]> } & {
   readonly scope: KeyScopeOptions;
   readonly client?: ClientSettings | undefined;
@@ -139,7 +139,7 @@ const dayMs = 86_400_000;
 const maxNamespaceBytes = 100;
 /** setTimeout's own limit: a longer delay fires at once. */
 const maxTimerMs = 2 ** 31 - 1;
-/** A century: far above any use, and far below where milliseconds stop being exact. */
+/** The longest retention is a century: far above any need, and far below the point where milliseconds stop being exact. */
 const maxRetentionMs = 36_500 * dayMs;
 
 const known: readonly (keyof Options)[] = [

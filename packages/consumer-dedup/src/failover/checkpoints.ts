@@ -1,5 +1,5 @@
 /**
- * How a database failover that has lost commits is noticed. This is the overview of the folder; the rest of this file implements step 2.
+ * How a database failover that has lost commits is noticed. This is the overview of the folder; the rest of this file implements check 2.
  *
  * The problem: a handler commits its effect and its key, and the consumer commits the offset to Kafka. Then the database fails over to a
  * replica that had not received that transaction. Kafka does not deliver the message again, so the effect is lost. Keys cannot reveal this,
@@ -13,13 +13,13 @@
  *    unchecked update would move the row past the lost messages and hide the loss for ever. See `postgres/offsets.ts`.
  * 2. The previous message's key (`Checkpoint` below). Updating the row for every message is costly, so a transaction normally only checks
  *    that the key of the transaction before it exists. Before each commit to Kafka, a separate transaction, the checkpoint, looks for the
- *    last key and brings the row up to date. If a key is missing, the row stays behind, and the check of step 1 fails.
+ *    last key and brings the row up to date. If a key is missing, the row stays behind, and check 1 fails.
  * 3. Every key (`concurrent-checkpoints.ts`). With the consumer's option `concurrency`, a partition's transactions commit in any order, so
  *    there is no "previous" one. Transactions store no offset, and the checkpoint stores one only after it has found every key.
- * 4. The order within a record key (`key-order.ts`). Step 3 finds a loss only at the next checkpoint. So that no message overtakes a lost
+ * 4. The order within a record key (`key-order.ts`). Check 3 finds a loss only at the next checkpoint. So that no message overtakes a lost
  *    one until then, each transaction also looks for the key of the previous message with the same record key.
  * 5. The commit count (`commit-counter.ts`). With `holdKeys` the stored offset stays at a waiting message, and proves nothing about later
- *    ones that have finished. A second row counts the partition's transactions, and the checks of steps 3 and 4 compare that count too.
+ *    ones that have finished. A second row counts the partition's transactions, and checks 3 and 4 compare that count too.
  *
  * This package only detects a loss; `@sendonce/consumer` rewinds the partition and handles the lost messages again. Its
  * `store/store-watch.ts` compares the row with what the consumer has handled, also periodically, because an idle partition has no
@@ -27,8 +27,8 @@
  * finds the loss too. The outbox relay guards its cursor against the same problem with the `revision` column: see
  * `outbox/src/postgres/table.ts`.
  *
- * A key can also be missing because it has expired (`postgres/generations.ts`). So steps 2 and 4 then fall back on the stored offset, and
- * step 3 ignores keys that are older than the retention.
+ * A key can also be missing because it has expired (`postgres/generations.ts`). So checks 2 and 4 then fall back on the stored offset, and
+ * check 3 ignores keys that are older than the retention.
  *
  * For what an operator sees and can tune, see "Stored offsets" and "Held keys" in docs/internals/mechanisms.md.
  */

@@ -1,5 +1,5 @@
 /**
- * Notices lost commits with the consumer's option `holdKeys` (step 5 of the overview in `checkpoints.ts`).
+ * Notices lost commits with the consumer's option `holdKeys` (check 5 of the overview in `checkpoints.ts`).
  *
  * With `holdKeys`, a partition's stored offset stays at a waiting message, so it proves nothing about the later messages that finish
  * meanwhile. Checkpoints could keep looking for all their keys, but that list would grow without bound. Instead, a second row of the

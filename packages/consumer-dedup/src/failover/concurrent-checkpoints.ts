@@ -1,5 +1,5 @@
 /**
- * Notices lost commits in a partition whose messages run concurrently (step 3 of the overview in `checkpoints.ts`).
+ * Notices lost commits in a partition whose messages run concurrently (check 3 of the overview in `checkpoints.ts`).
  *
  * Concurrent transactions commit in any order, and on either side of a failover: message 5 may commit on the old primary and be lost, while
  * message 6 commits on the new one. So neither the last key nor an offset that a transaction stores would prove anything about the others.

@@ -1,5 +1,5 @@
 /**
- * Keeps a message from overtaking an earlier one with the same record key that a failover has lost (step 4 of the overview in
+ * Keeps a message from overtaking an earlier one with the same record key that a failover has lost (check 4 of the overview in
  * `checkpoints.ts`). With `concurrency`, the checkpoint finds a loss only before the next commit to Kafka. By then a later message of the
  * record key could have committed, and the lost one would be handled again after it, out of order.
  *

@@ -13,18 +13,18 @@ import {
 import type { NextOffset, StoredRecord } from '../model/store.ts';
 import type { SharedKeys } from './shared-keys.ts';
 
-/** A message with its key read. */
+/** A message together with the key, fingerprint and note that were read from it. */
 export interface Entry<M> extends Keyed {
   readonly message: M & ConsumedMessage;
-  /** Its index among the messages of the call. */
+  /** The message's index in the batch that the caller submitted. */
   readonly index: number;
   readonly sharedKeys?: SharedKeys | undefined;
 }
 
-/** A message of a call, or why its key could not be read. */
+/** The result of reading a submitted message: its entry, or the failed outcome if its key could not be read. */
 export type Read<M> = Entry<M> | Failed;
 
-/** A key's first message in a call, and its repeats in the order they came. */
+/** The first message with a given key in a batch, together with the later messages that have the same key, in their order. */
 export interface KeyGroup<M> extends Entry<M> {
   readonly repeats: readonly Entry<M>[];
 }
@@ -34,9 +34,9 @@ export function isEntry<M>(read: Read<M>): read is Entry<M> {
 }
 
 /**
- * One group per distinct key, so that each is claimed once (R5). Key order is for claims that block
- * while holding others: if all transactions lock keys in one order, they cannot deadlock (rule D5,
- * R6).
+ * Returns one group per distinct key, so that each key is claimed once. `by-key` sorts the groups, for transactions, whose claims wait for
+ * a key while they hold others: if all transactions lock keys in the same order, they cannot deadlock. See rule D5, and the regression
+ * cases R5 and R6 in `testing/lease-cases.ts`.
  */
 export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | 'by-key'): KeyGroup<M>[] {
   if (reads.length === 1) return reads.filter(isEntry).map(groupOf);
@@ -49,7 +49,7 @@ export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | '
     else group.repeats.push(read);
   }
   if (order === 'by-message') return Array.from(groups.values());
-  // Latin-1 names compare as their bytes do.
+  // Latin-1 strings sort in the same order as the keys' bytes.
   return Array.from(groups.keys())
     .sort()
     .map((name) => groups.get(name)!);
@@ -60,7 +60,7 @@ interface GrowingGroup<M> extends Entry<M> {
 }
 
 function groupOf<M>(entry: Entry<M>): GrowingGroup<M> {
-  // Field by field: spread costs more than all the rest of grouping.
+  // The fields are copied one by one, because an object spread would cost more than all the rest of the grouping.
   const { message, index, key, businessKey, formerKey, fingerprint, source, note, compared, sharedKeys } = entry;
   return { message, index, key, businessKey, formerKey, fingerprint, source, note, compared, sharedKeys, repeats: [] };
 }
@@ -84,7 +84,7 @@ export function repeatOf<M>(entry: Entry<M>, record: StoredRecord): Outcome<neve
   return isSame ? { status: 'duplicate', key, first } : conflict(key, first);
 }
 
-/** A runner's result for a group. */
+/** What has become of the first message with a key. The outcomes of later messages with that key are derived from it. */
 export interface GroupOutcome<R> {
   readonly outcome: Outcome<R>;
   /**
@@ -94,7 +94,7 @@ export interface GroupOutcome<R> {
   readonly record: StoredRecord | null;
 }
 
-/** The results so far for the groups of a call. */
+/** The outcomes that are known so far in one `process` or `processBatch` call, by key group. */
 export type Found<M, R> = Map<KeyGroup<M>, GroupOutcome<R>>;
 
 export function failed<M>(
@@ -105,14 +105,14 @@ export function failed<M>(
   return { outcome: { status: 'failed', key, reason, error }, record: null };
 }
 
-/** Groups as their messages came: handlers see messages in that order, whatever order keys are claimed in. */
+/** Sorts groups into the order of their messages. Handlers see messages in that order, whatever order the keys were claimed in. */
 export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): readonly KeyGroup<M>[] {
   return groups.length < 2 ? groups : groups.toSorted((a, b) => a.index - b.index);
 }
 
 /**
- * One outcome per message of the call, in order. Repeats follow the outcome of their key's first
- * message (rule D5).
+ * Returns one outcome per submitted message, in order. A message that repeats a key of the batch is compared with that key's record, or
+ * shares the outcome of the key's first message if there is no record (rule D5).
  */
 export function spread<M, R>(
   reads: readonly Read<M>[],
@@ -131,8 +131,8 @@ export function spread<M, R>(
 }
 
 /**
- * Each partition's next offset: after the last message before the first uncommittable one. Ignores
- * messages without a topic, partition and offset.
+ * Returns the offset from which each partition would resume: the one after the last message that precedes the first uncommittable outcome.
+ * Ignores messages without a topic, partition and offset.
  */
 export function nextOffsets(
   sources: readonly (MessageSource | Failed)[],
@@ -144,7 +144,7 @@ export function nextOffsets(
     if (!('status' in source) && source.topic !== null && source.partition !== null && source.offset !== null)
       inOrder.push({ source: source as LogPosition, outcome: outcomes[index]! });
   });
-  // Partitions in a fixed order, as for keys, so that transactions that store the same ones cannot deadlock.
+  // Partitions are sorted, as keys are, so that transactions that update the same offset rows cannot deadlock.
   if (inOrder.length > 1)
     inOrder.sort((a, b) => comparePartitions(a.source, b.source) || Number(a.source.offset - b.source.offset));
   const offsets: NextOffset[] = [];

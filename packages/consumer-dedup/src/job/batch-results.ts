@@ -2,8 +2,8 @@ import { allEnded } from '@sendonce/kafka-protocol/common';
 import { ResultError } from '../model/errors.ts';
 
 /**
- * One result for each of `fresh`, from what a batch handler returned. `given` is the handler's own copy of `fresh` as it left it: if it
- * sorted that in place, its results are in the new order.
+ * Turns what a batch handler returned into one result for each message of `fresh`. `given` is the copy of `fresh` that the handler
+ * received. If the handler sorted that copy in place, its results are in the new order, and are mapped back.
  */
 export async function batchResults<M, R>(
   fresh: readonly M[],
@@ -11,7 +11,7 @@ export async function batchResults<M, R>(
   returned: unknown,
 ): Promise<readonly (R | undefined)[]> {
   if (!Array.isArray(returned)) return fresh.map(() => undefined);
-  // `messages.map(async …)` without `Promise.all` must end before the claim is committed or rolled back.
+  // A handler may return `messages.map(async …)` without `Promise.all`. Those promises must settle before the claim commits or rolls back.
   const results: readonly R[] = returned.some(isThenable) ? await allEnded(returned) : returned;
   if (results.length !== fresh.length) {
     throw new ResultError(

@@ -7,7 +7,7 @@ import type { Settings } from '../options.ts';
 import type { KeyGroup } from './batch-plan.ts';
 import type { Job } from './runner.ts';
 
-/** Calls the job's handler. `client` is the one of its transaction, or `null` with a lease store. */
+/** Calls the job's handler. `client` is the SQL client of the handler's transaction, or `null` with a lease store. */
 export function callHandler<M, R, Context>(
   job: Pick<Job<M, R, Context>, 'invoke' | 'isBatch'>,
   groups: readonly KeyGroup<M>[],
@@ -23,7 +23,10 @@ export function callHandler<M, R, Context>(
 
 const warned = new WeakSet<Settings>();
 
-/** One call of a handler, as the source of idempotency keys. A repeated call gives the same keys in the same order. */
+/**
+ * Derives the idempotency keys of the records and external calls that one run of a handler produces. A repeated run gets the same keys in
+ * the same order, so that receivers can recognise the repeats.
+ */
 class HandlerClaim implements Claim {
   readonly hasTransaction: boolean;
   readonly headers = (): unknown => this.#groups.map(({ message }) => headerPairsOf(message));
@@ -48,12 +51,15 @@ class HandlerClaim implements Claim {
     this.#settings = settings;
   }
 
-  /** The key of the next record with this subject that results from `message`; `null` if the message is not known. */
+  /**
+   * Returns the idempotency key of the next record that the handler adds for `message`. Records are numbered separately for each `subject`.
+   * Returns `null` if a batch handler names no message, or a handler names one that it was not given.
+   */
   nextKey(message: ConsumedMessage | undefined, subject: string): string | null {
-    // Also a batch of one must name its message, or its keys would depend on how messages happen to be batched.
+    // A batch handler must name the message even in a batch of one, or its keys would depend on how messages happen to be batched.
     const group = this.#isBatch || message !== undefined ? this.#find(message) : this.#groups[0]!;
     if (group === null) return this.#warnOfUnnamed();
-    // Records of earlier releases are in topics, so the derivation must never change.
+    // Topics hold records whose keys earlier releases derived, so the derivation must never change.
     const series = JSON.stringify([this.#settings.namespace, derivationKeyOf(group).toString('base64'), subject]);
     this.#counts ??= new Map();
     const count = this.#counts.get(series) ?? 0;
@@ -69,7 +75,10 @@ class HandlerClaim implements Claim {
     return callKeyOf(this.#settings.namespace, derivationKeyOf(this.#groups[0]!), name);
   }
 
-  /** A consumer gives its handler copies of the messages, which are recognised by their position. */
+  /**
+   * Finds the group of a message that the handler names. A consumer may give its handler copies, so the position counts as well as
+   * identity.
+   */
   #find(message: ConsumedMessage | undefined): KeyGroup<unknown> | null {
     if (message === undefined) return null;
     if (this.#byMessage === undefined) {
@@ -96,7 +105,10 @@ class HandlerClaim implements Claim {
   }
 }
 
-/** Providers keep these keys, so the derivation must never change. `key` is the event's, with its scope. */
+/**
+ * Returns the idempotency key of the external call `name`. `key` is the event's key, including its scope. External services store the
+ * result, so the derivation must never change.
+ */
 export function callKeyOf(namespace: string, key: Buffer, name: string): string {
   return uuidOf(JSON.stringify(['call', namespace, key.toString('base64'), name]));
 }
@@ -105,7 +117,9 @@ function positionOf({ topic, partition, offset }: ConsumedMessage): string {
   return `${topic} ${partition} ${offset}`;
 }
 
-/** A UUID of version 8 (RFC 9562), since consumers may store the outbox's keys in a `uuid` column. */
+/**
+ * Hashes `name` into a UUID of version 8 (RFC 9562). It must be a UUID because consumers may store the outbox's keys in a `uuid` column.
+ */
 function uuidOf(name: string): string {
   const hex = hash('sha256', name, 'hex');
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(12, 15)}-8${hex.slice(15, 18)}-${hex.slice(18, 30)}`;

@@ -23,12 +23,12 @@ import { type TopicReaders, topicReaders } from './topic-readers.ts';
 
 const readDefaultKey = createKeyReader({ header: idempotencyKeyHeader });
 
-/** Reads what is claimed for a message: its key, fingerprint and note. */
+/** Reads from a message what the store needs to claim it: its key, fingerprint and note. */
 export class MessageReader {
   readonly #settings: Settings;
   readonly #readersFor: ReturnType<typeof topicReaders>;
   readonly #originalTopicOf: ReturnType<typeof originalTopicReader>;
-  /** By the value of a message that was read ahead, so that it is hashed only once. */
+  /** The results of `readAhead`, by the message's value buffer. `read` reuses their fingerprints, so that a value is hashed only once. */
   readonly #payloads = new WeakMap<object, { readonly read: Entry<unknown>; readonly isUndecoded: boolean }>();
   #hasWarnedOfMissingTopic = false;
 
@@ -66,8 +66,8 @@ export class MessageReader {
   }
 
   /**
-   * Reads `at.next`, if that has no effect that the application could notice. If `current` is decoded and the next is not yet, it is read
-   * only where decoding will not change its claim.
+   * Reads the partition's next message (`at.next`), so that its key can be claimed in advance. Returns `null` if reading would call a
+   * function of the application, or if the message has yet to be decoded and decoding could change its claim.
    */
   readAhead(current: ConsumedMessage, at: TopicPartition | undefined): Entry<unknown> | null {
     if (at?.next === undefined) return null;
@@ -76,7 +76,7 @@ export class MessageReader {
     if (callsApplication) return null;
     const next = 'topicRules' in current ? { ...at.next, topicRules } : at.next;
     const isUndecoded = 'decodedValue' in current && !('decodedValue' in next);
-    // The next message of a retry topic may be of a topic with other rules.
+    // A retry topic mixes messages of several original topics, so the next message may have other rules than the current one.
     if (isUndecoded && at.originalTopic !== undefined) return null;
     if (isUndecoded && readsDecoded && jsonDocument(next.value ?? '{}') === null) return null;
     const read = this.read(next, readSource(next, at), at, 0);
@@ -117,12 +117,14 @@ export class MessageReader {
         'MISSING_KEY',
       );
     }
-    // Earlier releases gave a moved message the key of its new position.
+    // Earlier releases keyed a moved message (a retry or replay) by its new position, so that position becomes its former key.
     if (first !== undefined && formerKey === null) onFormer(null);
     return { businessKey: position, formerKey };
   }
 
-  /** A moved message's original position, if it can be trusted. */
+  /**
+   * Returns the position that a retried, dead-lettered or replayed message had originally, or `undefined` if there is no trustworthy one.
+   */
   #firstPosition(message: ConsumedMessage, own: LogPosition, at: TopicPartition | undefined): LogPosition | undefined {
     const original = this.#originalTopicOf(message, own.topic, at?.originalTopic);
     const first = original === own.topic ? null : (positionIn(message, original) ?? at?.originalPosition?.(message));
@@ -172,7 +174,7 @@ export function readSource(message: ConsumedMessage, at: TopicPartition | undefi
   }
 }
 
-/** The source as events give it, also if it could not be read. */
+/** Returns a message's position for hooks and reports. All its fields are `null` if the position could not be read. */
 export function reportedSource(source: MessageSource | Failed): MessageSource {
   return 'status' in source ? { topic: null, partition: null, offset: null } : source;
 }

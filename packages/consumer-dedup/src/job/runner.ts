@@ -7,7 +7,7 @@ import type { Found, GroupOutcome, KeyGroup } from './batch-plan.ts';
 
 /** The work of one `process` or `processBatch` call. */
 export interface Job<M, R, Context> {
-  /** Ordered as they are to be claimed: by key in a transaction, by message under leases. */
+  /** One group of messages per key, in the order of claiming: sorted by key for a transaction store, in message order for a lease store. */
   readonly groups: readonly KeyGroup<M>[];
   readonly at: TopicPartition | undefined;
   readonly isolate: Isolation;
@@ -15,13 +15,16 @@ export interface Job<M, R, Context> {
   readonly isBatch: boolean;
   /** Reads the message that the caller expects to submit next. */
   readNext?(): Keyed | null;
-  /** Runs the caller's handler on groups, given in message order; one result per group. */
+  /** Runs the caller's handler on `groups`, which must be in message order. Resolves with one result per group. */
   invoke(groups: readonly KeyGroup<M>[], context: Context): Promise<readonly R[]>;
-  /** The offsets for `commitOffsets` to store, given the results so far; none if it is off. */
+  /**
+   * Returns the offsets that the transaction must store, given the outcomes so far. Empty without `commitOffsets`, and with
+   * `at.concurrent`.
+   */
   offsetsAfter(found: ReadonlyMap<KeyGroup<M>, GroupOutcome<R>>): readonly NextOffset[];
 }
 
-/** Determines each group's outcome. Never rejects: errors are outcomes. */
+/** Claims a job's keys in one kind of store, runs its handler, and resolves with each key's outcome. Never rejects: errors are outcomes. */
 export interface Runner<Context> {
   run<M, R>(job: Job<M, R, Context>): Promise<Found<M, R>>;
 }

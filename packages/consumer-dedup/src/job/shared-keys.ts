@@ -2,7 +2,10 @@ import { warn } from '../model/logger.ts';
 import type { MessageSource } from '../model/message.ts';
 import type { Settings } from '../options.ts';
 
-/** What happens to a message whose key was processed under another record key. It may be a resend or a separate event. */
+/**
+ * Decides what happens to a message whose business key was already processed under another Kafka record key. The message may be a resend or
+ * a separate event, so it is either a conflict, or skipped as a duplicate with a warning.
+ */
 export class SharedKeys {
   readonly advice: string;
   readonly areConflicts: boolean;
@@ -13,7 +16,8 @@ export class SharedKeys {
     const { key, client, fingerprint, scope } = settings;
     const parts = [key, 'record-key'].flat().map(asCode).join(', ');
     this.advice = `If these are separate events, as when a stream processor copies headers to each output, set dedup.key to [${parts}]`;
-    // With a fingerprint of its own, or one scope for all topics, the application has said what counts as the same event.
+    // An application that sets `fingerprint` or `scope` has defined what counts as the same event, so a differing record key is no
+    // conflict.
     this.areConflicts = client?.refusesSharedKeys === true && fingerprint === 'value' && scope.scope === 'topic';
     this.#settings = settings;
   }

@@ -5,24 +5,26 @@ import { noRules, type TopicRules } from '../key/topic-rules.ts';
 import type { Settings } from '../options.ts';
 import { SharedKeys } from './shared-keys.ts';
 
-/** The deduplicator's options, overridden by one topic's. */
+/** The functions that read one topic's messages. They follow the deduplicator's options, except where the topic's rules override those. */
 export interface TopicReaders {
   readonly key: KeyReader;
   readonly scope: KeyScope;
   readonly fingerprint: FingerprintReader;
-  /** Whether the key is something else than the default header. */
+  /** Whether the key comes from somewhere other than the default `idempotency-key` header. */
   readonly hasOwnKey: boolean;
   readonly sharedKeys: SharedKeys;
-  /** For a message in which `key` finds nothing, so that the default header counts. */
+  /** Replaces `sharedKeys` for a message in which `key` finds nothing, and whose key therefore comes from the default header. */
   readonly sharedDefaultKeys: SharedKeys;
   readonly comparesValues: boolean;
-  /** Whether reading calls functions of the application, which expect each message once, when it is due. */
+  /** Whether reading calls functions of the application. Those expect each message once and in its turn, so no message is read ahead. */
   readonly callsApplication: boolean;
-  /** Whether the key or the note of a value that is not JSON comes from its decoded form. */
+  /** Whether the key or the note may depend on `decodedValue`, which is used when the raw value is not JSON. */
   readonly readsDecoded: boolean;
 }
 
-/** This and the function that it returns throw {@link DedupConfigError}. */
+/**
+ * Returns a function that gives the cached readers for a topic's rules. Both functions throw {@link DedupConfigError} for invalid rules.
+ */
 export function topicReaders(settings: Settings): (rules: TopicRules) => TopicReaders {
   const known = new WeakMap(
     [noRules, ...(settings.client?.topics ?? [])].map((rules) => [rules, readersFor(rules, settings)]),

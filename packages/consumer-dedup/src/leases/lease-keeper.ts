@@ -2,7 +2,7 @@ import { setTimeoutAfterIo } from '@sendonce/postgres';
 import { LeaseLostError } from '../model/errors.ts';
 import { callHook } from '../model/hooks.ts';
 import type { Settings } from '../options.ts';
-import { businessKeysOf, type Claim, type LeaseCalls } from './lease-calls.ts';
+import { businessKeysOf, type LeaseClaim, type LeaseOperations } from './lease-operations.ts';
 
 /** Renewing this often allows two failed renewals before a lease expires. */
 const renewalsPerLease = 3;
@@ -12,17 +12,19 @@ const renewalsPerLease = 3;
  * store has been unreachable for so long that one may have been.
  */
 export class LeaseKeeper {
-  readonly #calls: LeaseCalls;
+  readonly #operations: LeaseOperations;
   readonly #settings: Settings;
-  readonly #claims: readonly Claim[];
+  readonly #claims: readonly LeaseClaim[];
   readonly #abort = new AbortController();
-  /** Measured from before the request was sent, so never later than the expiry in the store. */
+  /**
+   * The time until which the leases are certainly held. It counts from before the request was sent, so the store's expiry is never earlier.
+   */
   #heldUntilMs: number;
   #timer: NodeJS.Timeout;
   #isStopped = false;
 
-  constructor(calls: LeaseCalls, settings: Settings, claims: readonly Claim[], claimSentMs: number) {
-    this.#calls = calls;
+  constructor(operations: LeaseOperations, settings: Settings, claims: readonly LeaseClaim[], claimSentMs: number) {
+    this.#operations = operations;
     this.#settings = settings;
     this.#claims = claims;
     this.#heldUntilMs = claimSentMs + settings.leaseMs;
@@ -43,7 +45,7 @@ export class LeaseKeeper {
     // A renewal that fails, for whatever reason, is repeated until the lease expires.
     const renew = (): void => void this.#renew().catch(() => {});
     const timer = setTimeoutAfterIo(Math.min(this.#settings.leaseMs / renewalsPerLease, untilEndMs), renew);
-    // The handler keeps the process alive, or nothing should.
+    // Renewals alone must not keep the process alive; only the handler's own work should.
     return timer.unref();
   }
 
@@ -51,14 +53,14 @@ export class LeaseKeeper {
     if (this.#isStopped) return;
     const sentMs = performance.now();
     if (sentMs >= this.#heldUntilMs) return this.#lose(this.#claims.filter(({ isFinished }) => !isFinished));
-    // The next renewal does not wait for a response that may never come.
+    // The next renewal is scheduled first, because the response to this one may never come.
     this.#timer = this.#schedule();
-    const responses = await this.#calls.renew(this.#claims);
+    const responses = await this.#operations.renew(this.#claims);
     this.#lose(this.#claims.filter(({ isFinished }, index) => responses[index] !== true && !isFinished));
     this.#heldUntilMs = Math.max(this.#heldUntilMs, sentMs + this.#settings.leaseMs);
   }
 
-  #lose(lost: readonly Claim[]): void {
+  #lose(lost: readonly LeaseClaim[]): void {
     if (this.#isStopped || lost.length === 0) return;
     this.stop();
     const { namespace, hooks } = this.#settings;

@@ -1,29 +1,35 @@
 import { encodeResult } from '../job/runner.ts';
 import { DedupConfigError } from '../model/errors.ts';
 import type { Settings } from '../options.ts';
-import type { Claim, LeaseCalls } from './lease-calls.ts';
+import type { LeaseClaim, LeaseOperations } from './lease-operations.ts';
 
-/** What one call of a batch handler marks as done. Marks that are made while a request is in flight share the next one. */
+/**
+ * Implements `context.markDone` for one call of a batch handler. Messages that are marked while a request to the store is in flight share
+ * the next request.
+ */
 export class LeaseMarks {
   /** The marked claims, with the results that the handler gave. */
-  readonly results = new Map<Claim, unknown>();
-  /** What `markDone` has thrown for a result: the handler has not reached its other messages then. */
+  readonly results = new Map<LeaseClaim, unknown>();
+  /**
+   * The errors that `markDone` has thrown for results that cannot be stored. A handler that fails with one of these was interrupted, so its
+   * unmarked messages must not count as done.
+   */
   readonly errors = new Set<unknown>();
-  readonly #calls: LeaseCalls;
+  readonly #operations: LeaseOperations;
   readonly #settings: Settings;
-  readonly #byMessage: ReadonlyMap<unknown, Claim>;
-  readonly #queued: Claim[] = [];
+  readonly #byMessage: ReadonlyMap<unknown, LeaseClaim>;
+  readonly #queued: LeaseClaim[] = [];
   #sent: Promise<void> = Promise.resolve();
   #isStoreDown = false;
   #isEnded = false;
 
-  constructor(calls: LeaseCalls, settings: Settings, claims: readonly Claim[]) {
-    this.#calls = calls;
+  constructor(operations: LeaseOperations, settings: Settings, claims: readonly LeaseClaim[]) {
+    this.#operations = operations;
     this.#settings = settings;
     this.#byMessage = new Map(claims.map((claim) => [claim.group.message, claim]));
   }
 
-  /** The handler has ended, and later marks are ignored. Resolves when the store has responded to all marks, or failed to. */
+  /** Called when the handler has ended; later marks are ignored. Resolves when the requests for all marks have succeeded or failed. */
   end(): Promise<void> {
     this.#isEnded = true;
     return this.#sent;
@@ -49,9 +55,10 @@ export class LeaseMarks {
 
   async #send(): Promise<void> {
     const claims = this.#queued.splice(0);
-    // The runner sends the rest when the handler has ended: each mark would otherwise wait for its own timeout.
+    // After one failed request, each further mark would wait for its own timeout. The runner sends them together when the handler has
+    // ended.
     if (this.#isStoreDown) return;
-    await this.#calls.complete(claims).catch(() => {
+    await this.#operations.complete(claims).catch(() => {
       this.#isStoreDown = true;
     });
   }

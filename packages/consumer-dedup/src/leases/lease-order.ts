@@ -1,7 +1,10 @@
 import type { KeyGroup } from '../job/batch-plan.ts';
 import type { Isolation } from '../model/handler.ts';
 
-/** Messages that have to wait, and so hold back the later ones that must stay in order with them. */
+/**
+ * Tracks the messages that wait for another consumer's lease, to find the later messages that must wait behind them: those of the same
+ * partition with `isolate: 'batch'`, and those of the same record key with `isolate: 'message'`.
+ */
 export class HeldBack {
   readonly #isolate: Isolation;
   readonly #sequences = new Set<string | null>();
@@ -29,8 +32,11 @@ export class HeldBack {
   }
 }
 
-/** Splits into handler calls, in order. A message that was tried before goes alone, so that no other message's failure repeats it again. */
-export function callsOf<T>(items: readonly T[], wasTried: (item: T) => boolean): T[][] {
+/**
+ * Splits messages into the batches that the handler is called with, keeping their order. A message that was tried before gets a call of its
+ * own, so that another message's failure cannot repeat its effect yet again.
+ */
+export function splitIntoHandlerCalls<T>(items: readonly T[], wasTried: (item: T) => boolean): T[][] {
   const calls: T[][] = [];
   let together: T[] | null = null;
   for (const item of items) {

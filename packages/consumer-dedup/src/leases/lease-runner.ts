@@ -1,3 +1,20 @@
+/**
+ * Processes messages with a lease store, such as Redis (rule D4).
+ *
+ * Such a store cannot commit a key together with the handler's effect. Marking the key before the handler would lose the effect in a crash,
+ * and marking it only afterwards would let two consumers run the handler at once. So a key is first claimed under a lease, which expires if
+ * its holder dies:
+ *
+ * 1. One request claims all keys. The store reports each as done (a duplicate), held by another consumer, or leased to this one.
+ * 2. A leased message that must stay in order behind a held one is released again (`lease-order.ts`).
+ * 3. The handler runs on the other leased messages, while `lease-keeper.ts` renews their leases and aborts its `signal` if one is lost.
+ * 4. Finished keys are marked as done, and failed ones are released. Both requests carry the claim's fencing token, so a consumer whose
+ *    lease was taken over cannot change the key (`lease-operations.ts`).
+ * 5. Held keys are claimed again, with backoff, until `waitMs` has passed. Then their outcome is `in-progress`.
+ *
+ * A crash between steps 3 and 4 repeats the effect. Nothing is rolled back when a batch handler throws either, so it can mark each message
+ * as soon as that is finished (`lease-marks.ts`). With `isolate: 'message'`, the unmarked messages then run again one at a time.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Found, failed, type GroupOutcome, type KeyGroup, repeatOf } from '../job/batch-plan.ts';
 import { callHandler } from '../job/handler-call.ts';
@@ -9,10 +26,10 @@ import { reasonOf, warn } from '../model/logger.ts';
 import { inProgress } from '../model/outcome.ts';
 import type { LeaseStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { businessKeysOf, type Claim, claimOf, LeaseCalls } from './lease-calls.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
 import { LeaseMarks } from './lease-marks.ts';
-import { callsOf, HeldBack } from './lease-order.ts';
+import { businessKeysOf, claimOf, type LeaseClaim, LeaseOperations } from './lease-operations.ts';
+import { HeldBack, splitIntoHandlerCalls } from './lease-order.ts';
 
 const firstPollMs = 10;
 const maxPollMs = 500;
@@ -25,36 +42,39 @@ interface Failure {
   readonly cause: unknown;
 }
 
-/** Claim under a lease, run the handler while renewing it, mark as done (rule D4). */
+/** Runs each job on a lease store: claims its keys, runs the handler while renewing the leases, and marks the keys as done. */
 export class LeaseRunner implements Runner<Context> {
-  readonly #calls: LeaseCalls;
+  readonly #operations: LeaseOperations;
   readonly #settings: Settings;
 
   constructor(store: LeaseStore, settings: Settings) {
-    this.#calls = new LeaseCalls(store, settings);
+    this.#operations = new LeaseOperations(store, settings);
     this.#settings = settings;
   }
 
   run<M, R>(job: Job<M, R, Context>): Promise<Found<M, R>> {
-    return new LeaseRun(this.#calls, this.#settings, job).run() as Promise<Found<M, R>>;
+    return new LeaseRun(this.#operations, this.#settings, job).run() as Promise<Found<M, R>>;
   }
 }
 
 const warnedOfRepeats = new WeakSet<Settings>();
 
-/** One job, until each of its groups has an outcome. */
+/** The state of one job, from its first claim until each of its keys has an outcome. */
 class LeaseRun {
-  readonly #calls: LeaseCalls;
+  readonly #operations: LeaseOperations;
   readonly #settings: Settings;
   readonly #job: Job<unknown, unknown, Context>;
   readonly #found: Found<unknown, unknown> = new Map();
-  /** The groups that another consumer held at the last claim, with their remaining lease time in milliseconds. */
+  /** The keys that another consumer held at the last claim request, each with the milliseconds that were left of its lease. */
   #waiting: Map<Group, number> | null = null;
-  /** Claims that were released without reaching the handler, which the store counts as attempts too. */
+  /**
+   * How often each key was claimed and released again without reaching the handler. The store counts those claims as attempts, so they are
+   * subtracted to tell whether a handler has tried the message before.
+   */
   #unused: Map<Group, number> | null = null;
 
-  constructor(calls: LeaseCalls, settings: Settings, job: Job<unknown, unknown, Context>) {
-    this.#calls = calls;
+  constructor(operations: LeaseOperations, settings: Settings, job: Job<unknown, unknown, Context>) {
+    this.#operations = operations;
     this.#settings = settings;
     this.#job = job;
   }
@@ -80,9 +100,9 @@ class LeaseRun {
         }
         return found;
       }
-      // No lease is held while waiting, so two batches cannot deadlock.
+      // This job holds no lease while it waits, so two batches cannot deadlock.
       if (waiting.size > 0) await delay(Math.max(1, Math.min(pollMs, leftMs, ...waiting.values())));
-      // What is held back is not claimed again until its turn has come.
+      // A message that must stay behind a key that another consumer holds is not claimed again until that key is free.
       const heldBack = new HeldBack(isolate);
       requested = open.filter((group) => {
         if (waiting.has(group)) heldBack.add(group);
@@ -93,21 +113,24 @@ class LeaseRun {
     }
   }
 
-  /** Claims `requested`, a subset of `open`. Resolves with the claims whose turn it is. */
-  async #claim(open: readonly Group[], requested: readonly Group[]): Promise<readonly Claim[]> {
-    const calls = this.#calls;
+  /**
+   * Claims `requested`, a subset of the groups that have no outcome yet (`open`). Resolves with the claims whose handler may run now, and
+   * releases those that must wait behind an earlier message.
+   */
+  async #claim(open: readonly Group[], requested: readonly Group[]): Promise<readonly LeaseClaim[]> {
+    const operations = this.#operations;
     const settings = this.#settings;
     const { namespace, hooks } = settings;
     let responses: Awaited<ReturnType<LeaseStore['claim']>>;
     try {
-      responses = await calls.claim(requested);
+      responses = await operations.claim(requested);
     } catch (error) {
       for (const group of open) this.#found.set(group, failed(group, 'store', error));
       return [];
     }
     let heldBack: HeldBack | undefined;
-    const due: Claim[] = [];
-    const early: Claim[] = [];
+    const due: LeaseClaim[] = [];
+    const early: LeaseClaim[] = [];
     let next = 0;
     for (const group of open) {
       const response = requested[next] === group ? responses[next++]! : null;
@@ -127,15 +150,18 @@ class LeaseRun {
     if (early.length === 0) return due;
     this.#unused ??= new Map();
     for (const { group } of early) this.#unused.set(group, (this.#unused.get(group) ?? 0) + 1);
-    await calls.release(early);
+    await operations.release(early);
     return due;
   }
 
-  /** Resolves with the failure after which no other message is handled, if any. */
-  async #handle(claims: readonly Claim[], claimSentMs: number): Promise<Failure | null> {
-    const keeper = new LeaseKeeper(this.#calls, this.#settings, claims, claimSentMs);
+  /** Runs the handler on the claims while their leases are renewed. Resolves with the failure that ends the whole job, or `null`. */
+  async #handle(claims: readonly LeaseClaim[], claimSentMs: number): Promise<Failure | null> {
+    const keeper = new LeaseKeeper(this.#operations, this.#settings, claims, claimSentMs);
     try {
-      const calls = callsOf(claims, ({ group, lease }) => lease.attempt > 1 + (this.#unused?.get(group) ?? 0));
+      const calls = splitIntoHandlerCalls(
+        claims,
+        ({ group, lease }) => lease.attempt > 1 + (this.#unused?.get(group) ?? 0),
+      );
       const failure = await this.#invokeEach(calls, keeper.signal);
       if (failure !== null) await this.#giveUp(claims, failure);
       return failure;
@@ -144,8 +170,11 @@ class LeaseRun {
     }
   }
 
-  /** Resolves with the failure that ended the calls early. */
-  async #invokeEach(calls: readonly Claim[][], signal: AbortSignal, before?: Failure): Promise<Failure | null> {
+  /**
+   * Calls the handler once for each array of claims. Resolves with the failure that prevented the remaining calls, or `null`. `before` is
+   * the batch's failure if its messages are being retried one at a time.
+   */
+  async #invokeEach(calls: readonly LeaseClaim[][], signal: AbortSignal, before?: Failure): Promise<Failure | null> {
     for (const call of calls) {
       if (signal.aborted) {
         // These leases are no longer renewed, so another consumer may be processing them.
@@ -167,11 +196,13 @@ class LeaseRun {
     return null;
   }
 
-  /** Runs the handler and completes what is done. Resolves with what it threw, unless all is done. */
-  async #invoke(claims: readonly Claim[], signal: AbortSignal): Promise<Failure | null> {
-    const calls = this.#calls;
+  /**
+   * Calls the handler once, and marks the finished messages as done. Resolves with the handler's failure if it left a message unfinished.
+   */
+  async #invoke(claims: readonly LeaseClaim[], signal: AbortSignal): Promise<Failure | null> {
+    const operations = this.#operations;
     const settings = this.#settings;
-    const marks = this.#job.isBatch ? new LeaseMarks(this.#calls, this.#settings, claims) : null;
+    const marks = this.#job.isBatch ? new LeaseMarks(this.#operations, this.#settings, claims) : null;
     const fences = claims.map(({ fence }) => fence);
     const attempts = claims.map(({ lease }) => lease.attempt);
     const groups = claims.map(({ group }) => group);
@@ -187,13 +218,14 @@ class LeaseRun {
       failure = { reason: 'handler', cause };
     }
     if (marks !== null) await marks.end();
-    // The handler did its work, outside of any transaction: its keys are done, or the next delivery would do it again.
+    // A `ResultError` means that the handler finished and only its return value is unusable. Its effects cannot be rolled back, so the keys
+    // are marked as done anyway, or the next delivery would repeat them. That does not apply if `markDone` threw the error part-way.
     const unusable = failure?.cause instanceof ResultError && !marks?.errors.has(failure.cause) ? failure : null;
     const done = failure === unusable ? claims : claims.filter((claim) => marks?.results.has(claim));
     const unsent = done.filter(({ refusal }) => refusal === undefined);
     let storeError: unknown;
     try {
-      if (unsent.length > 0) await calls.complete(unsent);
+      if (unsent.length > 0) await operations.complete(unsent);
     } catch (error) {
       storeError = error;
     }
@@ -211,13 +243,13 @@ class LeaseRun {
   }
 
   /** Fails and releases the claims that have no outcome yet. */
-  #giveUp(claims: readonly Claim[], { reason, cause }: Failure): Promise<void> {
+  #giveUp(claims: readonly LeaseClaim[], { reason, cause }: Failure): Promise<void> {
     const open = claims.filter(({ group }) => !this.#found.has(group));
     for (const { group } of open) this.#found.set(group, failed(group, reason, cause));
-    return this.#calls.release(open);
+    return this.#operations.release(open);
   }
 
-  #reportThrown(claims: readonly Claim[], markedCount: number, error: unknown): void {
+  #reportThrown(claims: readonly LeaseClaim[], markedCount: number, error: unknown): void {
     const settings = this.#settings;
     const { namespace, hooks } = settings;
     const details = { ...claims[0]!.group.source, err: error };
@@ -238,7 +270,7 @@ class LeaseRun {
   }
 }
 
-function processed({ group, lease, result: kept }: Claim, result: unknown): GroupOutcome<unknown> {
+function processed({ group, lease, result: kept }: LeaseClaim, result: unknown): GroupOutcome<unknown> {
   const { businessKey: key, source, fingerprint, note } = group;
   return {
     outcome: { status: 'processed', key, result, attempt: lease.attempt },

@@ -2,10 +2,10 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { withTimeout } from '@sendonce/postgres';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { Claim } from './lease-calls.ts';
 import { LeaseKeeper } from './lease-keeper.ts';
+import type { LeaseClaim } from './lease-operations.ts';
 
-/** Resolves in the very turn in which a response has come to lie in the socket, with what resolves when it is read. */
+/** Resolves in the event loop turn in which a response has reached the socket but is still unread. `read` resolves once it is read. */
 async function responseInSocket(): Promise<{ readonly read: Promise<unknown> }> {
   const onResponse = Promise.withResolvers<void>();
   const server = createServer((socket) =>
@@ -45,13 +45,13 @@ test('D4: nor is a lease lost whose renewal was acknowledged', async () => {
     else {
       const { read } = await responseInSocket();
       blockEventLoop(leaseMs / 3);
-      // Past the end of the lease as it was claimed, and not of the one that the response reports.
+      // Moves the clock past the end of the original lease, but not past the end of the renewed one.
       vi.advanceTimersByTime(75);
       await read;
     }
     return [true];
   };
-  const claim = { key: Buffer.from('a'), fence: 1, group: {} } as Claim;
+  const claim = { key: Buffer.from('a'), fence: 1, group: {} } as LeaseClaim;
   const settings = { leaseMs, hooks: { onLeaseLost: () => ended.resolve('lost') } };
   const keeper = new LeaseKeeper({ renew } as never, settings as never, [claim], performance.now());
   vi.advanceTimersByTime(30);

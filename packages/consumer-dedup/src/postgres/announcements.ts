@@ -3,7 +3,10 @@ import type { Announcement } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 import { inMs } from './retention.ts';
 
-/** See `announce` of a store. An entry can be longer than an index allows, so its digest is the key. */
+/**
+ * Records a consumer group's entry, and returns the namespace's other entries, as `LeaseStore.announce` describes. An entry can be longer
+ * than an index allows, so the primary key has its digest.
+ */
 export async function announce(
   query: Query,
   { groups }: TableNames,

@@ -8,14 +8,18 @@ interface Waiting<Item, Result> {
   reject(error: unknown): void;
 }
 
-/** Sends one request at a time, for all items that have arrived since the last. A lone item waits for no other. */
+/**
+ * Sends one request at a time, each for the items that have arrived since the previous one. A lone item does not wait for a batch to fill.
+ */
 export class Batcher<Item, Result> {
   readonly #send: (items: readonly Item[]) => Promise<readonly Result[]>;
   readonly #mayBeOfOneItem: (error: unknown) => boolean;
   readonly #waiting: Waiting<Item, Result>[] = [];
   #isSending = false;
 
-  /** After an error that `mayBeOfOneItem`, each item is sent alone. */
+  /**
+   * If a batch fails with an error for which `mayBeOfOneItem` is true, its items are sent again one by one, so that only the culprit fails.
+   */
   constructor(
     send: (items: readonly Item[]) => Promise<readonly Result[]>,
     mayBeOfOneItem: (error: unknown) => boolean,

@@ -2,7 +2,8 @@ import { safeSearchPath } from '@sendonce/postgres';
 import { tablesInUse } from './generations.ts';
 import type { TableNames } from './names.ts';
 
-// Released functions never change, so migrations can run under load.
+// The SQL of this function is part of released migrations, and must never change. Migrations can run under load only because they leave the
+// functions that consumers are calling as they are.
 
 /** A key that was already processed. `key` and `fingerprint` are hexadecimal. */
 export interface StoredKey {
@@ -16,16 +17,16 @@ export interface StoredKey {
   readonly result: string | null;
 }
 
-/** The function's result, as JSON. */
+/** The JSON value that the claim function returns. */
 export interface ClaimResult {
   /**
    * The current epoch. If it is not the caller's, nothing was done and the other fields are absent.
    */
   readonly epoch: number;
-  /** How many keys were taken. */
+  /** How many of the keys were new, and are now claimed by this transaction. */
   readonly taken: number;
   readonly started_at_ms: number;
-  /** Once for each table that a refused key is in; `null` for none. */
+  /** The records of the keys that were processed before, or `null` if there are none. A key appears once for each table that has it. */
   readonly refused: readonly StoredKey[] | null;
 }
 

@@ -24,11 +24,11 @@ export const epochLocks = 2;
 /** The number of epochs after which the tables' roles repeat. */
 export const epochPhases = 2 * generationTables;
 
-/** Table numbers. */
+/** The key tables that the transactions of one epoch use, as indexes into `TableNames.keys`. */
 export interface TablesInUse {
-  /** The unique index of each decides which claim wins. */
+  /** The tables into which a claim inserts its key. Their unique indexes decide which of two concurrent claims wins. */
   readonly written: readonly number[];
-  /** Nothing is inserted here any more. */
+  /** The previous generation's table, in which a claim only looks for its key. */
   readonly read: number;
 }
 
@@ -41,14 +41,12 @@ export function tablesInUse(epoch: number): TablesInUse {
   };
 }
 
-/**
- * Every transaction holds its epoch's lock. Epochs two apart share one, since they never overlap.
- */
+/** Returns the index of the lock table that every transaction of this epoch holds. Epochs two apart share one, since they never overlap. */
 export function lockOf(epoch: number): number {
   return modulo(epoch, epochLocks);
 }
 
-/** Which of the {@link epochPhases} an epoch is. */
+/** Returns the epoch's position in the cycle of {@link epochPhases} epochs. Epochs of the same phase use the same tables. */
 export function phaseOf(epoch: number): number {
   return modulo(epoch, epochPhases);
 }
@@ -60,19 +58,21 @@ export function spareTable(epoch: number): number {
 
 export interface GenerationState {
   readonly epoch: number;
-  /** Whether the spare table may still hold an expired generation. */
+  /** Whether the key table that is out of use (the spare) may still hold expired keys, and so has to be truncated. */
   readonly spareDirty: boolean;
   /**
-   * The time since the written generation became the only one, by both the database's clock and
-   * this process's.
+   * The time since the current generation's table became the only one written, by whichever shows less: the database's clock or this
+   * process's.
    */
   readonly ageMs: number;
   readonly retentionMs: number;
 }
 
 /**
- * What retention has to do next. `clear`: empty the spare table, when no transaction of the epoch before reads it any
- * more. `begin-overlap`: go to the odd epoch. `advance`: go to the even one, when no transaction of the epoch before runs.
+ * The next step in the rotation of the key tables.
+ * - `clear`: truncate the spare table, once no transaction of the previous epoch reads it any more.
+ * - `begin-overlap`: go to the next, odd epoch, in which two tables are written.
+ * - `advance`: go to the next, even epoch, once no transaction of the previous epoch is running.
  */
 type Step = 'none' | 'clear' | 'begin-overlap' | 'advance';
 

@@ -51,7 +51,7 @@ export function postgresStore<Pool extends PostgresPool>(
 ): PostgresStore<ClientOf<Pool>> {
   const { pool, reservedConnections, ...rest } = options;
   if (typeof pool?.connect !== 'function') fail('pool', "must be pg's Pool");
-  // The type of `connect` says so; a generic pool can't be followed that far.
+  // `ClientOf<Pool>` is the type of client that `connect` returns, but the compiler cannot infer that for a generic pool.
   const connectable = pool as PostgresPool as PostgresPool<PostgresClient & ClientOf<Pool>>;
   const database = PgDatabase.of<ClientOf<Pool>>(connectable);
   database.limiter.lowerTo(handlerLimit(database.size, reservedConnections));

@@ -8,12 +8,14 @@ import { migration1RanLast, requiredVersion, schemaSql } from './schema.ts';
 
 interface Table {
   readonly name: string;
-  /** The migration that creates it. */
+  /** The number of the migration that creates the table. */
   readonly since: number;
-  /** The least that a consumer needs. */
+  /** The privileges that a consumer's role needs on the table, as a list for GRANT. */
   readonly privileges: string;
   readonly primaryKey: readonly string[];
-  /** The other columns, except those that a migration adds where they are absent. */
+  /**
+   * The columns outside the primary key whose absence means lost data. Columns that a migration adds when they are absent are not listed.
+   */
   readonly columns: readonly string[];
 }
 
@@ -38,7 +40,7 @@ function tablesOf(names: TableNames): readonly Table[] {
         'fingerprint topic partition offset processed_at note result',
       ),
     ),
-    // An exclusive lock needs a privilege to write.
+    // The epoch tables are never written, but locking one exclusively needs a privilege to write.
     ...names.epochs.map((name) => table(name, 1, 'TRUNCATE')),
     table(names.state, 1, 'UPDATE', 'only_row', 'schema_version epoch spare_dirty rotated_at retention_ms'),
     table(names.offsets, 1, 'INSERT UPDATE', 'namespace topic partition', 'next_offset updated_at'),
@@ -50,38 +52,45 @@ function tablesOf(names: TableNames): readonly Table[] {
   ];
 }
 
-/** Each with the migration that creates it. */
+/** Lists the store's SQL functions, each with the number of the migration that creates it. */
 function functionsOf({ claims, claimOne, storeOffset, hasKey }: TableNames): readonly Pick<Table, 'name' | 'since'>[] {
   const of = (since: number, ...names: readonly string[]) => names.map((name) => ({ name, since }));
   return [...of(3, ...claims), ...of(5, claimOne, storeOffset), ...of(6, hasKey)];
 }
 
-/** What the database has of the store's objects. Tools such as `drizzle-kit push` drop those that they do not know. */
+/**
+ * Describes which of the store's tables and functions exist. Some may be gone, since tools such as `drizzle-kit push` drop unknown objects.
+ */
 export interface Inspection {
   /** The latest recorded migration; 0 if none is. */
   readonly version: number;
-  /** `null` without the state table's row. */
+  /** The contents of the state table's only row, or `null` if the table or the row is missing. */
   readonly state: { readonly epoch: number; readonly retentionMs: number } | null;
-  /** Whether this role owns the tables. Those of migration 1 do not count: their upgrade locks a table in use. */
+  /**
+   * Whether opening the store may upgrade the tables: this role owns them, and they have at least migration 2. Upgrading from migration 1
+   * locks a table that is in use, so it is never done implicitly.
+   */
   readonly isUpgradable: boolean;
-  /** Whether this role has the privileges of their owner. */
+  /** Whether this role has the privileges of the tables' owner. */
   readonly mayMigrate: boolean;
   /** Whether the store works with the tables as they are, so that at most optional migrations are left to run. */
   readonly isIntact: boolean;
-  /** Everything that is absent although {@link version} has it, as text. Empty where nothing was ever installed. */
+  /**
+   * Descriptions of the objects that migration {@link version} should have left, but that are absent. Empty if nothing was ever installed.
+   */
   readonly missing: readonly string[];
-  /** The part of it that held data. */
+  /** The entries of {@link missing} that held data, and so cannot simply be recreated. */
   readonly lost: readonly string[];
-  /** Whether only the functions are left, so that all keys are gone. */
+  /** Whether the tables were dropped and only the functions are left, so that all keys are gone. */
   readonly isWiped: boolean;
   readonly withoutPrimaryKey: readonly string[];
-  /** Whether this role may call the functions of migration 5. They are trusted only once it has checked their owner. */
+  /** Whether this role may call the functions of migration 5. False until that migration has run and so checked who owns them. */
   readonly hasScalarFunctions: boolean;
-  /** The same for migration 6. */
+  /** Whether this role may call the functions of migration 5, and that of migration 6, which looks for an earlier transaction's key. */
   readonly findsKeys: boolean;
 }
 
-/** Only reads, and works whichever objects exist. `query` must run with the safe search_path. */
+/** Inspects the store's objects without changing them, and works even if some are missing. `query` must run with the safe search_path. */
 export async function inspect(query: (sql: string) => Promise<readonly Row[]>, names: TableNames): Promise<Inspection> {
   const tables = tablesOf(names);
   const objects = await query(selectObjects(names, tables));
@@ -115,7 +124,7 @@ export async function inspect(query: (sql: string) => Promise<readonly Row[]>, n
       .filter((name) => !found.has(name));
     lost.push(...gone.map((name) => `table ${name}`));
   } else if (isStateGone) {
-    // Without the epoch, nothing says which key tables are current.
+    // The state row holds the epoch, which says which key tables are current. So losing the row loses data if any table has keys.
     let hasKeys = false;
     for (const name of names.keys) hasKeys ||= (await read(name, '1')) !== undefined;
     if (hasKeys) lost.push(stateRow);
@@ -135,7 +144,8 @@ export async function inspect(query: (sql: string) => Promise<readonly Row[]>, n
     ...(isStateGone ? [stateRow] : []),
     ...lost,
   ];
-  // The migrations check the owner of each function, add these columns, and undo a rerun of migration 1.
+  // If a condition fails, the migrations run again. They check each object's owner, add the two columns of the offsets table, and replace
+  // the functions that an earlier release's migration 1 has put back.
   const isIntact =
     version >= requiredVersion &&
     missing.length === 0 &&
@@ -157,7 +167,7 @@ export async function inspect(query: (sql: string) => Promise<readonly Row[]>, n
   };
 }
 
-/** The key tables that may hold keys which count. The first generation has none before it. */
+/** Returns the indexes of the key tables that may hold unexpired keys. In epochs 0 and 1 there is no previous generation to read. */
 function filledTables(epoch: number): readonly number[] {
   const { written, read } = tablesInUse(epoch);
   return epoch < 2 ? written : [...written, read];
@@ -199,14 +209,17 @@ export function refuseLosses({ lost }: Inspection): void {
   );
 }
 
-/** Rejects another role's tables before they are inspected. It changes nothing, and takes no lock. */
+/**
+ * Returns SQL that fails if one of the tables belongs to an untrusted role. It runs before the inspection, changes nothing and takes no
+ * lock.
+ */
 export function trustSql(names: TableNames): string {
   const tables = tablesOf(names).map(({ name }) => name);
   return `DO $trust$ BEGIN IF pg_catalog.has_schema_privilege(pg_catalog.to_regnamespace('${names.schema}')::pg_catalog.oid, 'USAGE'::pg_catalog.text) THEN
 ${trustedOnly(names, tables, [])}END IF; END $trust$`;
 }
 
-/** For `sendonce migrate`. */
+/** Returns the SQL that installs the store's tables and the privileges that a consumer needs on them, for `sendonce migrate`. */
 export function keyTablesSetup(table: string): Setup {
   const names = tableNames(table);
   return {
@@ -220,7 +233,10 @@ export function keyTablesSetup(table: string): Setup {
   };
 }
 
-/** The schema, then missing primary keys, which the migrations take for granted in a table that exists, then all migrations. */
+/**
+ * Returns SQL that creates the schema, restores missing primary keys, and runs all migrations. The primary keys need their own step because
+ * a migration assumes that an existing table has one.
+ */
 export function installSql(names: TableNames, withoutPrimaryKey: readonly string[]): string {
   const keys = tablesOf(names)
     .filter(({ name }) => withoutPrimaryKey.includes(name))

@@ -6,14 +6,14 @@ import { type TableNames, useSafeSearchPath } from './names.ts';
 import { applyRetention, type Clocks, inMs, readClocks, requestRetention } from './retention.ts';
 
 /**
- * How long a step may wait for an epoch's transactions to end, and so how long it can block a stale
- * one.
+ * How long a retention step waits for the previous epoch's transactions to end. A transaction that still begins with that epoch's lock
+ * queues behind the step, so this also limits its delay.
  */
 const lockTimeoutMs = 200;
 
 /**
- * Runs one retention step, if one is due. `busy` if it would wait for transactions, or another
- * process is running it.
+ * Runs one step in the rotation of the key tables (see `generations.ts`), if one is due. Resolves to `busy` if transactions of the previous
+ * epoch are still running, or another process is taking the step.
  */
 export async function maintain(
   database: SqlDatabase<unknown>,
@@ -43,8 +43,8 @@ async function take(
   { later }: Clocks,
 ): Promise<MaintenanceStep> {
   const { epoch } = current;
-  // Held until the commit: no transaction of the previous epoch is running, and a late one sees the
-  // new epoch once it gets its lock.
+  // This lock is granted once no transaction of the previous epoch runs, and is held until the commit. A late transaction of that epoch
+  // waits for it, and then sees the new epoch.
   const waitForEpochBefore = () => run(`LOCK TABLE ${epochs[lockOf(epoch - 1)]} IN ACCESS EXCLUSIVE MODE`);
   switch (nextStep(current)) {
     case 'clear':

@@ -3,10 +3,9 @@ import { claimTypes } from './claim-function.ts';
 import type { TableNames } from './names.ts';
 
 /**
- * Rejects tables and functions that another role created first in a shared schema: their owner
- * could run anything with the consumer's privileges. Also rejects tables that earlier versions
- * found elsewhere on the search_path, whose keys would be lost beside new, empty ones. A function
- * without parameter types has those of a claim function.
+ * Returns SQL that fails if another role created one of these tables or functions first in a shared schema: that role could run anything
+ * with the consumer's privileges. It also fails if the search_path leads to a state table in another schema, as earlier releases allowed,
+ * since its keys would be ignored beside new, empty tables. A name in `claims` without parameter types gets those of a claim function.
  */
 export function trustedOnly(
   { state, schema, unqualifiedState }: TableNames,
@@ -64,7 +63,7 @@ ${handOver(names, [`TABLE ${table}`])}
   );
 }
 
-/** For {@link pinned}: gives new objects to the owner of the state table, who must be able to run the migrations again. */
+/** Returns a block for {@link pinned} that gives new objects to the state table's owner, who must be able to run the migrations again. */
 export function handOver({ state, schema }: TableNames, objects: readonly string[]): string {
   return `  DECLARE
     heir regrole := (SELECT relowner FROM pg_class WHERE oid = '${state}'::regclass);

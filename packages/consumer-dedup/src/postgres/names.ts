@@ -4,47 +4,55 @@ import { epochLocks, epochPhases, generationTables } from './generations.ts';
 
 /** Quoted and schema-qualified names of all that the store keeps in the database. */
 export interface TableNames {
-  /** One for each generation. */
+  /** The tables of processed keys, one for each generation (see `generations.ts`). */
   readonly keys: readonly string[];
   /** A view of all stored keys, for operators. */
   readonly view: string;
   readonly state: string;
   /** The retention periods that deduplicators have requested, and when each request expires. */
   readonly retentions: string;
-  /** Empty tables, whose locks show which epochs have transactions. */
+  /**
+   * Empty tables that exist only to be locked. Each transaction locks that of its epoch, so that a rotation can wait for the epoch to end.
+   */
   readonly epochs: readonly string[];
   readonly offsets: string;
-  /** The functions that claim, one for each phase of the epochs. */
+  /** The functions that claim an array of keys, one for each phase in the rotation of the key tables. */
   readonly claims: readonly string[];
-  /** The functions for one key and for one offset. */
+  /** The function that claims a single key. */
   readonly claimOne: string;
+  /** The function that stores a single partition's offset. */
   readonly storeOffset: string;
   /** The function that finds an earlier transaction's key. */
   readonly hasKey: string;
-  /** Those of migrations 1 and 2. Earlier releases call them, and replace them in their `ensureSchema()`. */
+  /** The claim functions of migrations 1 and 2. Earlier releases call them, and replace them in their `ensureSchema()`. */
   readonly legacyClaims: readonly string[];
-  /** One row for each migration that was applied. */
+  /** The table with one row for each migration that was applied. */
   readonly versions: string;
-  /** For each namespace, whether it held format 1 keys when it was last searched. */
+  /** The table that records, for each namespace, whether the last search found keys in format 1 (without topic and tenant). */
   readonly surveys: string;
-  /** What consumer groups have announced lately. */
+  /** The table in which consumer groups announce themselves, so that two groups with the same namespace are detected. */
   readonly groups: string;
-  /** External calls whose handlers have not committed, or have committed without their results. */
+  /** The table of external calls' records. It has those whose handlers have not committed, or have committed without the calls' results. */
   readonly calls: string;
   readonly schema: string;
-  /** `state` as a search_path would find it; `null` where the caller named the schema. */
+  /**
+   * The state table's name without a schema, to detect a table elsewhere on the search_path. `null` if the option `table` names a schema.
+   */
   readonly unqualifiedState: string | null;
 }
 
 export const defaultTable = 'sendonce_dedup';
 
-/** For the store's own transactions. */
+/** Begins the store's own transactions, so that no name in them resolves to a function or operator that another role has created. */
 export const useSafeSearchPath = `SET LOCAL search_path = ${safeSearchPath}`;
 
-/** The longest derived name must fit. */
+/** The longest prefix for which every derived name still fits in Postgres's limit of 63 bytes. */
 const maxTableLength = 63 - '_offsets_pkey'.length;
 
-/** Without a schema they are in `public`. Throws {@link DedupConfigError} for anything but `table` or `schema.table` in letters, digits and underscores. */
+/**
+ * Derives all names from the option `table`. The schema defaults to `public`. Throws {@link DedupConfigError} for anything but `table` or
+ * `schema.table` in letters, digits and underscores.
+ */
 export function tableNames(configured: string = defaultTable): TableNames {
   const parsed = parseTable(configured, maxTableLength);
   if (parsed === null) {

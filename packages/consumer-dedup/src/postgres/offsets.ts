@@ -3,14 +3,18 @@ import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { CommittedKey, NextOffset, StoredOffset } from '../model/store.ts';
 import type { TableNames } from './names.ts';
 
-// A stored offset moves back only when an earlier message is newly processed. Without topic IDs, nothing else reveals a
-// recreated topic.
-
-// These run in the store's own transactions, under the safe search_path.
+// The queries on the offsets table, by which a failover's lost commits are noticed (see `failover/checkpoints.ts`). They run in the store's
+// own transactions, under the safe search_path. A handler's transaction stores its offset with the SQL of `statements.ts`.
+//
+// An update takes an expected offset, and fails if the row is below it. It moves the row back only for another topic ID, or when a message
+// below the stored offset is newly processed: without topic IDs, nothing else reveals a recreated topic.
 
 const columns = 'topic, topic_id, partition, next_offset::text AS next_offset, reader';
 
-/** As in a claim. A checkpoint that a crash loses would look like a failover. */
+/**
+ * Makes the transaction's commit synchronous, as a claim does. Otherwise a database crash could lose a checkpoint, which would look like a
+ * failover that has lost messages.
+ */
 export const commitDurably =
   "SELECT set_config('synchronous_commit', 'on', true) WHERE current_setting('synchronous_commit') IN ('off', 'local', 'remote_write')";
 
@@ -24,7 +28,7 @@ export async function readOffsets(
   return (await query(sql, [namespace, new ArrayParameter('text', topics)])).map(offsetOf);
 }
 
-/** For each partition its offset; `null` if that or the key is missing. */
+/** Resolves to each partition's stored offset, or to `null` for a partition whose offset row or given key the database lacks. */
 export async function readIfKeysExist(
   query: Query,
   { offsets, state, hasKey }: TableNames,
@@ -47,7 +51,10 @@ LEFT JOIN (SELECT * FROM ${offsets} WHERE namespace = $1::text) AS stored USING 
   return rows.map((row) => (row.has_key === true && row.next_offset !== null ? offsetOf(row) : null));
 }
 
-/** Leaves out those that may have expired. OFFSET keeps the planner from hashing a whole table. */
+/**
+ * Resolves to the keys that the database lacks, except those that are old enough to have expired. OFFSET 0 keeps the planner from hashing a
+ * whole table.
+ */
 export async function readMissingKeys(
   query: Query,
   names: TableNames,
@@ -67,7 +74,7 @@ FROM unnest($2::bytea[]) WITH ORDINALITY AS given (key, n) WHERE ${isAbsent.join
   return new Set(rows.map(({ n }) => keys[Number(n) - 1]!).filter(({ processedAtMs }) => processedAtMs > keptFromMs));
 }
 
-/** Takes the rows in a fixed order, so that two checkpoints cannot deadlock. */
+/** Stores a checkpoint's offsets. The rows are updated in a fixed order, so that two checkpoints cannot deadlock. */
 export async function writeOffsets(
   query: Query,
   { storeOffset }: TableNames,
@@ -82,7 +89,10 @@ FROM unnest($2::text[], $3::int4[], $4::int8[], $5::text[], $6::int8[], $7::text
   );
 }
 
-/** For the result of the statement `storeOffsets`. @throws {StoreBehindError} */
+/**
+ * Checks the `rows` that the `storeOffsets` statement has returned.
+ * @throws {StoreBehindError} if a stored offset was below the expected one.
+ */
 export function checkStored(offsets: readonly NextOffset[], rows: readonly Row[]): void {
   for (const next of offsets) {
     const row = rows.find(({ topic, partition }) => topic === next.topic && partition === String(next.partition));

@@ -1,8 +1,8 @@
 import type { TableNames } from './names.ts';
 
-// A generation ends only when two clocks agree (D8). A database clock that jumped ahead would otherwise expire every
-// key. Each consumer also records and renews the retention it needs, so a shorter one takes effect only after the
-// longer one has run out.
+// A generation of keys (see `generations.ts`) ends only when both the database's clock and this process's say so (rule D8). A database
+// clock that jumped ahead would otherwise expire every key. Each consumer also records and renews the retention that it needs, so a shorter
+// retention takes effect only after the requests for a longer one have expired.
 
 /**
  * How long a retention request stays valid, as a multiple of the retention. A key processed just
@@ -18,9 +18,9 @@ const renewedAt = 1.1;
  * clock corrections do not move it.
  */
 export interface Clocks {
-  /** SQL for the earlier of the two, for expiry checks. */
+  /** SQL for the time by whichever clock is behind. Expiry checks use it. */
   readonly earlier: string;
-  /** SQL for the later of the two, for start times. */
+  /** SQL for the time by whichever clock is ahead. The start of a period is recorded with it. */
   readonly later: string;
 }
 
@@ -38,7 +38,7 @@ export function inMs(interval: string): string {
   return `(extract(epoch FROM ${interval}) * 1000)::float8`;
 }
 
-/** Registers or renews a retention request. Writes nothing if it was renewed recently. */
+/** Returns SQL that records or renews this process's request to keep keys for `retentionMs`. It writes nothing after a recent renewal. */
 export function requestRetention({ retentions }: TableNames, retentionMs: number, { later }: Clocks): string {
   const until = (times: number) => `${later} + ${Math.round(times * retentionMs)} * interval '1 ms'`;
   return `INSERT INTO ${retentions} AS promised VALUES (${retentionMs}, ${until(validityPerRetention)})
@@ -47,8 +47,8 @@ WHERE promised.promised_until NOT BETWEEN ${until(renewedAt)} AND excluded.promi
 }
 
 /**
- * Applies the longest valid retention, and resets a rotation time that a fast clock set in the
- * future.
+ * Returns SQL that puts the longest retention with an unexpired request into force. It also resets the time of the last rotation if a fast
+ * clock has set that in the future.
  */
 export function applyRetention({ state, retentions }: TableNames, { earlier, later }: Clocks): string {
   return `UPDATE ${state} SET retention_ms = longest.ms, rotated_at = least(rotated_at, ${later})

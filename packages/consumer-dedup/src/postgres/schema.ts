@@ -15,8 +15,8 @@ export interface Migration {
 }
 
 /**
- * Append-only. A migration is idempotent, and adds objects without changing those that an earlier release uses: such a
- * release runs its own migrations again after a rollback and during a rolling deploy.
+ * The migrations in order; only ever append to this list. A migration must be idempotent, and must not change objects that an earlier
+ * release uses, because that release runs its own migrations again after a rollback and during a rolling deploy.
  */
 export const migrations: readonly Migration[] = [
   { version: 2, sql: migration2 },
@@ -27,9 +27,9 @@ export const migrations: readonly Migration[] = [
   recorded(7, migration7),
 ];
 
-/** The oldest version that this release works with, although more slowly and without announcements. */
+/** The oldest schema version that this release works with, although more slowly and without detecting groups that share a namespace. */
 export const requiredVersion = 3;
-/** The latest version. This release also works with later ones. */
+/** The latest schema version that this release can install. It also works with tables of later versions. */
 export const schemaVersion: number = migrations.at(-1)!.version;
 
 /** Brings an empty database, or one of any earlier release, to {@link schemaVersion}. For PostgreSQL 13 and later. */
@@ -50,12 +50,17 @@ function recorded(version: number, sql: Migration['sql']): Migration {
   };
 }
 
-/** SQL for whether migration 1 was the last to define the legacy claim functions: it alone leaves their search_path open. */
+/**
+ * Returns SQL for whether migration 1 was the last to define the legacy claim functions. Only that migration sets no search_path on them.
+ */
 export function migration1RanLast({ legacyClaims }: TableNames): string {
   return `EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure('${legacyClaims[0]}(${claimTypes.join(', ')})') AND proconfig IS NULL)`;
 }
 
-/** Migration 2 removes the only sign that consumers which write format 1 keys may be running, so it is recorded first. */
+/**
+ * Returns SQL that adds migration 1 to the versions table if its claim functions are installed. Those functions are the only sign that
+ * consumers which write format 1 keys may be running, and migration 2 replaces them, so this must run first.
+ */
 function recordMigration1(names: TableNames): string {
   return `${trustedOnly(names, [names.state, names.versions], names.legacyClaims)}
 ${pinned(`  IF ${migration1RanLast(names)} THEN

@@ -4,13 +4,16 @@ import type { TableNames } from './names.ts';
 import { type Clocks, inMs } from './retention.ts';
 
 const minServerVersion = 130_000;
-/** `schema_version` of the state table. Every release refuses another value, so it changes only to lock earlier releases out. */
+/**
+ * The value that the state table's `schema_version` column must have. It is not the migration number: every release refuses any other
+ * value, so it changes only to lock earlier releases out.
+ */
 const compatibility = 1;
 const hourMs = 3_600_000;
 
 /**
- * Everything that is checked when a store opens. Unprivileged roles can see only that replicas
- * exist.
+ * Returns the query for everything that `checkSetup` checks when the store opens. It asks only whether replicas exist, because an
+ * unprivileged role cannot see their state.
  */
 export function selectSetup({ state }: TableNames, { earlier, later }: Clocks): string {
   return `SELECT schema_version, epoch::float8 AS epoch, current_setting('server_version_num')::int4 AS server_version,

@@ -1,4 +1,4 @@
-/** Undefined table, function, schema or column: retries cannot help. */
+/** The SQLSTATEs for an undefined table, function, schema or column. A retry cannot fix those errors. */
 export const missingStates: ReadonlySet<unknown> = new Set(['42P01', '42883', '3F000', '42703']);
-/** Raised where the stored offset is below the expected one. The message ends with the stored offset. */
+/** The SQLSTATE that the offset function raises if the stored offset is below the expected one. Its message ends with the stored offset. */
 export const storeBehind = 'SDUP2';

@@ -6,57 +6,67 @@ import { hasKeyTypes } from './migration-6.ts';
 import type { TableNames } from './names.ts';
 
 /**
- * Schema-qualified, since these run under the caller's search_path, where other roles may have
- * defined operators.
+ * The operators are schema-qualified because the statements run under the application's search_path, where other roles may have defined
+ * operators of the same name.
  */
 const equals = 'OPERATOR(pg_catalog.=)';
 const differs = 'OPERATOR(pg_catalog.<>)';
 const less = 'OPERATOR(pg_catalog.<)';
 
-/** One column for each array. */
+/** Returns SQL for a table that has one column for each of the SQL arrays. */
 function rowsOf(...arrays: readonly string[]): string {
   return `ROWS FROM (${arrays.map((array) => `pg_catalog.unnest(${array})`).join(', ')})`;
 }
 
+/** The forms of a claim statement. They differ in whether they also look for an earlier transaction's key, to notice a failover. */
 interface ClaimForms {
   readonly alone: string;
-  /** 10 and 11 are an earlier transaction's key and time. See `migration-6.ts`. */
+  /**
+   * Claims, and reports as `has_key` whether an earlier transaction's key ($10) exists with its processing time ($11). See
+   * `migration-6.ts`.
+   */
   readonly findingKey: string;
-  /** Where that key is known to exist. */
+  /** Claims, and reports `has_key` as true without looking. Used when the same request has just committed the earlier key. */
   readonly afterKey: string;
 }
 
-/** The statements of one epoch. */
+/** The SQL that a handler's transaction uses during one epoch of the key tables (see `generations.ts`). */
 export interface Statements {
   readonly epoch: number;
   /** The key tables that a claim writes. */
   readonly written: readonly string[];
   /**
-   * Comes first, and takes no snapshot: what is read after it is true for as long as the lock is held, at every isolation level. The claim
-   * reads the epoch under it, and does nothing when it is not the one the lock is for.
+   * Takes the epoch's lock, as the transaction's first statement. LOCK TABLE takes no snapshot, so at every isolation level the claim reads
+   * the epoch only once the lock is held. If the tables are in another epoch by then, the claim does nothing.
    */
   readonly lock: Statement;
-  /** See `claim-function.ts` for its parameters and result. */
+  /** Claims an array of keys. See `claim-function.ts` for the parameters and the result. */
   readonly claim: ClaimForms;
-  /** The same for one key: see `migration-5.ts`. */
+  /** Claims a single key, which is faster than `claim`. See `migration-5.ts` for the parameters and the result. */
   readonly claimOne: ClaimForms;
-  /** Gives up keys that this transaction inserted, one statement for each table. 1 namespace, 2 keys. */
+  /** Deletes keys that this transaction has claimed, with one statement for each written table. Parameters: $1 namespace, $2 keys. */
   readonly forget: readonly string[];
-  /** One statement for each table. 1 namespace, 2 keys, 3 values. */
+  /** Sets a column of claimed keys, with one statement for each written table. Parameters: $1 namespace, $2 keys, $3 values. */
   update(column: 'result' | 'note'): readonly string[];
   /**
-   * 1 namespace, 2 topics, 3 partitions, 4 next offsets, 5 topic ids, 6 first offsets that were processed, 7 readers, 8 expected offsets.
-   * Returns the rows that it wrote. `found` is below the expected offset where the row was: then it is the row's offset, or 0 for no row of this
-   * topic, and the transaction must roll back. The check is part of the upsert: under `serializable`, a SELECT on so small a table would make
-   * the transactions of all partitions conflict.
+   * Stores partitions' offsets. Parameters: $1 namespace, $2 topics, $3 partitions, $4 next offsets, $5 topic IDs, $6 first newly processed
+   * offsets, $7 readers, $8 expected offsets.
+   *
+   * Returns the rows that it wrote. If a row was below its expected offset, `found` is the row's old offset, or 0 if this topic had no row,
+   * and the transaction must roll back. The check is part of the upsert because, under `serializable`, a SELECT on so small a table would
+   * make the transactions of all partitions conflict.
    */
   readonly storeOffsets: string;
+  /** Stores one offset, and raises an error if the row was below the expected one. See `migration-5.ts` for the parameters. */
   readonly storeOffset: string;
-  /** 1 namespace, 2 topic, 3 partition. */
+  /** Selects a partition's stored offset as `found`. Parameters: $1 namespace, $2 topic, $3 partition. */
   readonly readOffset: string;
 }
 
-/** Every argument has its exact type, or another role's overload could be a better match. */
+/**
+ * Returns a function's argument list, with each parameter cast to its exact type. Otherwise an overload that another role has created could
+ * be the better match.
+ */
 function typed(types: readonly string[], numbers: readonly number[] = []): string {
   return types.map((type, index) => `$${numbers[index] ?? index + 1}::${type}`).join(', ');
 }

@@ -72,7 +72,7 @@ export interface PostgresStoreOptions {
   readonly maxTransactionMs?: number | undefined;
 }
 
-/** A store whose tables `ensureSchema` can create. */
+/** A store on PostgreSQL or PGlite, which can also create and upgrade its own tables. */
 export interface PostgresStore<Client> extends TransactionStore<Client> {
   /**
    * Creates or upgrades the tables, as `migrations/postgres.sql` does, and their schema if it does not exist. Recreates dropped objects that
@@ -102,25 +102,34 @@ export interface SchemaStatus {
   readonly retentionMs: number | null;
 }
 
-/** Adding a primary key reads its whole table. */
+/** The timeout of a repair that restores a missing primary key. It is long because adding a primary key reads the whole table. */
 const repairTimeoutMs = 600_000;
-/** Every statement on a table queues behind a migration that waits for its lock, as it would for all of a `pg_dump`. */
+/**
+ * How long an optional migration waits for a table lock. It is short because every other statement on the table queues behind the waiting
+ * migration, which could otherwise last for a whole `pg_dump`.
+ */
 const upgradeLockTimeoutMs = 500;
-/** Below the response timeout, so that a start which gives up leaves no backend waiting. */
+/**
+ * How long an installation or repair waits for a lock. It is below the timeout for the response, so that a process that gives up leaves no
+ * backend waiting in the database.
+ */
 const repairLockTimeoutMs = 20_000;
-/** For another instance's migration. */
+/** How long an optional migration waits for another process that is migrating the same database. */
 const schemaLockTimeoutMs = 5_000;
-/** A transaction that finds a newer epoch or newer call records begins again at once. After this many, its message waits with backoff. */
+/**
+ * A transaction that finds the key tables rotated, or its event's call records changed, begins again at once. After this many attempts it
+ * fails, and its message is retried with backoff.
+ */
 const maxRestarts = 20;
 const announcementsVersion = 4;
-/** Serializes concurrent `ensureSchema`: CREATE TABLE IF NOT EXISTS fails when two run at the same moment. */
+/** The ID of the advisory lock that serializes migrations: CREATE TABLE IF NOT EXISTS fails when two run at the same moment. */
 const schemaLock = 7_310_582_441;
 
 /** The store on PostgreSQL or PGlite. */
 export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly kind = 'transaction';
   readonly checksOffsets = true;
-  /** For the client, whose own transactions follow the same options. */
+  /** Runs the store's transactions. `@sendonce/client` uses it too, so that its own transactions follow the same options. */
   readonly transactions: Transactions<Client>;
   readonly #database: SqlDatabase<Client>;
   readonly #names: TableNames;
@@ -128,12 +137,12 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly #warnings: readonly string[];
   /** The longest retention requested in this process; `null` before the first `open`. */
   #retentionMs: number | null = null;
-  /** Of the last known epoch; a transaction that finds another one begins again. */
+  /** The SQL for the last known epoch of the key tables (see `generations.ts`). A transaction that finds another epoch begins again. */
   #statements: Statements;
-  /** The tables as they were last inspected. */
+  /** The result of the last inspection of the tables, or `null` if there was none or it may be outdated. */
   #found: Inspection | null = null;
   #hasTriedUpgrade = false;
-  /** Without the option, the database's default once the store is open. */
+  /** The option `isolationLevel`. If that is not set, this is `null` until `open` has read the database's default level. */
   #isolationLevel: IsolationLevel | null;
 
   constructor(database: SqlDatabase<Client>, options: PostgresStoreOptions, warnings: readonly string[]) {
@@ -209,12 +218,12 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
     }
   }
 
-  /** Applies the migrations that messages do not need, unless that would make them wait. */
+  /** Applies the optional migrations. If that fails, for example because a table lock is not granted quickly, it only warns. */
   async #upgrade({ version, mayMigrate }: Inspection): Promise<void> {
     if (version >= schemaVersion) return;
     this.#hasTriedUpgrade = true;
     try {
-      // Another role's objects would keep the owner from migrating.
+      // If this role created the new objects, the tables' owner could no longer run the migrations.
       if (!mayMigrate) throw new StoreSetupError('this role does not own them');
       await this.#migrate(upgradeSql(this.#names, version), schemaLockTimeoutMs, upgradeLockTimeoutMs);
     } catch (err) {
@@ -224,7 +233,10 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
     await this.#inspect();
   }
 
-  /** Upgrades tables that this role owns, so that a program which never calls `ensureSchema()` survives an upgrade. */
+  /**
+   * Throws unless the tables are usable. Tables that this role owns are upgraded first, so that a program which never calls
+   * `ensureSchema()` keeps working after an upgrade of this package.
+   */
   async #requireSchema(): Promise<void> {
     const names = this.#names;
     const found = await this.#inspect();
@@ -235,7 +247,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
         `the tables (${names.state} and others) are missing or older than schema version ${requiredVersion}; run ensureSchema() or the migration (sendonce migrate) as their owner. Consumers of earlier releases keep working after it`,
       );
     }
-    // Anything else that is missing makes a statement fail. This would make every key look new.
+    // Any other missing object makes a statement fail. A missing primary key would silently make every key look new, so it is checked here.
     const unguarded = names.keys.filter((table) => withoutPrimaryKey.includes(table));
     if (unguarded.length > 0) {
       throw new StoreSetupError(
@@ -265,7 +277,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
   }
 
   async announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {
-    // A table of that name is trusted only once the migration has checked its owner.
+    // Until the migration has checked the owner of the groups table, a table of that name may be another role's, and must not be used.
     const { version } =
       this.#found && this.#found.version >= announcementsVersion ? this.#found : await this.#inspect();
     if (version < announcementsVersion) {
@@ -300,7 +312,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
             ),
         );
       } catch (error) {
-        // Perhaps an older backup was restored. Until the next inspection, only the required version is relied on.
+        // A missing object may mean that an older backup was restored. Until the next inspection, optional migrations count as not applied.
         if (error instanceof StoreSetupError) this.#found = null;
         if (error instanceof StaleRun) continue;
         if (!(error instanceof StaleEpoch)) throw error;
@@ -327,7 +339,8 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
   async checkpoint(
     ...[namespace, partitions, decide]: Parameters<NonNullable<TransactionStore<Client>['checkpoint']>>
   ): Promise<void> {
-    // If the function is gone, an older backup was restored, which lacks the keys too.
+    // Checkpoints are only due after the function of migration 6 was used. If it is gone, an older backup was restored, which lacks the
+    // keys too.
     if (!(this.#found ?? (await this.#inspect())).findsKeys) return void decide(partitions.map(() => null));
     await this.#own(commitDurably, async (query) => {
       const offsets = decide(await readIfKeysExist(query, this.#names, namespace, partitions));
@@ -342,7 +355,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
     ...[namespace, topics, keys, decide]: Parameters<NonNullable<TransactionStore<Client>['checkpointKeys']>>
   ): Promise<void> {
     const names = this.#names;
-    // A generation that was empty when it was last analyzed would be scanned once for each key.
+    // Sequential scans are off, or a key table that was empty when it was last analyzed would be scanned once for each key.
     return this.#own(`SET LOCAL enable_seqscan = off; SET LOCAL jit = off; ${commitDurably}`, async (query) => {
       const missing = await readMissingKeys(
         query,
@@ -352,7 +365,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
         this.#retentionMs ?? Number.POSITIVE_INFINITY,
       );
       const offsets = decide(await readOffsets(query, names, namespace, topics), missing);
-      // This statement needs no optional migration. A fixed order keeps two checkpoints from deadlocking.
+      // Unlike `writeOffsets`, the statement below works without migration 5. Sorting the rows keeps two checkpoints from deadlocking.
       const sorted = offsets.toSorted((a, b) => a.topic.localeCompare(b.topic, 'en') || a.partition - b.partition);
       if (sorted.length > 0)
         checkStored(sorted, await query(statementsFor(names, 0).storeOffsets, [namespace, ...offsetColumns(sorted)]));
@@ -365,6 +378,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
     return step;
   }
 
+  /** Runs `preamble` and then `work` in a transaction of the store's own (not a handler's), under the safe search_path. */
   #own<T>(preamble: string, work: (query: Query, rows: readonly Row[]) => Promise<T>): Promise<T> {
     return ownTransaction(this.#database, `${useSafeSearchPath}; ${preamble}`, work).catch(rethrowExplained);
   }

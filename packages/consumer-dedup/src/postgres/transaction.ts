@@ -28,7 +28,10 @@ import { checkStored, offsetColumns } from './offsets.ts';
 import { storeBehind } from './sql-state.ts';
 import type { Statements } from './statements.ts';
 
-/** The tables have moved on to another epoch: nothing was claimed, and a fresh transaction must hold that epoch's lock. */
+/**
+ * Thrown by a claim when the key tables have rotated to another epoch (see `generations.ts`). Nothing was claimed, and a new transaction
+ * must take that epoch's lock.
+ */
 export class StaleEpoch extends Error {
   readonly epoch: number;
 
@@ -38,10 +41,13 @@ export class StaleEpoch extends Error {
   }
 }
 
-/** How long a claim that is made in advance waits for a concurrent one. */
+/** How long a claim that is sent in advance, with the previous message's COMMIT, waits for another transaction that holds the key. */
 const advanceWaitMs = 50;
 
-/** The deduplicator's part in a transaction: the claim with its BEGIN, in the tables of one epoch, and the offset with its COMMIT. */
+/**
+ * The deduplicator's statements in a handler's transaction. The claim is sent together with BEGIN, and uses the key tables of one epoch.
+ * The offset is sent together with COMMIT.
+ */
 export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   readonly calls: CallStore;
   readonly findsKeys: boolean;
@@ -71,7 +77,8 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     this.#statements = statements;
     this.#hasScalarFunctions = found?.hasScalarFunctions === true;
     this.#hasKeyFunction = found?.findsKeys === true;
-    // Under `serializable`, which a later attempt may have asked for, reading an index page conflicts with other partitions' inserts.
+    // Under `serializable`, looking for a key reads an index page, which conflicts with other partitions' inserts. A retry may run at that
+    // level even if the store's level is lower, because the handler can ask for it.
     this.findsKeys = this.#hasKeyFunction && isolationLevel !== 'serializable' && transaction.attempt === 1;
   }
 
@@ -140,18 +147,21 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   expectNext(request: ClaimRequest, previous?: CommittedKey): void {
-    // The request that commits the previous key need not look for it: no failover can come between its statements.
+    // This claim is sent in the request that commits the previous key. No failover can come between the two, so it need not look for that
+    // key.
     const { inAdvance } = this.#opening([request], previous ?? null, 'afterKey');
     if (inAdvance !== undefined) this.#transaction.expectNext(inAdvance());
   }
 
+  /** Builds the lock and the claim statement that are sent with BEGIN. `link` says whether the claim must look for the key `previous`. */
   #opening(requests: readonly ClaimRequest[], previous: CommittedKey | null, link: 'findingKey' | 'afterKey'): Opening {
     const { epoch, lock, claim, claimOne } = this.#statements;
     const { waitMs, namespace } = this.#settings;
     const only = requests.length === 1 && this.#hasScalarFunctions ? requests[0]! : null;
     const values = only === null ? columnsFor(requests) : valuesFor(only);
     const previousKey = previous?.key.toString('hex');
-    // No text in Postgres has a NUL.
+    // The ID matches a claim that was sent in advance with the transaction that needs it. NUL is a safe separator: no Postgres text has
+    // one.
     const id = only && `${epoch} ${previousKey} ${previous?.processedAtMs} ${namespace}\0${values.join('\0')}`;
     const form = previous === null ? 'alone' : link;
     if (form === 'findingKey') values.push(previousKey!, previous!.processedAtMs);
@@ -208,7 +218,10 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     });
   }
 
-  /** For tables before migration 5, and for a wrapper of the store that does not pass `mayDefer` on. */
+  /**
+   * Stores offsets in a request of their own instead of with the COMMIT. That is needed without migration 5, and when a wrapper around the
+   * store does not pass on `mayDefer`.
+   */
   async #storeAtOnce(offsets: readonly NextOffset[]): Promise<void> {
     const rows = await this.#query(this.#statements.storeOffsets, offsetColumns(offsets));
     checkStored(offsets, rows);

@@ -14,7 +14,7 @@ const ledger = `GRANT CREATE ON SCHEMA public TO PUBLIC;
   CREATE TABLE balances (minor bigint);
   INSERT INTO balances VALUES (0);`;
 
-/** Whoever runs this pays the stranger, if they have the right to. */
+/** The planted SQL: it credits the untrusted role in the ledger if a role with the privilege to do so runs it. */
 const pay = 'UPDATE public.balances SET minor = minor OPERATOR(pg_catalog.+) 1';
 
 let db: PGlite;

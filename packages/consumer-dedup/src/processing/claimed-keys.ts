@@ -11,13 +11,13 @@ import type { TransactionContext } from '../model/handler.ts';
 import type { CommittedKey, DedupTransaction, NextOffset } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 
-/** The keys of one transaction, and their outcomes so far. */
+/** Claims keys and runs handlers in one transaction, and collects each key's outcome. */
 export class ClaimedKeys<M, R, Client> {
   readonly found: Found<M, R> = new Map();
   readonly transaction: DedupTransaction<Client>;
   readonly #claims: AliasedClaims<Client, Keyed>;
   readonly #settings: Settings;
-  /** With a checkpoint. */
+  /** Lets the transaction leave its offset to the partition's next checkpoint. `null` if the partition uses no such checkpoints. */
   readonly link: Link | null;
 
   constructor(
@@ -32,7 +32,7 @@ export class ClaimedKeys<M, R, Client> {
     this.#settings = settings;
   }
 
-  /** Resolves to the groups that are new. The others have their outcome. */
+  /** Claims the groups' keys, and resolves to the groups whose key is new. The others get a duplicate or conflict outcome in `found`. */
   async claim(groups: readonly KeyGroup<M>[]): Promise<KeyGroup<M>[]> {
     const responses = await this.#claims.claim(groups);
     return groups.filter((group, index) => {
@@ -59,7 +59,10 @@ export class ClaimedKeys<M, R, Client> {
     return { key, processedAtMs: this.transaction.startedAtMs };
   }
 
-  /** Runs the handler. Returns what it threw, unless the database asks for a fresh transaction. */
+  /**
+   * Runs the handler, and resolves with what it threw, or `null` on success. Rejects instead if the error calls for a new transaction (a
+   * deadlock or serialization failure) or the store is unavailable.
+   */
   async invoke(
     job: Pick<Job<M, R, TransactionContext<Client>>, 'invoke' | 'isBatch'>,
     groups: readonly KeyGroup<M>[],

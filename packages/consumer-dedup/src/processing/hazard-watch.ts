@@ -3,32 +3,41 @@ import { DedupError } from '../model/errors.ts';
 import type { SharingHazard } from '../model/handler.ts';
 import type { DedupTransaction } from '../model/store.ts';
 
-/** Well above Postgres's `deadlock_timeout` of one second, so that the deadlocks it can see are reported as such. */
+/**
+ * A handler that runs this long in a shared transaction counts as blocked, perhaps by a lock of an earlier message. This is well above
+ * Postgres's `deadlock_timeout` of one second, so that a deadlock which Postgres can detect is reported as a deadlock.
+ */
 const blockedMs = 5_000;
 const deadlockState = '40P01';
 const maxCauses = 10;
 
 /**
- * Finds handlers of one shared transaction that would have another result in their own. The first handler finds what it would find alone,
- * so it runs undisturbed and merely stays the only one. A later one is interrupted, and the transaction must roll back.
+ * Detects handlers that would behave differently in a shared transaction than in their own. For example, a query through the pool cannot
+ * see the uncommitted effects of the earlier messages, and may wait for their locks for ever.
+ *
+ * The transaction's first handler has no earlier messages, so it runs undisturbed, and a hazard only keeps further messages from joining. A
+ * later handler is interrupted, and the transaction must roll back.
  */
 export class HazardWatch {
   hazard: SharingHazard | null = null;
   #calls = 0;
-  /** The call whose use of the pool counts. Work that outlives its handler is not ordered with later messages anyway. */
+  /**
+   * The number of the running handler call, or `null`. Only that call's use of the pool is a hazard: background work that outlives its
+   * handler has no defined order with later messages anyway.
+   */
   #watched: number | null = null;
   /** Resolves when the handler that is running has ended, which may be after its transaction. */
   #running: Promise<void> | null = null;
-  /** How long a message that runs alone would wait for its handler. */
+  /** The store's `maxTransactionMs`, which is how long a message in its own transaction would wait for its handler. `null` for no limit. */
   #limitMs: number | null = null;
 
-  /** Runs a handler. Rejects before it has ended if it blocks. */
+  /** Runs a handler. If it is not the transaction's first and takes longer than `blockedMs`, rejects while the handler is still running. */
   call<T>(transaction: DedupTransaction<unknown>, handler: () => Promise<T>): Promise<T> {
     const call = ++this.#calls;
     const onUse = (): Error | null => {
       if (this.#watched !== call) return null;
       this.hazard ??= 'pool';
-      // Once sent, a statement could neither see the earlier messages' effects nor be rolled back.
+      // The pool refuses a later handler, because its statement could neither see the earlier messages' effects nor be rolled back.
       return call === 1 ? null : interrupted('used the pool');
     };
     this.#watched = call;
@@ -50,14 +59,19 @@ export class HazardWatch {
     return promise;
   }
 
-  /** Called when a handler has ended. Returns why the transaction must roll back although it succeeded, or `null`. */
+  /**
+   * Called when a handler has ended. Returns the error with which the transaction must roll back even if the handler succeeded, or `null`.
+   */
   afterCall(transaction: DedupTransaction<unknown>): Error | null {
-    // Later handlers would inherit the settings, and so would the deferred triggers of earlier ones.
+    // A role or setting that a handler has changed would also apply to later handlers, and to the deferred triggers of earlier ones.
     if (transaction.changesSettings) this.hazard ??= 'settings';
     return this.hazard === null || this.#calls === 1 ? null : interrupted('cannot share a transaction');
   }
 
-  /** For a handler that is about to make an external call. The transaction holds other messages' keys, so even the first is interrupted. */
+  /**
+   * Interrupts a handler that is about to make an external call. A call gives up the transaction, which holds other messages' keys too, so
+   * even the first handler is interrupted.
+   */
   readonly #refuseCall = (): never => {
     this.hazard ??= 'call';
     throw interrupted('made a call');
@@ -81,14 +95,17 @@ export class HazardWatch {
   }
 
   /**
-   * The rollback frees a handler that waited for a lock, and it should end before others run. The wait is limited, because it may be
-   * waiting for their effects instead.
+   * Waits for an interrupted handler after the rollback. If it was blocked by one of the transaction's locks, it continues now, and should
+   * end before other handlers run. The wait is limited, because it may instead be waiting for the earlier messages' effects.
    */
   afterRollback(): Promise<void> {
     return this.#awaitRunning(Math.min(blockedMs, this.#limitMs ?? blockedMs));
   }
 
-  /** Called when the earlier messages have their outcomes: a handler that still runs may use the pool, and ends before it is repeated. */
+  /**
+   * Waits for an interrupted handler to end before its message runs again. The earlier messages have their outcomes by then, so the handler
+   * may use the pool from now on.
+   */
   beforeRepeat(): Promise<void> {
     this.#watched = null;
     return this.#awaitRunning(this.#limitMs);

@@ -16,19 +16,19 @@ import { StoreLifecycle } from './store-lifecycle.ts';
 import { TransactionStoreRunner } from './transaction-store-runner.ts';
 
 /** One call of `process` or `processBatch`. A single message is a batch of one. */
-export interface Call<M, R, Context> {
+export interface ProcessCall<M, R, Context> {
   readonly messages: readonly M[];
   readonly at: TopicPartition | undefined;
   readonly isolate: Isolation;
   readonly isBatch: boolean;
-  /** Given if `onMessage` has been called already. */
+  /** What the `onMessage` hook returned for the messages, if it has been called already. The hook is then not called again. */
   readonly watches?: ReturnType<typeof watchMessages>;
-  /** Given if the messages were read before a handler, which may have changed them, ran. */
+  /** The messages' keys and fingerprints, if they were read before an earlier run of the handler, which may have changed the messages. */
   readonly entries?: readonly Entry<M>[];
   invoke(fresh: readonly M[], context: Context): Promise<readonly R[]>;
 }
 
-/** A message's way through the deduplicator: read its key, have the store's runner claim and handle it, and report the outcome. */
+/** Takes messages through the deduplicator: reads their keys, has the store's runner claim and handle them, and reports the outcomes. */
 export class Processor {
   readonly settings: Settings;
   readonly lifecycle: StoreLifecycle;
@@ -49,8 +49,8 @@ export class Processor {
         : new TransactionStoreRunner(store, settings, aliasesOf, (work) => this.lifecycle.track(work));
   }
 
-  /** Never rejects. */
-  process<M extends ConsumedMessage, R, Context>(call: Call<M, R, Context>): Promise<Outcome<R>[]> {
+  /** Resolves with one outcome per message. Never rejects: errors are outcomes. */
+  process<M extends ConsumedMessage, R, Context>(call: ProcessCall<M, R, Context>): Promise<Outcome<R>[]> {
     return this.lifecycle.track(this.#process(call));
   }
 
@@ -72,7 +72,7 @@ export class Processor {
     callHook(hooks, hooks.onOutcome, () => event);
   }
 
-  async #process<M extends ConsumedMessage, R, Context>(call: Call<M, R, Context>): Promise<Outcome<R>[]> {
+  async #process<M extends ConsumedMessage, R, Context>(call: ProcessCall<M, R, Context>): Promise<Outcome<R>[]> {
     const { messages, isolate, isBatch } = call;
     const { hooks, commitOffsets } = this.settings;
     const startMs = performance.now();
@@ -89,7 +89,7 @@ export class Processor {
     const restores: (() => void)[] = [];
     const restored = ({ message, index }: (typeof groups)[number]): M => {
       if (at?.isCopied) return message;
-      // An earlier call of the handler may have changed it.
+      // An earlier run of the handler may have changed the message, so it is restored from the snapshot taken before the first run.
       restores[index]?.();
       restores[index] ??= snapshotOf(message);
       return message;
@@ -102,7 +102,7 @@ export class Processor {
       invoke: (fresh, context) => call.invoke(fresh.map(restored), context),
       offsetsAfter: (found) =>
         commitOffsets && !at?.concurrent ? nextOffsets(sources, spread(reads, groups, found), at) : [],
-      // The claim of a watched message has a note, which is not known in advance.
+      // The `onMessage` hook may add a note to a claim. The next message's note is not known yet, so it cannot be claimed in advance then.
       readNext: () => (isBatch || watch !== undefined ? null : this.reader.readAhead(messages[0]!, at)),
     };
     const outcomes = spread(reads, groups, await runWatched(watch, () => this.#run(job, at)));
@@ -120,7 +120,7 @@ export class Processor {
     } catch (error) {
       return new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
     }
-    // The public types pair each store with its own context; inside, the pairing is this line.
+    // The public types guarantee that the handler's context fits the kind of store. The compiler cannot follow that here, hence the cast.
     const found = await (this.runner as Runner<unknown> as Runner<Context>).run(job);
     this.lifecycle.afterClaim(job.groups.length);
     return found;

@@ -19,15 +19,21 @@ type Work<M> = (shared: SharedTransaction<M, TransactionContext<unknown>>) => Pr
 type AnyHandler<M> = Handler<M, TransactionContext<unknown>, unknown>;
 
 /**
- * Several messages in one transaction, each with its own handler call. That is only an optimisation: the transaction commits every
- * message that ran or none, and is never retried. After a rollback each message gets its own, and only a failure there is its outcome.
+ * Runs several messages of a partition in one transaction, each with its own handler call, to save a commit per message.
+ *
+ * Sharing must not change any outcome, so the transaction commits every message that ran or none, and is never retried:
+ *
+ * 1. The keys of all messages are claimed together.
+ * 2. The consumer's `work` runs the messages one after another. `HazardWatch` looks for handlers that sharing would affect.
+ * 3. The claims of messages that did not run are released, and the transaction commits.
+ * 4. After a rollback, each message's `finish` processes it again in a transaction of its own. Only a failure there is its outcome.
  */
 export class SharedTransactionRun<M extends ConsumedMessage> {
   readonly #processor: Processor;
   readonly #at: TopicPartition | undefined;
-  /** The leading messages that can run. */
+  /** The messages that can run: those before the first whose key is unreadable, and at most `maxBatchMessages`. */
   readonly #entries: Entry<M>[] = [];
-  /** Of the messages that ran, in order. They count once the transaction has committed. */
+  /** The outcomes of the messages that ran, in order. They are valid only once the transaction has committed. */
   readonly #outcomes: Outcome[] = [];
   readonly #noted: { readonly key: Buffer; readonly note: string }[] = [];
   readonly #hazards = new HazardWatch();
@@ -46,7 +52,9 @@ export class SharedTransactionRun<M extends ConsumedMessage> {
     this.#at = withExpectedOffset(at, sources);
   }
 
-  /** Never rejects. */
+  /**
+   * Runs the transaction, and resolves with an outcome for each message that ran. Never rejects: after a rollback they are all failures.
+   */
   async run(runner: TransactionStoreRunner<unknown>, work: Work<M>): Promise<readonly Outcome[]> {
     const { lifecycle } = this.#processor;
     const groups = groupByKey(this.#entries, 'by-key');
@@ -58,7 +66,7 @@ export class SharedTransactionRun<M extends ConsumedMessage> {
         groups.length,
         this.#at,
         async (keys) => {
-          // Only a message that runs alone has its call records looked up.
+          // Call records are looked up only for a message in its own transaction, so nothing is shared while external calls are expected.
           if (this.#state === 'claiming' && (await runner.expectsCalls(keys.transaction, this.#at)))
             throw new RollBack();
           await this.#share(keys, groups, work);
@@ -142,7 +150,7 @@ export class SharedTransactionRun<M extends ConsumedMessage> {
     const startMs = performance.now();
     const watches = watchMessages(processor.settings.hooks, [message], () => source);
     const watch = watches?.[0];
-    // A watch exists only once its message runs, which is after the claim.
+    // The `onMessage` hook is called only now, after the claim. A note that it returns is therefore written later, with `keepNotes`.
     const own = noteOf(watch);
     const note = own === null ? entry.note : joinNotes(own, entry.note);
     const restore = this.#at?.isCopied ? null : snapshotOf(message);

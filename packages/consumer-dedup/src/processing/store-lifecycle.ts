@@ -38,7 +38,7 @@ export class StoreLifecycle {
     return this.#opened;
   }
 
-  /** Resolves when messages of `at` may be claimed. */
+  /** Resolves when the store is open, so that keys may be claimed. Also checks `at.expectedOffset` for a store that cannot do so itself. */
   beforeClaim(at: TopicPartition | undefined): Promise<void> {
     if (this.#closed) throw new DedupError('the deduplicator is closed; create a new one', { code: 'CLOSED' });
     const store = this.#store;
@@ -46,7 +46,7 @@ export class StoreLifecycle {
     return mustCheck && this.#settings.commitOffsets ? this.ready().then(() => this.#checkOffset(at)) : this.ready();
   }
 
-  /** Starts what is due in the background: no message waits for it, and a failure only emits an event. */
+  /** Starts a retention step in the background if one is due. No message waits for it, and a failure only emits an event. */
   afterClaim(keys: number): void {
     this.legacy.count(keys);
     const store = this.#store;
@@ -75,7 +75,7 @@ export class StoreLifecycle {
       .filter(({ topic, topicId }) => topicId === null || topicId === (topics.get(topic) ?? topicId));
   }
 
-  /** Opens the store, then runs the request. Does not run it if that fails, or after `close`. */
+  /** Opens the store, then runs `request`. Resolves to `undefined` without running it if opening fails or the deduplicator is closed. */
   readonly whenOpen = async <T>(request: () => Promise<T>): Promise<T | undefined> =>
     this.#closed
       ? undefined
@@ -115,7 +115,7 @@ export class StoreLifecycle {
     await this.legacy.open(warnings === undefined);
   }
 
-  /** For a store that does not check the expected offset in its transaction. */
+  /** Throws `StoreBehindError` if the stored offset is below the expected one. Used for stores whose transactions do not check that. */
   async #checkOffset(at: TopicPartition): Promise<void> {
     const stored = await withTimeout(this.offsets([at]), this.#settings.storeTimeoutMs, 'reading the stored offsets');
     checkExpectedOffset(at, stored.find(({ partition }) => partition === at.partition)?.nextOffset ?? 0n);

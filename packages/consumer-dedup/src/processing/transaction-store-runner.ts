@@ -11,17 +11,17 @@ import { type Predecessor, recordsCalls } from '../model/calls.ts';
 import { DedupError, InProgressError, LeaseLostError } from '../model/errors.ts';
 import type { TransactionContext } from '../model/handler.ts';
 import { callHook, observed } from '../model/hooks.ts';
+import { warn } from '../model/logger.ts';
 import type { TopicPartition } from '../model/message.ts';
 import { type FailureReason, inProgress } from '../model/outcome.ts';
 import type { DedupTransaction, TransactionStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { ClaimedKeys } from './claimed-keys.ts';
-import { warnOfLateLock } from './late-lock.ts';
 
 /** Thrown to roll a transaction back although the store has not failed. */
 export class RollBack extends Error {}
 
-/** Claim, handler and commit in one transaction (rule D3). */
+/** Runs each job on a transaction store: the claim of its keys and the handler's effect commit in one transaction (rule D3). */
 export class TransactionStoreRunner<Client> implements Runner<TransactionContext<Client>> {
   readonly checkpoints: Checkpoints | null;
   readonly concurrent: ConcurrentCheckpoints | null;
@@ -61,8 +61,8 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
   }
 
   /**
-   * Runs `work` in a transaction, which the store may retry. Resolves to its results, also after a {@link RollBack}. `onRetried` replaces
-   * the hook for retries.
+   * Runs `work` in a transaction, which the store may retry. Resolves to the outcomes that `work` collected, even if it threw {@link
+   * RollBack}. If `onRetried` is given, a retry calls it instead of the `onTransactionRetry` hook.
    */
   transaction<M, R>(
     keyCount: number,
@@ -117,13 +117,14 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
         ? new EventCalls(transaction, groups[0]!, this.#forecast, predecessor, async () => (await claim()).length > 0)
         : null;
     const expectsCalls = this.expectsCalls(transaction, at);
-    // Only a claim finds a key of an earlier format.
+    // A handler that is expected to make an external call starts without a claim, since the call would roll the claim back anyway. A
+    // message with aliases (keys in an earlier release's format) must be claimed first, because only a claim looks for those.
     const claimsLater =
       expectsCalls && (await expectsCalls) && (await calls!.lookAhead()) && this.#aliasesOf(groups[0]!).length === 0;
     const fresh = claimsLater ? groups : inMessageOrder(await claim());
     const handling =
       fresh.length === 0 ? null : keys.invoke(job, fresh, job.isolate === 'message' ? 'savepoint' : 'alone', calls);
-    // While the handler waits for its first statement.
+    // The next message is read here, while the handler waits for its first statement, so that this commit's request can claim it.
     const next = expectsCalls !== true && !claimsLater && transaction.expectNext && job.readNext?.();
     if (next && this.#aliasesOf(next).length === 0) {
       const isLinked = keys.link !== null && fresh.length > 0 && keys.transaction.findsKeys === true;
@@ -137,19 +138,20 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
     for (const group of failure === null ? [] : fresh) {
       const again = fresh.length === 1 ? failure : await keys.invoke(job, [group], 'savepoint');
       if (again === null) continue;
-      // The claim was made before the savepoint: without this, the failed message's retry would be a duplicate (rule D7).
+      // The savepoint's rollback leaves the claim, which was made earlier. It must go, or the message's retry would be a duplicate (rule
+      // D7).
       await keys.forget([group]);
       keys.found.set(group, failed(group, 'handler', again.cause));
     }
     await keys.storeOffsets(job.offsetsAfter(keys.found));
   }
 
-  /** No group's effect was committed, or it is not known whether all were. */
+  /** Determines the outcomes after a transaction has failed: either nothing was committed, or the result of the commit is unknown. */
   async #notCommitted<M, R>(job: Job<M, R, TransactionContext<Client>>, error: unknown): Promise<Found<M, R>> {
     const isInProgress = error instanceof InProgressError;
     if ((isInProgress || failureReasonOf(error) === 'handler') && job.isolate === 'message' && job.groups.length > 1) {
-      // It is unknown which key is held, or which message aborted the transaction, so each is
-      // retried alone.
+      // The error does not say which key another consumer holds, or which message aborted the transaction, so each message is retried
+      // alone.
       const found: Found<M, R> = new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
       const offsetsAfter: typeof job.offsetsAfter = (own) => job.offsetsAfter(new Map([...found, ...own]));
       for (const group of inMessageOrder(job.groups)) {
@@ -171,7 +173,10 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
   }
 }
 
-/** Without `concurrency`, only the commit checks the partition's order, which is too late for a call. */
+/**
+ * Returns what the database must have before a handler makes an external call, in a partition without `concurrency`. The transaction itself
+ * notices a lost earlier message only when it commits, which is too late for a call.
+ */
 function predecessorInPartition(at: TopicPartition | undefined, link: Link | null): Predecessor | null {
   if (at?.expectedOffset === undefined) return null;
   return {
@@ -187,4 +192,13 @@ const handlerFaults = new Set(['TRANSACTION_ENDED', 'TRANSACTION_MISUSED', 'TRAN
 export function failureReasonOf(error: unknown): FailureReason {
   if (error instanceof LeaseLostError) return 'lease-lost';
   return error instanceof DedupError && handlerFaults.has(error.code) ? 'handler' : 'store';
+}
+
+const warnedOfLateLock = new WeakSet<Settings>();
+
+function warnOfLateLock(settings: Settings): void {
+  if (warnedOfLateLock.has(settings)) return;
+  warnedOfLateLock.add(settings);
+  const what = `${settings.namespace}: a handler's LOCK TABLE comes too late. Claiming the key has taken the transaction's snapshot, so the handler does not see what was committed while it waited for the lock. Lock at read committed, or run every writer at serializable`;
+  warn(settings, 'SENDONCE_LATE_LOCK', what);
 }

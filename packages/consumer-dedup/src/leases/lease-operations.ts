@@ -11,24 +11,27 @@ const completeBackoffMs = 100;
 const completeBackoffMaxMs = 1000;
 
 /** A key that this consumer has claimed, and what has become of it. */
-export interface Claim extends Lease {
+export interface LeaseClaim extends Lease {
   readonly group: KeyGroup<unknown>;
   readonly lease: LeasedAnswer;
   /** The handler's result as JSON, for `keepResult`. */
   result: string | null;
-  /** Its completion or release has been sent. A renewal fails for it then, which must not count as losing the other leases. */
+  /** Whether the claim's completion or release has been sent. The store then refuses to renew it, which must not count as a lost lease. */
   isFinished: boolean;
-  /** `undefined` until the store has responded to its completion; `null` if the key is marked as done. */
+  /**
+   * Why the key could not be marked as done: another consumer has it. `null` if it was marked, and `undefined` until the store has
+   * responded.
+   */
   refusal: LeaseLostError | null | undefined;
 }
 
-export function claimOf(group: KeyGroup<unknown>, lease: LeasedAnswer, result: string | null = null): Claim {
+export function claimOf(group: KeyGroup<unknown>, lease: LeasedAnswer, result: string | null = null): LeaseClaim {
   const { fence, handle } = lease;
   return { key: group.key, fence, handle, group, lease, result, isFinished: false, refusal: undefined };
 }
 
-/** Wraps a lease store with a timeout, uniform errors and an event for each call. */
-export class LeaseCalls {
+/** Wraps a lease store, and gives each operation a timeout, uniform errors and an `onStoreOperation` event. */
+export class LeaseOperations {
   readonly #store: LeaseStore;
   readonly #settings: Settings;
 
@@ -44,14 +47,16 @@ export class LeaseCalls {
       claiming = this.#store.claim(namespace, requests, { leaseMs, retentionMs });
       return claiming;
     };
-    return this.#call('claim', requests.length, request).catch((error: unknown) => {
-      // If this fails too, any leases simply expire.
+    return this.#perform('claim', requests.length, request).catch((error: unknown) => {
+      // If the release fails too, the leases simply expire.
       void this.#releaseLate(requests, claiming).catch(() => {});
       throw error;
     });
   }
 
-  /** A claim that timed out may still succeed, and the next attempt would then wait for leases that no handler uses. */
+  /**
+   * Releases the leases of a claim request that timed out but succeeded later. The next attempt would otherwise wait for them to expire.
+   */
   async #releaseLate(requests: readonly ClaimRequest[], claiming?: ReturnType<LeaseStore['claim']>): Promise<void> {
     const leases = ((await claiming) ?? []).flatMap((response, index) =>
       response.state === 'leased'
@@ -59,23 +64,25 @@ export class LeaseCalls {
         : [],
     );
     if (leases.length > 0)
-      await this.#call('release', leases.length, () => this.#store.release(this.#settings.namespace, leases));
+      await this.#perform('release', leases.length, () => this.#store.release(this.#settings.namespace, leases));
   }
 
   renew(leases: readonly Lease[]): Promise<readonly boolean[]> {
     const { namespace, leaseMs } = this.#settings;
-    return this.#call('renew', leases.length, () => this.#store.renew(namespace, leases, leaseMs));
+    return this.#perform('renew', leases.length, () => this.#store.renew(namespace, leases, leaseMs));
   }
 
-  /** If it fails, the leases simply expire. The caller must see the handler's error, not this one. */
-  async release(claims: readonly Claim[]): Promise<void> {
+  /**
+   * Releases the claims. Never rejects, because the caller must see the handler's error; leases that could not be released simply expire.
+   */
+  async release(claims: readonly LeaseClaim[]): Promise<void> {
     for (const claim of claims) claim.isFinished = true;
     const request = () => this.#store.release(this.#settings.namespace, claims);
-    await this.#call('release', claims.length, request).catch(() => {});
+    await this.#perform('release', claims.length, request).catch(() => {});
   }
 
-  /** Marks keys as done after their effect, and sets each `refusal`. Rejects if the store is unavailable. */
-  async complete(claims: readonly Claim[]): Promise<void> {
+  /** Marks keys as done after their effects, and sets each claim's `refusal`. Rejects if the store is unavailable. */
+  async complete(claims: readonly LeaseClaim[]): Promise<void> {
     for (const claim of claims) claim.isFinished = true;
     try {
       const refused = await this.#mark(claims);
@@ -90,16 +97,16 @@ export class LeaseCalls {
   }
 
   /**
-   * Resolves with the claims that the store no longer has. Retries until `storeTimeoutMs`: the effect is done, and can be repeated until
-   * its key is marked. Completion is idempotent.
+   * Marks keys as done, and resolves with the claims that the store no longer has. A failed request is retried until `storeTimeoutMs` has
+   * passed, because a redelivery would repeat the effect of an unmarked key. Retrying is safe, since completion is idempotent.
    */
-  async #mark(claims: readonly Claim[]): Promise<readonly Claim[]> {
+  async #mark(claims: readonly LeaseClaim[]): Promise<readonly LeaseClaim[]> {
     const { namespace, retentionMs, storeTimeoutMs } = this.#settings;
     const deadlineMs = performance.now() + storeTimeoutMs;
     const request = () => this.#store.complete(namespace, claims, retentionMs);
     for (let pauseMs = completeBackoffMs; ; pauseMs = Math.min(2 * pauseMs, completeBackoffMaxMs)) {
       try {
-        const responses = await this.#call('complete', claims.length, request);
+        const responses = await this.#perform('complete', claims.length, request);
         return claims.filter((_, index) => responses[index] !== true);
       } catch (error) {
         if (performance.now() + pauseMs >= deadlineMs) throw error;
@@ -109,12 +116,13 @@ export class LeaseCalls {
   }
 
   /**
-   * These claims were taken over or lost by the store. A key that is free now is claimed and marked at once, so that the next delivery
-   * does not repeat a finished effect. Resolves with the keys that another consumer has.
+   * Handles claims that could not be marked as done because another consumer took them over or the store lost them. A key that is free is
+   * claimed again and marked at once, so that the next delivery does not repeat a finished effect. Resolves with the keys that another
+   * consumer has.
    */
-  async #reclaimAndMark(refused: readonly Claim[]): Promise<ReadonlyMap<Claim['group'], LeaseLostError>> {
-    const taken = new Map<Claim['group'], LeaseLostError>();
-    const free: Claim[] = [];
+  async #reclaimAndMark(refused: readonly LeaseClaim[]): Promise<ReadonlyMap<LeaseClaim['group'], LeaseLostError>> {
+    const taken = new Map<LeaseClaim['group'], LeaseLostError>();
+    const free: LeaseClaim[] = [];
     const responses = await this.claim(refused.map(({ group }) => group));
     for (const [index, { group, result }] of refused.entries()) {
       const response = responses[index]!;
@@ -122,13 +130,13 @@ export class LeaseCalls {
       else taken.set(group, takenOver(response.state));
     }
     if (free.length > 0) for (const { group } of await this.#mark(free)) taken.set(group, takenOver('held'));
-    // A key that another consumer attempted meanwhile was taken over, not forgotten.
+    // If the new claim counts as the first attempt, the store has forgotten the old one. A higher count means a takeover instead.
     const forgotten = free.filter(({ group, lease }) => lease.attempt === 1 && !taken.has(group));
     if (forgotten.length > 0) this.#reportForgotten(forgotten);
     return taken;
   }
 
-  #reportForgotten(forgotten: readonly Claim[]): void {
+  #reportForgotten(forgotten: readonly LeaseClaim[]): void {
     const { namespace, hooks } = this.#settings;
     const keys = businessKeysOf(forgotten);
     callHook(hooks, hooks.onClaimsForgotten, () => ({ namespace, keys }));
@@ -140,7 +148,7 @@ export class LeaseCalls {
     );
   }
 
-  #call<T>(operation: StoreOperation, keys: number, request: () => Promise<T>): Promise<T> {
+  #perform<T>(operation: StoreOperation, keys: number, request: () => Promise<T>): Promise<T> {
     const { name } = this.#store;
     const what = `${operation} on the ${name} store`;
     const send = async (): Promise<T> => {
@@ -156,7 +164,7 @@ export class LeaseCalls {
   }
 }
 
-export function businessKeysOf(claims: readonly Claim[]): Buffer[] {
+export function businessKeysOf(claims: readonly LeaseClaim[]): Buffer[] {
   return claims.map(({ group }) => group.businessKey);
 }
 
