@@ -28,7 +28,7 @@ interface Request {
   /** The topics whose stored offsets `decide` needs. */
   readonly topics: readonly string[];
   readonly keys: readonly CommittedKey[];
-  /** Returns the offsets to store. */
+  /** Returns the offsets to store, given the stored offsets and those of `keys` that the database has lost. */
   decide(rowOf: (partition: RowKey) => StoredOffset | null, missing: ReadonlySet<CommittedKey>): NextOffset[];
 }
 

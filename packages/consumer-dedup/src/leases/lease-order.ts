@@ -18,7 +18,7 @@ export class HeldBack {
     if (sequence !== null) this.#sequences.add(sequence);
   }
 
-  /** Whether `group`, which comes after all that were added, has to wait for one of them. */
+  /** Whether `group` must wait behind one of the messages that were added. All of those must precede it in the batch. */
   has(group: KeyGroup<unknown>): boolean {
     return this.#sequences.size > 0 && this.#sequences.has(this.#sequenceOf(group));
   }

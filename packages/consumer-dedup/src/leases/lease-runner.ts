@@ -177,7 +177,7 @@ class LeaseRun {
   async #invokeEach(calls: readonly LeaseClaim[][], signal: AbortSignal, before?: Failure): Promise<Failure | null> {
     for (const call of calls) {
       if (signal.aborted) {
-        // These leases are no longer renewed, so another consumer may be processing them.
+        // Renewals stop once one lease is lost, so another consumer may be processing the remaining messages.
         const cause = before?.cause ?? signal.reason;
         const error = new LeaseLostError('a lease was lost before this message could be retried alone', { cause });
         return { reason: 'lease-lost', cause: error };

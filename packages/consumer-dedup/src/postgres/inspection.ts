@@ -62,7 +62,7 @@ function functionsOf({ claims, claimOne, storeOffset, hasKey }: TableNames): rea
  * Describes which of the store's tables and functions exist. Some may be gone, since tools such as `drizzle-kit push` drop unknown objects.
  */
 export interface Inspection {
-  /** The latest recorded migration; 0 if none is. */
+  /** The number of the latest migration that is recorded in the versions table, or 0 if there is none. */
   readonly version: number;
   /** The contents of the state table's only row, or `null` if the table or the row is missing. */
   readonly state: { readonly epoch: number; readonly retentionMs: number } | null;

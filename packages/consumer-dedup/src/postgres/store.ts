@@ -66,7 +66,8 @@ export interface PostgresStoreOptions {
    */
   readonly maxAttempts?: number | undefined;
   /**
-   * A transaction that is open for longer is rolled back, and fails with `TRANSACTION_TIMEOUT`. Its function is not stopped.
+   * The time limit of a transaction. One that is open for longer is rolled back, and fails with `TRANSACTION_TIMEOUT`. The handler itself
+   * is not stopped.
    * @defaultValue no limit
    */
   readonly maxTransactionMs?: number | undefined;

@@ -166,7 +166,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     const form = previous === null ? 'alone' : link;
     if (form === 'findingKey') values.push(previousKey!, previous!.processedAtMs);
     const sql = (only === null ? claim : claimOne)[form];
-    // For `lock_timeout`, 0 would mean no limit.
+    // The wait is at least 1 ms, because a `lock_timeout` of 0 would mean no limit.
     const waiting = (lockMs: number): Statement => ({
       sql,
       values: [epoch, Math.max(1, lockMs), namespace, ...values],
@@ -244,7 +244,7 @@ function columnsFor(requests: readonly ClaimRequest[]): Value[] {
     column('text', ({ source }) => source.topic),
     column('int4', ({ source }) => source.partition),
     column('int8', ({ source }) => source.offset),
-    // An array of nulls would cost as much as one of notes.
+    // If no request has a note, a single NULL is sent, because an array of nulls would cost as much as an array of notes.
     requests.some(({ note }) => note !== null) ? column('text', ({ note }) => note) : null,
   ];
 }
