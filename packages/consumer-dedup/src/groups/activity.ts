@@ -1,9 +1,9 @@
 /**
- * A group counts as running once its announcement has been renewed this often, so for ten seconds or more. What a group announced before it
- * stopped or crashed is never renewed, so its successor under a new name is not reported, and neither is a short overlap in a deploy.
+ * A group counts as running once it has renewed its announcement this many times, which takes ten seconds or more. A group that has stopped
+ * or crashed renews nothing, so renaming a group is not reported as a shared namespace, and neither is a short overlap during a deploy.
  */
 const renewalsWhenRunning = 2;
-/** It counts as stopped after this many checks without a renewal. */
+/** A group counts as stopped after this many checks in which its announcement was not renewed. */
 const checksWhenStopped = 4;
 
 interface Seen {
@@ -12,7 +12,10 @@ interface Seen {
   idleChecks: number;
 }
 
-/** Decides from successive readings which groups are running. It compares no clocks. */
+/**
+ * Decides which other groups are running, by whether the time of their last announcement changes from one check to the next. It never
+ * compares that time with a clock, so clock skew does not matter.
+ */
 export class Activity {
   #seen = new Map<string, Seen>();
 
@@ -20,7 +23,7 @@ export class Activity {
     return [...this.#seen].flatMap(([groupId, { renewals }]) => (renewals >= renewalsWhenRunning ? [groupId] : []));
   }
 
-  /** `latest`: the time of each group's last announcement. */
+  /** Records the result of one check. `latest` maps each group ID to the time of the group's last announcement. */
   update(latest: ReadonlyMap<string, number>): void {
     const before = this.#seen;
     this.#seen = new Map();
@@ -32,7 +35,7 @@ export class Activity {
     }
   }
 
-  /** For a group that is known to be running. */
+  /** Marks a group as running at once, without waiting for it to renew its announcement. */
   confirm(groupId: string, atMs: number): void {
     this.#seen.set(groupId, { atMs, renewals: renewalsWhenRunning, idleChecks: 0 });
   }

@@ -5,20 +5,38 @@ import type { Announcement, DedupStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { Activity } from './activity.ts';
 
+// Detects two consumer groups that use the same namespace. Each group would take the other's keys for its own, and silently skip those
+// events as duplicates. The keys cannot reveal this, because they do not record a group, and a renamed group is meant to inherit them.
+//
+// 1. Every five seconds, each consumer announces its group, topics and key scope in the store, and reads the other announcements.
+// 2. It keeps those of other groups that can claim the same keys (see `competes`).
+// 3. It reports such a group once that group has renewed its announcement twice, which shows that it is still running (see activity.ts).
+//
+// Consumers that use the same store object also find each other in memory, which works even if the store has no `announce` method.
+
 /**
- * Detects another consumer group that uses the same namespace at the same time, so that each group skips what the other has handled. The
- * methods return an error with the code `SHARED_NAMESPACE` while there is one, and otherwise `null`.
+ * Detects another consumer group that uses the same namespace at the same time, which makes each group skip the events that the other has
+ * handled. `check` and `checkProcess` return an error with the code `SHARED_NAMESPACE` while there is such a group, and otherwise `null`.
  */
 export interface GroupWatch {
-  /** Call it every five seconds, with the topics that the consumer reads, except retry topics. One store request; never rejects. */
+  /**
+   * Announces this consumer and looks for other groups, in one store request. Call this every five seconds with the topics that the
+   * consumer reads, except retry topics. It never rejects.
+   */
   check(topics: readonly string[]): Promise<Error | null>;
-  /** Call it after a duplicate: another group on the same store object is then reported at once. No store request. */
+  /**
+   * Looks for another group that uses the same store object, without a store request. Call this after a duplicate, so that such a group is
+   * reported at once.
+   */
   checkProcess(): Error | null;
-  /** Call it when the consumer stops. */
+  /** Ends the watch. Call this when the consumer stops. */
   close(): void;
 }
 
-/** A consumer, as it is announced. Other releases read this, so fields may only be added. */
+/**
+ * What a consumer announces about itself in the store, as JSON. Other releases read it, so fields may be added but never changed or
+ * removed.
+ */
 interface Reader {
   readonly groupId: string;
   readonly topics: readonly string[];
@@ -28,15 +46,18 @@ interface Reader {
 export interface GroupWatchContext {
   readonly store: DedupStore;
   readonly settings: Settings;
-  /** Opens the store, then runs the request. Does not run it if that fails, or once the deduplicator is closed. */
+  /** Opens the store, then runs the request. Resolves to `undefined` without running it if opening fails or the deduplicator is closed. */
   whenOpen<T>(request: () => Promise<T>): Promise<T | undefined>;
 }
 
 const keepMs = 60_000;
-/** A store outage is reported by the messages, so only a failure that lasts a minute is worth another warning. */
+/**
+ * The number of consecutive failed announcements, a minute's worth, after which a warning is logged. Failing messages already report a
+ * store outage, so a brief one needs no second warning.
+ */
 const failuresBeforeWarning = 12;
 
-/** The open watches of this process. They also cover stores that cannot announce. */
+/** The open watches of this process, by store object. Through this map they find each other even if the store has no `announce` method. */
 const watchesOfStore = new WeakMap<DedupStore, Set<StoreGroupWatch>>();
 
 export class StoreGroupWatch implements GroupWatch {
@@ -51,7 +72,10 @@ export class StoreGroupWatch implements GroupWatch {
   #hasWarned = false;
   #error: DedupError | null = null;
 
-  /** `closesLate`: the caller does not learn at once that its consumer has stopped. */
+  /**
+   * `closesLate` is true if the watch may stay open after its consumer has stopped, as with KafkaJS. Being open then does not prove that
+   * its group is running, so `checkProcess` of other watches ignores it.
+   */
   constructor(context: GroupWatchContext, groupId: string, topics: readonly string[], closesLate: boolean) {
     this.#context = context;
     this.#reader = { groupId, topics, scope: context.settings.scope.scope };
@@ -62,7 +86,7 @@ export class StoreGroupWatch implements GroupWatch {
 
   async check(topics: readonly string[]): Promise<Error | null> {
     this.#reader = { ...this.#reader, topics: [...new Set(topics)].sort() };
-    // The sum grows with each check of any member, as a time would.
+    // Watches in this process have no announcement time. The sum of a group's check counts serves as one, since it changes with each check.
     this.#checks++;
     const checks = new Map<string, number>();
     for (const other of this.#otherGroupsInProcess()) {
@@ -136,7 +160,10 @@ export class StoreGroupWatch implements GroupWatch {
   }
 }
 
-/** Whether two groups can claim each other's keys. A reader of a dead-letter topic does so on purpose, with `originalTopics`. */
+/**
+ * Whether two consumers are in different groups and can claim each other's keys. A consumer of a dead-letter topic shares the original
+ * topic's keys on purpose, through `originalTopics`, so only the topics that are actually read are compared.
+ */
 function competes(one: Reader, other: Reader): boolean {
   if (one.groupId === other.groupId) return false;
   if (one.scope === 'namespace' && other.scope === 'namespace') return true;

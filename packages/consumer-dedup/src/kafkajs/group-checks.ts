@@ -2,23 +2,31 @@ import type { GroupWatch } from '../groups/group-watch.ts';
 import { fail } from '../model/option-values.ts';
 
 const checkEveryMs = 5_000;
-/** KafkaJS does not notify a handler that its consumer has stopped, so checks end this many after the last message. */
+/**
+ * How many checks for a shared namespace follow the last message. KafkaJS does not notify a handler that its consumer has stopped, so
+ * without this limit a stopped group could be announced for ever.
+ */
 const checksAfterMessage = 12;
 const checksPerWarning = 12;
 
-/** What KafkaJS calls its handlers with as `this`. A function that wraps the adapter hides it. */
+/**
+ * KafkaJS's internal runner, which it passes to a handler as `this`. The adapter does not receive it if the application wraps the adapter
+ * in another function.
+ */
 interface Runner {
   readonly running?: unknown;
   readonly consumerGroup?: { readonly groupId?: unknown };
 }
 
 export interface GroupChecker {
-  /** `null` if groups are not checked. */
+  /** Starts watching for other groups in the namespace. Returns `null` if `allowSharedNamespace` has turned the check off. */
   watch(groupId: string): GroupWatch | null;
   warn(error: Error): void;
 }
 
-/** Runs a {@link GroupWatch} for each consumer that an adapter gets messages from. */
+/**
+ * Checks periodically for a shared namespace, with one {@link GroupWatch} for each consumer group from which an adapter receives messages.
+ */
 export class GroupChecks {
   readonly #checker: GroupChecker;
   readonly #groupId: string | undefined;
@@ -32,7 +40,7 @@ export class GroupChecks {
     this.#groupId = groupId;
   }
 
-  /** Notes a message. `caller` is the handler's `this`. */
+  /** Records that a message of `topic` has arrived, which starts or prolongs the checks for its group. `caller` is the handler's `this`. */
   received(caller: unknown, topic: string): void {
     const runner = caller as Runner | undefined;
     const groupId = this.#groupId ?? runner?.consumerGroup?.groupId;

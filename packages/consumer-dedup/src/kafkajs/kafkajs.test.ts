@@ -28,7 +28,7 @@ function messagePayload(message: KafkaMessage): EachMessagePayload {
   return { topic: 'payments', partition: 3, message, heartbeat: async () => {}, pause: () => () => {} };
 }
 
-/** kafkajs's payload of a batch, with the calls that it gets. */
+/** Builds the payload that KafkaJS passes to `eachBatch`, and records the calls of its methods. */
 function batchPayload(messages: KafkaMessage[]) {
   const calls: string[] = [];
   const payload = {
@@ -41,7 +41,7 @@ function batchPayload(messages: KafkaMessage[]) {
   return { payload, calls };
 }
 
-/** A deduplicator in memory, with what it says. */
+/** Creates a deduplicator with a memory store, and collects what it reports. */
 function deduplicator() {
   const blocked: PartitionBlockedEvent[] = [];
   const logged: string[] = [];
@@ -246,7 +246,7 @@ it('a blocked partition backs off exponentially, up to a minute, until its messa
   isBroken = true;
   await expect(deliver(5 + 1)).rejects.toThrow('database away');
   expect(blocked.at(-1)).toMatchObject({ deliveries: 1 });
-  // Another consumer went past it meanwhile.
+  // Another consumer has moved past the blocked message meanwhile, so the count of deliveries starts again.
   await expect(deliver(9)).rejects.toThrow('database away');
   expect(blocked.at(-1)).toMatchObject({ deliveries: 1 });
 });

@@ -9,15 +9,18 @@ import { isCommittable, type Outcome, type Uncommittable } from '../model/outcom
 import { type GroupChecker, GroupChecks } from './group-checks.ts';
 import { nameOf, StoredOffsets } from './stored-offsets.ts';
 
-// The KafkaJS adapters pause the partition and throw one error type. KafkaJS stops for good on a `TypeError`, and
-// refetches every partition on other errors.
+// Adapters that turn a deduplicated handler into KafkaJS's `eachMessage` or `eachBatch`.
+//
+// To have a message redelivered, an adapter must throw. But KafkaJS stops for good on some errors, such as a `TypeError`, and after any
+// other it fetches every partition again. So the adapters wrap each failure in a retriable `PartitionBlockedError`, and first pause the
+// failing partition for a growing delay, so that the other partitions can advance.
 
 /** The part of kafkajs's `EachMessagePayload` that is used. */
 export interface EachMessagePayload<M> extends TopicPartition {
   readonly message: M;
   /** Sends a heartbeat if one is due. */
   heartbeat?(): Promise<void>;
-  /** Stops fetching this partition, and returns what resumes it. */
+  /** Stops fetching this partition, and returns a function that resumes it. */
   pause?(): () => void;
 }
 
@@ -44,16 +47,14 @@ export interface EachMessageOptions<M> {
     | ((outcome: Uncommittable, message: M, at: TopicPartition) => Verdict | Promise<Verdict>)
     | undefined;
   /**
-   * With `commitOffsets`: rewinds a partition when the database has lost transactions, as in a
-   * failover. Pass `(position) => consumer.seek(position)`. `onUncommittable` is never called for
-   * such a loss.
-   * @defaultValue none: the partition is blocked with {@link StoreBehindError} until the
-   * application seeks back
+   * With `commitOffsets`: a function that rewinds a partition when the database has lost transactions, as in a failover. Pass
+   * `(position) => consumer.seek(position)`. `onUncommittable` is never called for such a loss.
+   * @defaultValue none: the partition is blocked with {@link StoreBehindError} until the application seeks back
    */
   seek?: ((position: { topic: string; partition: number; offset: string }) => unknown) | undefined;
   /**
-   * The consumer's group, for the warning about groups that share a namespace.
-   * @defaultValue that of the KafkaJS consumer, if it calls the adapter directly; otherwise no check
+   * The consumer's group ID, which is needed to warn about groups that share a namespace.
+   * @defaultValue the KafkaJS consumer's group ID, if KafkaJS calls the adapter directly; otherwise there is no check
    */
   groupId?: string | undefined;
 }
@@ -76,9 +77,9 @@ export interface EachBatchOptions<M> extends EachMessageOptions<M> {
 }
 
 const defaultMaxMessages = 500;
-/** Short, since most failures are brief database outages. */
+/** How long a partition is paused after a message's first failure. The pause is short, since most failures are brief database outages. */
 const firstPauseMs = 1_000;
-/** Short enough to resume soon after the cause is fixed. */
+/** The pause doubles with each failure up to this limit, which lets the partition resume soon after the cause is fixed. */
 const longestPauseMs = 60_000;
 
 export interface AdapterReports extends GroupChecker {
@@ -109,8 +110,8 @@ export function createEachMessage<M extends ConsumedMessage>(
 }
 
 /**
- * Always finishes the batch, even if KafkaJS is stopping or a seek is pending: KafkaJS marks a
- * batch as done when its handler returns without an error, so returning early would lose the rest.
+ * Builds the `eachBatch` adapter. It always finishes the batch, even if KafkaJS is stopping or a seek is pending. KafkaJS marks the whole
+ * batch as done when the handler returns without an error, so returning early would lose the remaining messages.
  */
 export function createEachBatch<M extends ConsumedMessage>(
   processBatch: (messages: readonly M[], batch: { isolate: Isolation; at: TopicPartition }) => Promise<Outcome[]>,
@@ -134,11 +135,14 @@ export function createEachBatch<M extends ConsumedMessage>(
   };
 }
 
-/** KafkaJS throttles them to its `heartbeatInterval`. */
+/**
+ * How often `heartbeat` is called while a handler runs. KafkaJS sends at most one heartbeat per `heartbeatInterval`, however often it is
+ * called.
+ */
 const heartbeatEveryMs = 1_000;
 /**
- * Like Java's `max.poll.interval.ms`: after this long, heartbeats stop and the partitions are
- * reassigned.
+ * How long heartbeats are sent for one handler call. After that they stop and the group reassigns the partitions, as with the Java client's
+ * `max.poll.interval.ms`.
  */
 const maxProcessingMs = 300_000;
 
@@ -150,8 +154,8 @@ async function withHeartbeats<T>(payload: Controls, work: () => Promise<T>): Pro
   const untilMs = performance.now() + maxProcessingMs;
   const timer = setInterval(() => {
     if (performance.now() > untilMs) clearInterval(timer);
-    // A rebalance is signalled by an error, which KafkaJS gets again from its own heartbeat after
-    // the message.
+    // A heartbeat throws during a rebalance. That error can be ignored here, because KafkaJS gets it again from its own heartbeat after the
+    // message.
     else void quietly(() => payload.heartbeat?.());
   }, heartbeatEveryMs);
   try {
@@ -161,22 +165,25 @@ async function withHeartbeats<T>(payload: Controls, work: () => Promise<T>): Pro
   }
 }
 
-/** For calls from a timer, where an error would end the process. */
+/** Runs `call` and ignores its error. It is meant for timer callbacks, where an uncaught error would end the process. */
 async function quietly(call: () => unknown): Promise<void> {
   try {
     await call();
   } catch {
-    // See the callers for why it can be ignored.
+    // Each caller explains why its error can be ignored.
   }
 }
 
 type Controls = Pick<EachMessagePayload<unknown>, 'heartbeat' | 'pause'>;
 type Process<M> = (messages: readonly M[], at: TopicPartition) => Promise<Outcome[]>;
 
-/** Processes messages, and lets each be committed or blocks its partition without affecting the others. */
+/**
+ * The logic that both adapters share. It processes messages, and at the first that must not be committed, blocks only that message's
+ * partition.
+ */
 class Adapter<M extends ConsumedMessage> {
   readonly #stored = new StoredOffsets();
-  /** The message that blocks each partition. */
+  /** For each blocked partition, the offset of the message that blocks it and the number of its failed deliveries. */
   readonly #blocks = new Map<string, { readonly offset: string; readonly deliveries: number }>();
   readonly #process: Process<M>;
   readonly #reports: AdapterReports;
@@ -219,10 +226,10 @@ class Adapter<M extends ConsumedMessage> {
     const deliveries = before?.offset === offset ? before.deliveries + 1 : 1;
     this.#blocks.set(nameOf(at), { offset, deliveries });
     const retryInMs = Math.min(firstPauseMs * 2 ** (deliveries - 1), longestPauseMs);
-    // An error makes KafkaJS refetch all partitions. Without the pause, this one would interrupt
-    // the others again at once.
+    // The error thrown below makes KafkaJS fetch all partitions again. Without the pause, this partition would fail again at once, and keep
+    // interrupting the others.
     const resume = controls.pause?.();
-    // Resuming throws if the consumer has stopped meanwhile.
+    // `resume` throws if the consumer has stopped meanwhile, in which case there is nothing to resume.
     if (resume !== undefined) setTimeout(() => void quietly(resume), retryInMs).unref();
     this.#reports.onBlocked({ at, message, outcome, error: error.cause, deliveries, retryInMs });
     throw new PartitionBlockedError(
@@ -231,7 +238,7 @@ class Adapter<M extends ConsumedMessage> {
     );
   }
 
-  /** Why the message must not be committed, or `null` if `onUncommittable` allows it. */
+  /** Returns the error that blocks the partition, or `null` if `onUncommittable` chose to skip the message. */
   async #blockingCause(outcome: Uncommittable, message: M, at: TopicPartition): Promise<{ cause: unknown } | null> {
     const restore = snapshotOf(message);
     try {
@@ -239,7 +246,7 @@ class Adapter<M extends ConsumedMessage> {
       const action = await this.#options.onUncommittable?.(outcome, message, at);
       return action === 'commit' ? null : { cause: outcome.error };
     } catch (cause) {
-      // For example, the write to the dead-letter topic failed.
+      // The application's `onUncommittable` or `seek` threw, for example because its write to a dead-letter topic failed.
       return { cause };
     } finally {
       restore();

@@ -4,7 +4,7 @@ import type { Settings } from '../options.ts';
 import { readSource, reportedSource } from '../run/message-reader.ts';
 import type { AdapterReports } from './kafkajs.ts';
 
-/** Turns what the adapters report into a deduplicator's events and warnings. */
+/** Builds the callbacks through which the KafkaJS adapters call a deduplicator's hooks and log its warnings. */
 export function adapterReports(settings: Settings, watch: AdapterReports['watch']): AdapterReports {
   const { namespace, hooks } = settings;
   return {

@@ -15,7 +15,7 @@ beforeAll(async () => {
 afterAll(() => db.close());
 
 describe.each(['eachMessage', 'eachBatch'] as const)('%s after a database failover', (adapter) => {
-  /** Has processed the offsets 3, 5 and 7 of a compacted topic. */
+  /** Sets up a partition of a compacted topic in which the offsets 3, 5 and 7 have been processed. */
   async function setUp(options: EachMessageOptions<unknown>) {
     const namespace = `n${++namespaces}`;
     const warnings: string[] = [];

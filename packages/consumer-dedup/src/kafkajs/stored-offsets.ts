@@ -6,15 +6,24 @@ interface Progress {
   /** The first offset whose transaction this adapter saw commit. */
   readonly first: bigint;
   readonly next: bigint;
-  /** The offset of the message that found the store behind. */
+  /**
+   * The offset of the message that failed with `StoreBehindError`. Receiving a lower offset afterwards shows that the partition was
+   * rewound.
+   */
   gapAt?: bigint;
 }
 
-/** The offset that `commitOffsets` has stored for each partition, as far as one adapter has seen. */
+/**
+ * Remembers the offset that one adapter's transactions have stored for each partition, with `commitOffsets`. The next transaction expects
+ * that offset, and so detects that a database failover has lost commits.
+ */
 export class StoredOffsets {
   readonly #partitions = new Map<string, Progress>();
 
-  /** What the store must have before `message`. Nothing once the partition was rewound because of a gap. */
+  /**
+   * Returns the offset that the store must have before `message` is processed. Returns `undefined` if none is known, or if the partition
+   * has just been rewound to recover lost transactions.
+   */
   expectedBefore(message: ConsumedMessage, at: TopicPartition): bigint | undefined {
     const progress = this.#partitions.get(nameOf(at));
     if (progress?.gapAt === undefined || (offsetOf(message) ?? progress.gapAt) >= progress.gapAt) return progress?.next;
@@ -25,14 +34,17 @@ export class StoredOffsets {
   record(messages: readonly ConsumedMessage[], outcomes: readonly Outcome[], at: TopicPartition): void {
     const refused = outcomes.findIndex((outcome) => !isCommittable(outcome));
     const count = refused < 0 ? outcomes.length : refused;
-    // Duplicates alone do not show that the transaction committed: a failed handler rolls it back.
+    // If a message failed, only a `processed` outcome proves that the transaction committed. Duplicates are reported after a rollback too.
     if (count === 0 || (refused >= 0 && !outcomes.some(({ status }) => status === 'processed'))) return;
     const [first, last] = [offsetOf(messages[0]!), offsetOf(messages[count - 1]!)];
     if (first === null || last === null) return;
     this.#partitions.set(nameOf(at), { first: this.#partitions.get(nameOf(at))?.first ?? first, next: last + 1n });
   }
 
-  /** Notes that `message` found the store behind, and returns the offset to read again from. */
+  /**
+   * Records that `message` failed because the store has lost transactions, and returns the offset from which the partition must be read
+   * again.
+   */
   gapBefore(message: ConsumedMessage, error: StoreBehindError): bigint {
     const progress = this.#partitions.get(nameOf(error));
     if (progress !== undefined) progress.gapAt = offsetOf(message) ?? error.expected;

@@ -2,29 +2,32 @@ import { hash } from 'node:crypto';
 import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
 import { type ConsumedMessage, headerValues, type LogPosition } from '../model/message.ts';
 
-// `sendonce-positions` is trusted only within its scope. Outside retry topics and `originalTopics`, it counts only for
-// an earlier offset of the same partition with a matching digest. A producer therefore cannot claim another topic's or
-// a future position.
+// The `sendonce-positions` header lists where a message has been before it was moved to a retry or dead-letter topic, or back. A message
+// without a business key is identified by its original position, so a producer that forged the header could suppress another message.
+//
+// The header is therefore trusted only in retry topics and in the topics that `originalTopics` lists. Elsewhere it counts only if it names
+// an earlier position in the same topic, and has the digest of the message's value. So a producer cannot claim a position in another topic,
+// or one in the future.
 
 function read({ headers }: ConsumedMessage): ReturnType<typeof parsePositions> {
   const value = headerValues(headers, positionsHeader).findLast((each) => each !== undefined);
   return parsePositions(Buffer.from(value ?? '').toString());
 }
 
-/** The topic from which the message came to `topic`, which must be trusted. */
+/** Returns the topic that the message was in before it came to `topic`. Call this only for a message whose headers are trusted. */
 export function topicBefore(message: ConsumedMessage, topic: string): string | undefined {
   const { entries } = read(message);
   return entries[entries.findLastIndex((entry) => entry.topic === topic) - 1]?.topic;
 }
 
-/** The message's position in `topic`, to which a trusted retry or dead-letter topic attributes it. */
+/** Returns the position that the message had in its original topic, `topic`. Call this only for a message whose headers are trusted. */
 export function positionIn(message: ConsumedMessage, topic: string): LogPosition | undefined {
   return read(message).entries.findLast((entry) => entry.topic === topic);
 }
 
 /**
- * The position of a message before it was returned to its topic. Any producer can write the header, so it counts only for an earlier message of
- * the same partition, or for an earlier topic of the same name.
+ * Returns the earlier position of a message that was written back to its own topic, as by a replay. Any producer can write the header, so
+ * the position must be earlier in the same partition, or in a since recreated topic of the same name.
  */
 export function positionBeforeReturn(message: ConsumedMessage, own: LogPosition): LogPosition | undefined {
   const { entries, digest } = read(message);

@@ -6,8 +6,13 @@ import { decodedAsJson, jsonDocument, normalizeJson } from './json-text.ts';
 import { olderFormsOf } from './older-forms.ts';
 import { traitIn, traitsDiffer, withoutTraits } from './record-traits.ts';
 
-// A key without a digest of its normalized JSON matches only the same bytes, or a resend whose compact or sorted form
-// equals them.
+// Decides whether a message with an already processed key is a duplicate (the same payload) or a conflict (another payload).
+//
+// The stored fingerprint is the SHA-256 of the value's bytes. That alone would make a conflict of a resend that only has other whitespace
+// or another member order. Earlier releases compare the fingerprint, so it cannot change. Instead, a digest of the normalized JSON goes at
+// the end of the claim's note, as `json:DIGEST`: every store keeps the note, and earlier releases do not compare it.
+//
+// A key that was stored without that digest matches only the same bytes, or a resend whose compact or sorted form equals those bytes.
 
 /**
  * What is compared to distinguish a duplicate from a different payload with the same key: the value
@@ -19,7 +24,7 @@ export type FingerprintSource<M extends ConsumedMessage = ConsumedMessage> =
   | false
   | ((message: M) => Uint8Array | string);
 
-/** The SHA-256 of what is compared; `null` when nothing is. */
+/** Returns the SHA-256 of the part of a message that the `fingerprint` option selects, or `null` if that option is `false`. */
 export type FingerprintReader = (message: ConsumedMessage) => Buffer | null;
 
 export function createFingerprintReader(source: FingerprintSource): FingerprintReader {
@@ -31,27 +36,24 @@ export function createFingerprintReader(source: FingerprintSource): FingerprintR
 }
 
 /**
- * Goes through a string: a `Buffer` straight from `hash` takes three times as long (1,021 ns
- * against 320 for 100 bytes, Node 24).
+ * Returns the SHA-256 as a `Buffer`. It converts from a string, because asking `hash` for a `Buffer` takes three times as long (1,021 ns
+ * against 320 ns for 100 bytes, on Node 24).
  */
 function sha256(bytes: Uint8Array | string): Buffer {
   return Buffer.from(hash('sha256', bytes, 'binary'), 'latin1');
 }
 
-/**
- * The fingerprint stays the hash of the bytes, which is what earlier releases compare. The hash of normalized JSON goes at
- * the end of the claim's note, which every store keeps and no release compares.
- */
+/** Matches the digest of the normalized JSON at the end of a claim's note. */
 const jsonTag = / ?json:([\w-]{22})$/;
 const digestLength = 22;
 const maxNoteLength = 256;
 
-/** The parts of a message that are compared. */
+/** A message with the fingerprint and note that `isSamePayload` compares with a stored record. */
 export interface Payload {
   readonly message: ConsumedMessage;
   readonly fingerprint: Buffer | null;
   readonly note: string | null;
-  /** The message as its key and fingerprint were read from it, if that is another object. */
+  /** The copy of the message from which its key and fingerprint were read, if `TopicRules.payloadOf` replaced its `decodedValue`. */
   readonly compared?: ConsumedMessage | undefined;
 }
 
@@ -60,8 +62,8 @@ function comparedText({ value, decodedValue }: ConsumedMessage): string | null {
 }
 
 /**
- * Adds the digest of a JSON value to a note, unless the value is normalized already and its fingerprint is that digest. Another format has a
- * digest if it was decoded.
+ * Appends the digest of the message's normalized JSON to a note. For a value in another format, the digest is that of its decoded value, if
+ * it has one. Nothing is appended if the value is already normalized, since the fingerprint then serves as the digest.
  */
 export function withJsonDigest(note: string | null, message: ConsumedMessage, fingerprint: Buffer): string | null {
   const text = comparedText(message);
@@ -71,19 +73,22 @@ export function withJsonDigest(note: string | null, message: ConsumedMessage, fi
   return note === null ? `json:${digest}` : joinNotes(note, `json:${digest}`);
 }
 
-/** A hook's note with the digests of its message, as far as they fit. */
+/** Appends a message's digests to a note. If the result would be too long, the `rec:` digests are left out first, and then all of them. */
 export function joinNotes(note: string, digest: string | null): string {
   if (digest === null) return note;
   const fitting = [digest, withoutTraits(digest).trim()].find(({ length }) => note.length + length < maxNoteLength);
   return fitting ? `${note} ${fitting}` : note;
 }
 
-/** The note as its hook gave it. */
+/** Removes the digests from a stored note, which leaves the text that the `onMessage` hook gave, or `null`. */
 export function withoutDigests(note: string | null): string | null {
   return withoutTraits(note ?? '').replace(jsonTag, '') || null;
 }
 
-/** Whether a record may be of this payload: the same bytes, the same JSON but for a newer schema's empty fields, or nothing to compare. */
+/**
+ * Whether a message has the same payload as a stored record. That is so if the bytes are the same, if the JSON is the same apart from a
+ * newer schema's empty fields, or if either side has no fingerprint. Different type headers always mean different payloads.
+ */
 export function isSamePayload(
   { message, compared = message, fingerprint, note }: Payload,
   record: Pick<StoredRecord, 'fingerprint' | 'note'>,
@@ -94,7 +99,7 @@ export function isSamePayload(
   const stored = jsonTag.exec(record.note ?? '')?.[1] ?? digestOf(record.fingerprint!);
   if (own === undefined) return stored === digestOf(fingerprint!);
   if (stored === own) return true;
-  // Earlier releases stored no digest. Their payload was most likely compact, in the order of this one.
+  // Earlier releases stored only the hash of the bytes. Those bytes were most likely compact JSON with this message's member order.
   const text = jsonDocument(message.value ?? '');
   if (text !== null && stored === jsonDigest(normalizeJson(text, 'as-written'))) return true;
   const schema = traitIn(note, 'schema');

@@ -1,10 +1,10 @@
 import { fail } from '../model/option-values.ts';
 
-/** Invalid UTF-8 would become U+FFFD, and two different keys would be one. */
+/** This decoder throws on invalid UTF-8. A lenient one would yield U+FFFD, and so turn two different keys into the same one. */
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const utf16le = new TextDecoder('utf-16le', { fatal: true });
 const utf16be = new TextDecoder('utf-16be', { fatal: true });
-/** A schema registry's serializers write a zero byte and a schema id of four bytes before the payload. */
+/** The length of the frame that a schema registry's serializers write before the payload: a zero byte and a four-byte schema ID. */
 const frameBytes = 5;
 
 export function hasRegistryFrame(value: Uint8Array | string): boolean {
@@ -24,10 +24,12 @@ function decode(bytes: Uint8Array): string {
   return strictUtf8.decode(bytes);
 }
 
-/** `{`, `[`, whitespace, and the first bytes of byte order marks. */
+/** The bytes with which a JSON object or array can begin: `{`, `[`, whitespace, or the start of a byte order mark. */
 const openers = new Set([0x7b, 0x5b, 0x20, 0x09, 0x0a, 0x0d, 0xef, 0xfe, 0xff, 0xfeff]);
 
-/** The text of a JSON object or array; `null` for any other value, for most of them after one byte. */
+/**
+ * Returns the text of a value that is a JSON object or array, and otherwise `null`. Most other values are ruled out by their first byte.
+ */
 export function jsonDocument(value: Uint8Array | string): string | null {
   const start = hasRegistryFrame(value) ? frameBytes : 0;
   if (!openers.has(typeof value === 'string' ? value.charCodeAt(start) : (value[start] ?? 0))) return null;
@@ -40,8 +42,8 @@ export function jsonDocument(value: Uint8Array | string): string | null {
 }
 
 /**
- * A decoded value as JSON in which different values stay different; `null` if there is none, or JSON cannot show all of it. A member that is
- * `null` counts as absent, since that is what a new optional field of a schema decodes to.
+ * Serializes a decoded value for comparison, so that different values give different JSON. Returns `null` if there is no decoded value, or
+ * if JSON cannot represent all of it. Members that are `null` are left out, because a schema's new optional field decodes to `null`.
  */
 export function decodedAsJson(decoded: unknown): string | null {
   if (decoded === undefined) return null;
@@ -65,13 +67,13 @@ function comparable(_: string, field: unknown): unknown {
 interface Container {
   readonly isObject: boolean;
   readonly members: { readonly name: string; readonly value: string }[];
-  /** The name whose value comes next; empty in an array. */
+  /** The name of the object member whose value is read next. It is empty while a name is expected, and always in an array. */
   name: string;
 }
 
 /**
- * Valid JSON without whitespace, with one spelling for each string, and with object members sorted by name unless `order`
- * says otherwise. Numbers stay as they are written: parsing them would make different amounts or ids equal.
+ * Normalizes valid JSON text: removes whitespace, escapes all strings in the same way, and sorts object members by name unless `order` is
+ * `as-written`. Numbers stay as they are written, because parsing could round different amounts or IDs to the same number.
  */
 export function normalizeJson(text: string, order: 'sorted' | 'as-written' = 'sorted'): string {
   const outer: Container[] = [];
@@ -110,9 +112,9 @@ export function normalizeJson(text: string, order: 'sorted' | 'as-written' = 'so
 }
 
 function closed({ isObject, members }: Container, order: 'sorted' | 'as-written'): string {
-  // Stable: of two members with one name the last still wins.
+  // The sort is stable, so if two members have the same name, the one that a parser would keep still comes last.
   if (isObject && order === 'sorted') members.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
-  // Not `join`, which would copy nested text once for each level.
+  // Concatenation is used because `join` would copy nested text once for each level of nesting.
   let text = '';
   for (const { name, value } of members) text += `${text === '' ? '' : ','}${isObject ? `${name}:` : ''}${value}`;
   return isObject ? `{${text}}` : `[${text}]`;
@@ -133,7 +135,7 @@ export function parseJsonPointer(pointer: string, field: string): readonly strin
     .map((token) => token.replaceAll('~1', '/').replaceAll('~0', '~'));
 }
 
-/** What the tokens lead to in `document`; `undefined` when there is nothing. */
+/** Returns the value in `document` that a parsed JSON pointer refers to, or `undefined` if there is none. */
 export function resolveJsonPointer(document: unknown, tokens: readonly string[]): unknown {
   let value = document;
   for (const token of tokens) {

@@ -4,7 +4,12 @@ import { fail } from '../model/option-values.ts';
 import { topicBefore } from './earlier-positions.ts';
 import { createKeyReader, type KeySource } from './key.ts';
 
-// Scope is a key prefix (D1). Extra columns would widen the index, and a namespace per topic would split batches.
+// Key scoping (rule D1). Two topics or tenants may use the same business key for unrelated events, and one event would then be skipped as a
+// duplicate of the other. So the stored key is `topic/tenant/key`. The scope is a prefix of the key because extra columns would widen the
+// index, and a namespace per topic would split batches.
+//
+// The topic in the prefix is the message's original topic, so that a message keeps its key when it moves to a retry or dead-letter topic.
+// There, the original topic comes from the caller, from the `originalTopics` option, or from a header that one of those two names.
 
 export interface KeyScopeOptions {
   readonly scope: 'topic' | 'namespace';
@@ -15,8 +20,8 @@ export interface KeyScopeOptions {
 }
 
 /**
- * Prefixes a key with its scope (rule D1). `original` is the caller's rule for the topic, in
- * addition to the options. Throws {@link KeyError} if the message's scope cannot be determined.
+ * Prefixes a key with its scope (rule D1). If `topic` is a retry or dead-letter topic, the caller may pass `original` to say where its
+ * messages came from; the `originalTopics` option applies as well. Throws {@link KeyError} if the message's scope cannot be determined.
  */
 export type KeyScope = (
   key: Buffer,
@@ -26,14 +31,14 @@ export type KeyScope = (
 ) => Buffer;
 
 /**
- * A stored key is `topic/tenant/key`, with absent parts left empty. Topics and tenants contain no
- * slash, so no two scopes share a key. Without any scope it is the key alone.
+ * Builds the function that turns a business key into `topic/tenant/key`, with an unused part left empty. Slashes in topics and tenants are
+ * escaped, so different scopes never share a stored key. With `scope: 'namespace'` and no tenant, the key gets no prefix.
  */
 export function createKeyScope({ scope, tenant, originalTopics }: KeyScopeOptions): KeyScope {
   const topicOf = scope === 'topic' ? originalTopicReader(originalTopics) : () => '';
   if (tenant === undefined) {
     if (scope === 'namespace') return (key) => key;
-    // Messages come in runs of one topic.
+    // Consecutive messages usually have the same topic, so the last prefix is cached.
     let last = { topic: '', prefix: Buffer.from('//') };
     return (key, message, topic, given) => {
       const original = topicOf(message, topic, given);
@@ -49,22 +54,24 @@ export function createKeyScope({ scope, tenant, originalTopics }: KeyScopeOption
 }
 
 /**
- * Headers are trusted only in the topics that the caller names: otherwise a producer of one topic
- * could claim the keys of another.
+ * Builds the function that finds a message's original topic. It reads headers only in topics that the application has declared to hold
+ * other topics' messages. Otherwise a producer could forge the header in any topic, and claim the keys of another.
  */
 export function originalTopicReader(
   originals: Readonly<Record<string, OriginalTopic>>,
 ): (message: ConsumedMessage, topic: string | null, given: OriginalTopic | undefined) => string {
   const byTopic = new Map(Object.entries(originals));
   return (message, topic, given) => {
-    // The topic that it came from may itself be listed in `originalTopics`.
+    // The topic that the caller's rule yields may itself be a dead-letter topic that `originalTopics` lists.
     const from = given === undefined ? topic : named(given, message, topic);
     const original = from === null ? undefined : byTopic.get(from);
     if (original === undefined) return from ?? '';
-    // A message that comes back from a second dead-letter topic has lost the header that the first one needs.
+    // A message that was replayed into this dead-letter topic from a second one has lost the header that names its original topic. The
+    // `sendonce-positions` header still has that topic.
     const isUnnamed = typeof original !== 'string' && headerValues(message.headers, original.header)[0] === undefined;
     let first = (isUnnamed ? topicBefore(message, from!) : undefined) ?? named(original, message, from);
-    // One that was dead-lettered again names the dead-letter topic before, and not its first topic.
+    // If a message was dead-lettered more than once, its header names the previous dead-letter topic. Follow its earlier positions back to
+    // the first topic.
     for (let hops = byTopic.size; hops > 0 && byTopic.has(first); hops--) {
       const before = topicBefore(message, first);
       if (before === undefined) break;
@@ -75,7 +82,10 @@ export function originalTopicReader(
   };
 }
 
-/** `@sendonce/consumer` writes these after the sender's own headers, which may have the same names. */
+/**
+ * The headers in which `@sendonce/consumer` names a message's previous topic. It appends them after the sender's own headers, which may
+ * have the same names, so only the last value counts.
+ */
 const appendedHeaders = ['delayed-topic', 'parked-topic'];
 
 function named(original: OriginalTopic, message: ConsumedMessage, topic: string | null): string {
@@ -103,13 +113,15 @@ function tenantReader(source: KeySource): (message: ConsumedMessage) => string {
   };
   return (message) => {
     const tenant = tenantOf(message);
-    // One character per byte, so that different bytes stay different.
+    // Latin-1 maps each byte to one character, so that tenants with different bytes stay different.
     if (tenant !== null) return tenant.toString('latin1');
     throw new KeyError('the message has no tenant at the location given by the `tenant` option', 'MISSING_KEY');
   };
 }
 
-/** Throws {@link DedupConfigError} for topics that can't be resolved in one step. */
+/**
+ * Validates the `originalTopics` option. Throws {@link DedupConfigError} if an entry is malformed, or maps a topic to another listed topic.
+ */
 export function checkOriginalTopics(originals: Readonly<Record<string, OriginalTopic>>): void {
   if (typeof originals !== 'object' || originals === null)
     fail('originalTopics', "must be an object, such as { 'payments.retry': 'payments' }");
@@ -127,7 +139,7 @@ export function checkOriginalTopics(originals: Readonly<Record<string, OriginalT
   }
 }
 
-/** Valid Kafka topic names pass through unchanged. */
+/** Percent-encodes a topic or tenant, so that it contains no slash. A valid Kafka topic name is returned unchanged. */
 function withoutSlash(name: string): string {
   return /^[\w.-]*$/.test(name) ? name : encodeURIComponent(name);
 }

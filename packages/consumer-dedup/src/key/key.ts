@@ -10,12 +10,21 @@ import {
 import { fail, lowerCase, notAsync } from '../model/option-values.ts';
 import { hasRegistryFrame, jsonDocument, jsonText, parseJsonPointer, resolveJsonPointer } from './json-text.ts';
 
+// A message's stored key is derived in three steps (rule D1):
+//
+// 1. The business key is read as bytes from where the `key` option points. A message without one may use its log position instead.
+// 2. A key that is too long, or that could be mistaken for a hash or a position, is replaced by its hash.
+// 3. key-scope.ts puts the topic and tenant before it.
+//
+// Stores hold keys that earlier releases derived, so any change to these steps would let duplicates through. Two different business keys
+// must also never get the same bytes, which is why inexact numbers and malformed text are refused.
+
 /** The default header for the business key. A producer can set it from the record. */
 export const idempotencyKeyHeader = 'idempotency-key';
 /** @deprecated Use {@link idempotencyKeyHeader}. */
 export const IDEMPOTENCY_KEY_HEADER = 'idempotency-key';
 
-/** What a key may be: text (used as UTF-8), bytes, or an integer (used as its decimal text). */
+/** The types that a business key may have: text (used as UTF-8), bytes, or an integer (used as its decimal text). */
 export type KeyValue = string | Uint8Array | number | bigint;
 
 /**
@@ -25,7 +34,7 @@ export type KeyValue = string | Uint8Array | number | bigint;
  */
 export type KeySource<M extends ConsumedMessage = ConsumedMessage> = KeyPart<M> | readonly KeyPart<M>[];
 
-/** One source of a key. */
+/** One place from which a business key, or a part of a composite key, is read. */
 export type KeyPart<M extends ConsumedMessage = ConsumedMessage> =
   | { readonly header: string }
   | { readonly jsonPointer: string }
@@ -43,8 +52,10 @@ const hashedPrefix = Buffer.from('sha256:');
 const positionPrefix = Buffer.from('position:');
 
 /**
- * Reads a message's key as the bytes that stores keep; `null` when it has none. Throws {@link KeyError} for one that can't be used.
- * `onFormer` is called where earlier releases read something else: a blank key, or none (`null`) for a header in another letter case.
+ * Returns a message's business key as the bytes that stores keep, or `null` if it has none. Throws {@link KeyError} for an unusable key.
+ *
+ * If earlier releases read this message's key differently, `onFormer` is called with what they read: a blank key, which they accepted, or
+ * `null` if they missed a header because of its letter case.
  */
 export type KeyReader = (message: ConsumedMessage, onFormer?: OnFormer) => Buffer | null;
 type OnFormer = (key: Buffer | null) => void;
@@ -90,7 +101,10 @@ function createSourceReader(
   return fail(option, `must be ${forms}, not ${JSON.stringify(source)}`);
 }
 
-/** Joins the parts with spaces. Keys are stored, so this must never change. */
+/**
+ * Builds the reader of a composite key, which escapes the parts and joins them with spaces. The result is stored, so its format must never
+ * change.
+ */
 function partsReader(sources: readonly KeyPart[], option: string): (message: ConsumedMessage) => Buffer | null {
   const readers = sources.map((source) => createSourceReader(source, option));
   return (message) => {
@@ -102,7 +116,10 @@ function partsReader(sources: readonly KeyPart[], option: string): (message: Con
   };
 }
 
-/** The header with exactly this name comes first, so that keys which are stored already stay the same. */
+/**
+ * Builds the reader of a key header, whose name matches in any letter case. A header with exactly this name takes precedence, because
+ * earlier releases read only that one, and the keys that they stored must stay the same.
+ */
 function headerReader(name: string): (message: ConsumedMessage, onFormer: OnFormer | undefined) => Buffer | null {
   const folded = (each: string): string => each.trim().toLowerCase();
   const wanted = folded(name);
@@ -120,7 +137,10 @@ function headerReader(name: string): (message: ConsumedMessage, onFormer: OnForm
   };
 }
 
-/** A blank value counts only where there is no other. */
+/**
+ * Returns the single value of a header that may be repeated, and throws if the values differ. Blank values are ignored unless all are
+ * blank.
+ */
 function onlyValue(values: readonly HeaderValue[], name: string): Buffer | null {
   let found: Buffer | null = null;
   for (const value of values) {
@@ -137,7 +157,7 @@ function onlyValue(values: readonly HeaderValue[], name: string): Buffer | null 
   return found;
 }
 
-/** Empty, or nothing but whitespace and invisible characters: what an unset field or template leaves. */
+/** Whether a key is empty or has only whitespace and invisible characters, as an unset field or template variable would produce. */
 function isBlank(key: Buffer): boolean {
   const first = key[0] ?? 0x20;
   return (first <= 0x20 || first >= 0xc2) && /^[\s\u0085\u200b\u2060]*$/.test(key.toString());
@@ -171,7 +191,10 @@ class WrittenNumber {
   }
 }
 
-/** JSON.parse rounds fractions, and integers above 2^53: different keys would be one. So a number counts as it is written. */
+/**
+ * Returns a numeric key as it is written in the JSON text, and throws if it is not written as an integer. `JSON.parse` rounds fractions and
+ * integers above 2^53, which would turn different keys into the same one.
+ */
 function exactInteger(value: number, text: string, tokens: readonly string[]): number | string {
   const reviver = (_: string, each: unknown, context?: { readonly source?: string }): unknown =>
     typeof each === 'number' ? new WrittenNumber(context?.source) : each;
@@ -189,19 +212,19 @@ function keyBytes(value: unknown): Buffer {
   if (value instanceof Uint8Array) return bytesOf(value);
   if (typeof value === 'bigint') return Buffer.from(String(value));
   if (typeof value === 'string') {
-    // A lone surrogate would be encoded as U+FFFD, and two different keys would be one.
+    // UTF-8 encodes every lone surrogate as U+FFFD, so two different keys could get the same bytes.
     if (!value.isWellFormed())
       throw new KeyError('the key is text with a lone surrogate; use bytes instead', 'UNUSABLE_KEY');
     return Buffer.from(value);
   }
   if (typeof value === 'number') {
-    // JSON.parse rounds integers past 2^53, so two different keys would be one.
+    // A number above 2^53 may have been rounded, for example by `JSON.parse`, so two different keys could get the same bytes.
     if (!Number.isSafeInteger(value)) {
       throw new KeyError(`the key is the number ${value}, which is not exact; send it as text`, 'UNUSABLE_KEY');
     }
     return Buffer.from(String(value));
   }
-  // The `Long` of protobufjs.
+  // protobufjs decodes a 64-bit integer as a `Long` object with these fields.
   const { low, high, unsigned } = Object(value);
   if (Number.isInteger(low) && Number.isInteger(high) && typeof unsigned === 'boolean')
     return keyBytes((BigInt(unsigned ? high >>> 0 : high) << 32n) | BigInt(low >>> 0));
@@ -212,7 +235,8 @@ function keyBytes(value: unknown): Buffer {
 }
 
 /**
- * A key that is long, or has a reserved prefix, is hashed, so that no two keys share a stored form.
+ * Returns the bytes that are stored for a business key. A long key is hashed. So is a key that begins with `sha256:` or `position:`, which
+ * could otherwise equal the stored form of another key.
  */
 function storedKey(key: Buffer): Buffer {
   const plain = key.length <= maxPlainKeyBytes && !startsWith(key, hashedPrefix) && !startsWith(key, positionPrefix);
@@ -220,8 +244,8 @@ function storedKey(key: Buffer): Buffer {
 }
 
 /**
- * The key of a message without one: its log position. Includes the topic ID, since a recreated
- * topic reuses offsets.
+ * Returns the key for a message that has no business key: its log position. The position includes the topic ID, if known, because a
+ * recreated topic reuses offsets.
  */
 export function positionKey({ topic, partition, offset }: MessageSource, topicId?: string): Buffer {
   if (topic === null || partition === null || offset === null) {
@@ -237,7 +261,7 @@ function hashedKey(key: Buffer): Buffer {
 }
 
 function startsWith(key: Buffer, prefix: Buffer): boolean {
-  // Hardly any key gets past the first byte: 5 ns for both prefixes, where two views took 105.
+  // Comparing the first byte rules out almost every key without creating a subarray: 5 ns for both prefixes instead of 105 ns.
   return key[0] === prefix[0] && key.subarray(0, prefix.length).equals(prefix);
 }
 

@@ -1,18 +1,22 @@
 import { normalizeJson } from './json-text.ts';
 
-/** These limit the work for one message. A resend that is not recognised within them is a conflict. */
+// Recognises an event that was resent under a newer schema. Decoding the resend yields the new schema's fields with empty defaults, so its
+// digest differs from the stored one, and it would count as a conflict. The stored payload is not available, only its digest. So this file
+// guesses: it leaves out combinations of the resend's empty fields, and the caller compares the digest of each result.
+//
+// Leaving all empty fields out of every digest would be simpler, but would make `{ a: 0 }` equal to `{ b: 0 }`, and would match no digest
+// that an earlier release stored.
+
+/** `maxForms` and `maxCharacters` limit the guesses for one message. A resend that is not recognised within these limits is a conflict. */
 const maxForms = 1_024;
 const maxCharacters = 4_000_000;
 
-/**
- * What a JSON value may have been under an older schema: itself without some of its empty fields, normalized. Leaving all of them out of
- * the stored digest would be simpler, but would make `{ a: 0 }` equal to `{ b: 0 }`, and match no digest of an earlier release.
- */
+/** Yields what a JSON value may have been under an older schema: the normalized value without some of its empty fields. */
 export function* olderFormsOf(text: string): Generator<string> {
   const value: unknown = JSON.parse(text);
   const empty = new Set<string>();
   const formWithout = (omitted: ReadonlySet<string>): string => {
-    // The items of a list share their paths, as they share their schema.
+    // All items of an array get the same path, because they share one schema: an empty field is omitted from all of them or from none.
     const copy = (part: unknown, path: string): unknown => {
       if (Array.isArray(part)) return part.map((item) => copy(item, path));
       if (typeof part !== 'object' || part === null) return part;
@@ -29,7 +33,8 @@ export function* olderFormsOf(text: string): Generator<string> {
     return normalizeJson(JSON.stringify(copy(value, '')));
   };
   try {
-    // Parsing may have rounded a number.
+    // This first call also collects the empty fields. If it does not reproduce the text, parsing has rounded a number, and the guesses
+    // could match a different payload.
     if (formWithout(new Set()) !== normalizeJson(text)) return;
     let left = Math.min(maxForms, maxCharacters / text.length);
     for (const paths of likeliestFirst([...empty])) {
@@ -37,11 +42,14 @@ export function* olderFormsOf(text: string): Generator<string> {
       yield formWithout(new Set(paths));
     }
   } catch {
-    // The value is nested too deeply.
+    // The value is nested so deeply that the recursion overflowed the stack. Stop guessing.
   }
 }
 
-/** Also the JSON forms of `0n`, of a zero `Long` and of an empty `Buffer`. */
+/**
+ * Whether a field has an empty default value, such as `''`, `0` or `[]`. That includes the JSON forms of `0n`, a zero `Long` and an empty
+ * `Buffer`.
+ */
 function isEmpty(field: unknown): boolean {
   if (typeof field !== 'object' || field === null) return !field || field === '0';
   if (Array.isArray(field)) return field.length === 0;
@@ -51,7 +59,10 @@ function isEmpty(field: unknown): boolean {
   );
 }
 
-/** New fields are mostly last, and otherwise few. */
+/**
+ * Yields sets of fields to omit, the likeliest first. A new schema usually appends its fields, so the trailing fields come first, followed
+ * by all combinations from small to large.
+ */
 function* likeliestFirst(paths: readonly string[]): Generator<string[]> {
   for (let count = 1; count <= paths.length; count++) yield paths.slice(-count);
   for (let count = 1; count < paths.length; count++) yield* combinations(paths, count);

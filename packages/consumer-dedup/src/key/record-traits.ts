@@ -2,13 +2,15 @@ import { hash } from 'node:crypto';
 import { type ConsumedMessage, type HeaderValue, headerValues } from '../model/message.ts';
 import { hasRegistryFrame } from './json-text.ts';
 
-// Short digests of what tells records apart beside their values. They are stored in the claim's note as `rec:KEY.TYPE.SCHEMA`, before the
-// JSON digest, which earlier releases expect last. An empty one is unknown.
+// A record's "traits" are what distinguishes it from another record with the same value: its record key, its type header and its schema
+// registry ID. A short digest of each is stored in the claim's note, as `rec:KEY.TYPE.SCHEMA`. An empty digest means that the trait is
+// unknown. The traits come before the JSON digest (see fingerprint.ts), because earlier releases expect that at the end of the note.
 
 export type Trait = 'key' | 'type' | 'schema';
 
 const traitsTag = /(?:^| )rec:(?<key>[\w-]{0,8})\.(?<type>[\w-]{0,8})\.(?<schema>[\w-]{0,8})(?= json:[\w-]{22}$|$)/;
 
+/** Returns the `rec:KEY.TYPE.SCHEMA` text for a message's note, or `null` if none of its traits is known. */
 export function traitsOf({ key, value, headers }: ConsumedMessage, typeHeader: string | undefined): string | null {
   const header = (name: string): HeaderValue => headerValues(headers, name).findLast(Boolean);
   const schema = header('__value_schema_id') ?? (value && hasRegistryFrame(value) ? value.slice(1, 5) : null);
@@ -20,7 +22,7 @@ export function traitIn(note: string | null, trait: Trait): string | null {
   return traitsTag.exec(note ?? '')?.groups?.[trait] || null;
 }
 
-/** Only if both are known. */
+/** Whether two notes have different digests for a trait. Returns false if either note lacks that digest. */
 export function traitsDiffer(trait: Trait, note: string | null, other: string | null): boolean {
   if (note === other) return false;
   const [one, two] = [traitIn(note, trait), traitIn(other, trait)];
@@ -31,7 +33,10 @@ export function withoutTraits(note: string): string {
   return note.replace(traitsTag, '');
 }
 
-/** A client with deserializers may pass a key of any type. */
+/**
+ * Returns a short hash of text or bytes. Any other value, such as a key from a Kafka client's deserializer, gives `''`, which means
+ * unknown.
+ */
 function digest(bytes: unknown): string {
   return typeof bytes === 'string' || bytes instanceof Uint8Array ? hash('sha256', bytes, 'base64url').slice(0, 8) : '';
 }

@@ -5,26 +5,38 @@ import type { MessageSource } from '../model/message.ts';
 import type { StoredRecord } from '../model/store.ts';
 import { type Alias, nameOf, noAliases } from './alias.ts';
 
-/** A message with its key read. */
+// Derives a message's aliases (see alias.ts), and decides whether a record under an alias belongs to that message.
+//
+// A format 1 key has no scope, so its record may be of another topic's or tenant's event. It counts for the topic that its message was read
+// from. If either side has no topic, the payload must match. With a `tenant`, only the same topic, partition and offset count.
+
+/** A message together with the keys that were read from it. */
 export interface Keyed extends Payload {
-  /** As it is stored, with its scope. */
+  /** The key as it is stored: the business key with its `topic/tenant/` prefix. */
   readonly key: Buffer;
-  /** As in the message, for reports. Format 1 stored this, without a scope. */
+  /** The key without its scope, as outcomes and hooks report it. Format 1 stored the key in this form. */
   readonly businessKey: Buffer;
-  /** The business key that earlier releases read from the message, where that is another one. */
+  /** The business key that earlier releases read from this message, or `null` if they read the same one as this release. */
   readonly formerKey: FormerKey | null;
   readonly source: MessageSource;
 }
 
 export interface FormerKey {
   readonly key: Buffer;
-  /** A blank key was shared by unrelated messages. */
+  /** True if the former key is blank. Unrelated messages shared such a key, so it is read as an alias but never written. */
   readonly isBlank: boolean;
-  /** The position of a message that now falls back to the default header. */
+  /**
+   * True if the `key` option finds nothing in the message, and this release falls back to the `idempotency-key` header. The former key is
+   * then the message's log position.
+   */
   readonly isFallback?: boolean;
 }
 
-/** The scoped key from which the keys of a message's calls and events derive. Others have stored those, so a fallback does not change it. */
+/**
+ * Returns the scoped key from which the keys of a handler's external calls and published events are derived. Other systems have stored
+ * those derived keys, so they must not change: a message that falls back to the `idempotency-key` header still derives them from its
+ * position.
+ */
 export function derivationKeyOf(keyed: Keyed): Buffer {
   return keyed.formerKey?.isFallback ? scopedFormerKey(keyed) : keyed.key;
 }
@@ -33,18 +45,25 @@ function scopedFormerKey({ key, businessKey, formerKey }: Keyed): Buffer {
   return Buffer.concat([key.subarray(0, key.length - businessKey.length), formerKey!.key]);
 }
 
-/** Matches the start of a stored key with a scope, in JavaScript and in PostgreSQL. `null` where keys have no scope. */
+/**
+ * Returns a regular expression, valid in JavaScript and in Postgres, that matches the `topic/tenant/` prefix of a stored key. Returns
+ * `null` if keys get no prefix with these options.
+ */
 export function scopedKeyPattern({ scope, tenant, hasTopicTenants }: KeyScopeOptions): string | null {
   if (tenant !== undefined || (hasTopicTenants && scope === 'topic')) return '^[A-Za-z0-9_.%-]*/[^/]*/';
   return scope === 'topic' ? '^[A-Za-z0-9_.%-]*//' : null;
 }
 
-/** The names that earlier releases give a message's key. Those of format 1 only `withFormat1`, since every key has one. */
+/**
+ * Builds the function that lists a message's aliases. Every key has a format 1 alias, which doubles the store's work, so those are listed
+ * only if `withFormat1` is true.
+ */
 export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, withFormat1: boolean) => readonly Alias[] {
   const pattern = scopedKeyPattern(options);
   const scoped = pattern === null ? null : new RegExp(pattern);
   const format1 = (keyed: Keyed, key: Buffer): Alias => {
-    // Written, such a key would take the place of another topic's or tenant's.
+    // A business key such as `refunds//x` looks like a scoped key. Writing it as an alias could occupy a real key of another topic or
+    // tenant.
     const looksScoped = scoped!.test(nameOf(key));
     return {
       key,
@@ -56,7 +75,8 @@ export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, with
     const { businessKey, formerKey } = keyed;
     const hasFormat1 = withFormat1 && scoped !== null;
     if (formerKey === null) return hasFormat1 ? [format1(keyed, businessKey)] : noAliases;
-    // A moved message keeps the key of its first position.
+    // A fallback's former key is the message's first position, which it keeps when it moves to another topic. The stored record may then
+    // have another position than the message, so only the payloads are compared.
     const isSame = formerKey.isFallback ? isSamePayload : isSameRecord;
     const former = [scopedFormerKey(keyed), ...(hasFormat1 ? [formerKey.key] : [])].map((name) => ({
       key: name,
@@ -67,7 +87,7 @@ export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, with
   };
 }
 
-/** The same Kafka record, read again. */
+/** Whether the stored record is of this very Kafka record: it has the same topic, partition, offset and payload. */
 function isSameRecord(keyed: Keyed, record: StoredRecord): boolean {
   const { topic, partition, offset } = record.source;
   const { source } = keyed;
@@ -75,7 +95,10 @@ function isSameRecord(keyed: Keyed, record: StoredRecord): boolean {
   return samePosition && topic === source.topic && isSamePayload(keyed, record);
 }
 
-/** Format 1 recorded the topic that a message was read from, if it was given one, and no tenant. */
+/**
+ * Whether a format 1 record is of the same event as the message, judging by its topic. Format 1 recorded the topic that a message was read
+ * from, if the caller passed one. It recorded no tenant, so this is always false for a message with a tenant.
+ */
 function isSameEvent(
   keyed: Keyed,
   record: StoredRecord,
@@ -86,7 +109,7 @@ function isSameEvent(
   const topic = keyed.key.toString('latin1', 0, keyed.key.indexOf('/'));
   const readFrom = record.source.topic ?? '';
   const original = Object.hasOwn(originalTopics, readFrom) ? originalTopics[readFrom] : readFrom;
-  // A key that looks scoped may be the format 2 name of another one.
+  // If the business key looks scoped, the record may be that of another key in the current format, so the payload must match too.
   if (original === topic) return !looksScoped || isSamePayload(keyed, record);
   const isTopicUnknown = topic === '' || readFrom === '' || typeof original === 'object';
   return (isTopicUnknown || readFrom === keyed.source.topic) && isSamePayload(keyed, record);

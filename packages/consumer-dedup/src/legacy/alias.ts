@@ -1,11 +1,28 @@
 import type { ClaimRequest, StoredRecord } from '../model/store.ts';
 
+// Aliases keep deduplication working across an upgrade or a rollback. Earlier releases stored some keys under other names: without the
+// `topic/tenant/` prefix (format 1), without ioredis's `keyPrefix`, or derived differently from the message. If this release claimed only
+// its own name for a key, it would repeat the events that they have processed, and they would repeat ours during a rolling deploy.
+//
+// An alias is such an earlier name of a key. Each claim of the key also claims its aliases:
+//
+// 1. If an earlier release has recorded the same event under an alias, the message is treated as already processed.
+// 2. Otherwise the handler runs, and the aliases with `isWritten` are stored with the key, so that earlier releases see the event as done.
+// 3. The claims of the other aliases served only to read them, and are released.
+//
+// alias-reader.ts derives a message's aliases, and aliased-transaction.ts and aliased-leases.ts claim them in the two kinds of store.
+
 /** Another name under which an earlier release stores the key of a request. */
 export interface Alias {
   readonly key: Buffer;
-  /** Whether it is written with the key, so that consumers of that release recognise the event. Otherwise it is only read. */
+  /**
+   * Whether the alias is stored together with the key, so that consumers of the earlier release recognise the event. If false, it is only
+   * read.
+   */
   readonly isWritten: boolean;
-  /** Whether a record under this name is of the request's event: the name may be shared with other topics, tenants or applications. */
+  /**
+   * Whether a record found under this alias belongs to the request's event. Other topics, tenants or applications may use the same name.
+   */
   matches(record: StoredRecord): boolean;
 }
 
@@ -14,12 +31,12 @@ export type AliasesOf<R extends ClaimRequest> = (request: R) => readonly Alias[]
 export const noAliases: readonly Alias[] = [];
 
 /**
- * Marks a record that was written under an alias. Only earlier releases use it: this one reads the
- * key itself.
+ * The note of every record that this release writes under an alias. Such a record exists only for earlier releases. This release ignores
+ * it, and relies on the record under the key itself.
  */
 export const aliasNote = 'sendonce:alias';
 
-/** The claims of aliases, one for each name. A name that several requests share is claimed for the first. */
+/** Builds one claim request for each distinct alias, by its name. An alias that several requests share is claimed for the first of them. */
 export function aliasClaims(
   requests: readonly ClaimRequest[],
   aliases: readonly (readonly Alias[])[],
@@ -33,7 +50,9 @@ export function aliasClaims(
   return claims;
 }
 
-/** What an earlier release recorded of the event, if anything. `records` is by {@link nameOf}. */
+/**
+ * Returns the record that an earlier release stored for the event under one of its aliases, if any. `records` is keyed by {@link nameOf}.
+ */
 export function earlierRecord(
   aliases: readonly Alias[],
   records: ReadonlyMap<string, StoredRecord>,
@@ -45,7 +64,7 @@ export function earlierRecord(
   return undefined;
 }
 
-/** Removes from `claimed`, and returns, the claims that are written with a request's key. */
+/** Returns the claims of the aliases that have `isWritten`, and removes them from `claimed`. The caller releases whatever remains there. */
 export function takeWritten<T>(aliases: readonly Alias[], claimed: Map<string, T>): T[] {
   return aliases.flatMap(({ key, isWritten }) => {
     const claim = isWritten ? claimed.get(nameOf(key)) : undefined;
@@ -55,7 +74,7 @@ export function takeWritten<T>(aliases: readonly Alias[], claimed: Map<string, T
   });
 }
 
-/** Latin-1 names compare as their bytes do. */
+/** Converts a key to a string for use in maps and sorting. Latin-1 has one character per byte, so the strings compare as the bytes do. */
 export function nameOf(key: Buffer): string {
   return key.toString('latin1');
 }

@@ -12,7 +12,7 @@ import { type AliasesOf, aliasClaims, earlierRecord, nameOf, takeWritten } from 
 type ClaimResponse = DoneAnswer | LeasedAnswer | HeldAnswer;
 type Leases = Pick<LeaseStore, 'claim' | 'renew' | 'complete' | 'release'>;
 
-/** The handle of a lease that holds aliases too. */
+/** The `handle` of a key's lease when aliases were claimed with it. It wraps the store's own handle, and adds the aliases' leases. */
 class AliasedHandle {
   readonly owner: object;
   readonly handle: unknown;
@@ -26,8 +26,9 @@ class AliasedHandle {
 }
 
 /**
- * Leases on keys together with their aliases. Aliases are claimed first, so that of two consumers one gets both. A call
- * without aliases goes to the store unchanged.
+ * Claims, renews, completes and releases keys together with their aliases (see alias.ts) in a lease store. Aliases are claimed first, and a
+ * key only if none of its aliases is held, so that two consumers do not end up with the key and its alias respectively. A call that
+ * involves no aliases goes to the store unchanged.
  */
 export class AliasedLeases<R extends ClaimRequest> implements Leases {
   readonly #keys: Leases;
@@ -68,7 +69,7 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
     }
     const unneeded: Lease[] = [];
     try {
-      // The alias of one request can be the key of another.
+      // One request's alias can be another request's key. Release such aliases, or the claim of the key would find it held by ourselves.
       if (this.#keys === this.#aliases) {
         const own = requests.map(({ key }) => ({ key, isWritten: true, matches: () => false }));
         await releaseQuietly(this.#aliases, namespace, takeWritten(own, leased));
@@ -118,13 +119,16 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
   #holding(response: LeasedAnswer, aliases: readonly (Lease & LeasedAnswer)[]): LeasedAnswer {
     if (aliases.length === 0) return response;
     const handle = new AliasedHandle(this, response.handle, aliases);
-    // A crashed consumer of an earlier release leaves an expired lease on the alias only.
+    // A crashed consumer of an earlier release leaves an expired lease only on the alias. That counts as a takeover of the key too.
     const takenOver = aliases.find(({ takeover }) => takeover);
     if (takenOver === undefined) return { ...response, handle };
     return { ...response, handle, takeover: true, attempt: Math.max(response.attempt, takenOver.attempt) };
   }
 
-  /** A lease counts only with its aliases: a consumer of an earlier release takes over by those. */
+  /**
+   * Applies `call` to the leases and to their aliases, and returns true for a lease only if all succeed. A consumer of an earlier release
+   * takes an event over through its alias, so losing an alias means losing the lease.
+   */
   #both<L extends Lease>(
     leases: readonly L[],
     call: (store: Leases, leases: readonly L[]) => Promise<readonly boolean[]>,
@@ -158,13 +162,16 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
   }
 }
 
-/** The store with aliases kept beside the keys. Its `claim` must be given requests of the type that `aliasesOf` takes. */
+/**
+ * Wraps a lease store so that it stores each key's aliases beside the key. The wrapper's `claim` must be given requests of the type that
+ * `aliasesOf` takes.
+ */
 export function withAliases<R extends ClaimRequest>(store: LeaseStore, aliasesOf: AliasesOf<R>): LeaseStore {
   const { kind, name } = store;
   return Object.assign(new AliasedLeases(store, store, () => aliasesOf), { kind, name, open: () => store.open() });
 }
 
-/** A lease whose release fails simply expires. */
+/** Releases leases and ignores errors, since a lease that is not released simply expires. */
 async function releaseQuietly(store: Leases, namespace: string, leases: readonly Lease[]): Promise<void> {
   if (leases.length > 0) await store.release(namespace, leases).catch(() => undefined);
 }

@@ -1,11 +1,11 @@
 import type { ClaimRequest, DedupTransaction, StoredRecord } from '../model/store.ts';
 import { type Alias, type AliasesOf, aliasClaims, earlierRecord, nameOf, takeWritten } from './alias.ts';
 
-/** Claims aliases beside the keys of a transaction. Without aliases, calls go to the transaction unchanged. */
+/** Claims keys together with their aliases (see alias.ts) in one transaction. A call without aliases goes to the transaction unchanged. */
 export class AliasedClaims<Client, R extends ClaimRequest> {
   readonly #transaction: DedupTransaction<Client>;
   readonly #aliasesOf: AliasesOf<R>;
-  /** The aliases that are written with each key, by its name. */
+  /** Maps the name of each newly claimed key to the aliases that are stored with it. */
   readonly #written = new Map<string, readonly Buffer[]>();
 
   constructor(transaction: DedupTransaction<Client>, aliasesOf: AliasesOf<R>) {
@@ -25,7 +25,7 @@ export class AliasedClaims<Client, R extends ClaimRequest> {
   ): Promise<readonly ('fresh' | StoredRecord)[]> {
     const claims = aliasClaims(requests, aliases);
     for (const request of requests) claims.set(nameOf(request.key), request);
-    // One claim, in the order that every release takes its keys in: no two transactions wait for each other.
+    // Keys and aliases go in one claim, in the sorted order that every release uses, so that two transactions cannot deadlock (rule D5).
     const names = [...claims.keys()].sort();
     const claimed = await this.#transaction.claim(names.map((name) => claims.get(name)!));
     const records = new Map<string, StoredRecord>();

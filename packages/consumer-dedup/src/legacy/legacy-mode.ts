@@ -5,20 +5,23 @@ import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { scopedKeyPattern } from './alias-reader.ts';
 
-// The store searches for keys without a topic once per retention period, and stops when none is left. Both formats are
-// also written for one retention period after a format 1 release set up the tables, and for a consumer's first 1,000
-// messages in an empty namespace of a Redis that such a release has used.
+// Decides whether keys also need their format 1 alias (see alias.ts). With `legacyKeys: 'auto'`, the deduplicator asks the store about once
+// a minute. The store searches for format 1 keys once per retention period, and the aliases stop when none is left.
 //
-// An old key counts for the topic it was read from. If either side has no topic, the payload must match. With `tenant`,
-// only the same topic, partition and offset count.
+// A consumer of the format 1 release may be running without having written a key yet. So both formats are also written for one retention
+// period after that release set up the Postgres tables, and for a consumer's first 1,000 messages in an empty namespace of a Redis server
+// that the release has used.
 
 const searchEveryMs = 60_000;
-/** A longer search continues in the background. */
+/** How long `open` and `close` wait for a search. A search that takes longer continues in the background. */
 const searchWaitMs = 5_000;
-/** An empty namespace is taken to have no format 1 consumer when none has shown during this many messages. */
+/** If no format 1 key has appeared in a new namespace after this many messages, no consumer of that format is assumed to be running. */
 const trialMessages = 1_000;
 
-/** Whether keys are also read and written in format 1, which doubles the store's work. On until the store rules it out. */
+/**
+ * Tracks whether keys are also read and written in format 1, which doubles the store's work. If the store can search for such keys, the
+ * mode is on until a search finds none.
+ */
 export class LegacyMode {
   readonly #store: DedupStore;
   readonly #settings: Settings;
@@ -41,7 +44,7 @@ export class LegacyMode {
     return legacyKeys === 'auto' ? this.#keys !== 'absent' : legacyKeys;
   }
 
-  /** `isFormat1Store`: the store was written against the release of format 1, so it has such keys. */
+  /** Runs the first search. `isFormat1Store` is true for a custom store that was written for the format 1 release, and so has such keys. */
   async open(isFormat1Store: boolean): Promise<void> {
     if (isFormat1Store) this.#keys = 'present';
     if (this.#store.findLegacyKeys === undefined) return;

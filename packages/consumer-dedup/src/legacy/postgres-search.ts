@@ -2,12 +2,15 @@ import type { Query, Value } from '@sendonce/postgres';
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
 import { aliasNote } from './alias.ts';
 
-/** The search reads every key of a namespace that has none in format 1. */
+/** The timeout is long because, if a namespace has no format 1 key, the search has to read all of its keys. */
 const searchTimeoutMs = 600_000;
 
 /**
- * Whether a namespace has format 1 keys, or may get some: the release that writes them has set the tables up lately. The
- * result of a search holds for one retention, for all consumers. `migration1RanLast` is an SQL condition.
+ * Reports whether a namespace has format 1 keys in Postgres. It also reports `present` if the release that writes them has set the tables
+ * up recently, since its consumers may still be running. A search's result is saved in the table `surveys`, where all consumers reuse it
+ * for one retention period.
+ *
+ * `migration1RanLast` is an SQL condition that is true if that release was the last to set the tables up.
  */
 export async function findLegacyKeys(
   send: Query,
@@ -26,8 +29,8 @@ export async function findLegacyKeys(
     retentionMs,
   );
   if (known !== null) return { keys: known === 'true' ? 'present' : 'absent' };
-  // One search at a time: the other consumers keep both formats until their next check, unless
-  // there are no keys to search.
+  // An advisory lock lets only one consumer search at a time. The others report `present`, and so keep both formats until their next check.
+  // Empty tables are cheap to search, and need no lock.
   const isEmpty = keys.map((table) => `NOT EXISTS (SELECT FROM ${table})`).join(' AND ');
   const lock = `pg_try_advisory_xact_lock('${surveys}'::regclass::int4, hashtext($1))`;
   if ((await query(`SELECT (${lock} OR ${isEmpty})::text AS found`, namespace)) !== 'true') return { keys: 'present' };

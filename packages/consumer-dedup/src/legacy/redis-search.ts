@@ -8,18 +8,21 @@ interface RedisClient {
   nodes?(role: 'master'): readonly object[];
 }
 
-/** How the store's names begin. */
+/** The functions that give the prefixes of the store's Redis names: `keyHead` for deduplication keys, and `leaseHead` for all others. */
 interface Heads {
   keyHead(prefix: string, namespace: string): string;
   leaseHead(prefix: string): string;
 }
 
-/** Each SCAN keeps the server busy for about a millisecond. */
+/** The COUNT of each SCAN. At this size, one SCAN keeps the server busy for about a millisecond. */
 const scanCount = 1_000;
 /** The hash of the claim script of the only release that wrote format 1. */
 const format1ClaimSha = '9d1a5efdc6dbcecc349d5e9d806a1c5ede213cac';
 
-/** Searches a server for keys of earlier releases. Results are kept in Redis for one retention, for all consumers. */
+/**
+ * Searches Redis for keys that earlier releases wrote. Each result is saved in a marker key, where all consumers reuse it for one retention
+ * period.
+ */
 export class LegacyKeys {
   readonly #client: RedisClient;
   readonly #prefix: string;
@@ -31,15 +34,20 @@ export class LegacyKeys {
     this.#prefix = prefix;
   }
 
-  /** Records that an application really has this prefix, so that none with a `keyPrefix` takes its keys for its own. */
+  /**
+   * Records that an application without an ioredis `keyPrefix` owns this namespace. An application with a `keyPrefix` then does not mistake
+   * these keys for ones that it once wrote without its prefix.
+   */
   async register({ namespace, retentionMs }: LegacyKeysQuery): Promise<void> {
     await this.#client.callBuffer('set', this.#marker('owner', namespace), '', 'PX', 2 * retentionMs + 60_000);
   }
 
   /**
-   * Keys without a scope. An empty namespace is `undecided` on a server that the format 1 release has used, since a consumer of that
-   * release may be waiting for its first message. Other servers keep their result under another name, so that it is void as soon as
-   * such a consumer claims a key.
+   * Reports whether the namespace has format 1 keys, which have no scope prefix. An empty namespace is `undecided` on a server that the
+   * format 1 release has used, since a consumer of that release may be waiting for its first message.
+   *
+   * On other servers the result is saved under another marker, `format1-unused`. That marker is no longer read once a format 1 consumer
+   * claims a key, so the search then runs again.
    */
   async format1(query: LegacyKeysQuery, scopedKey: string): Promise<Presence> {
     const scoped = new RegExp(scopedKey);
@@ -53,7 +61,10 @@ export class LegacyKeys {
     });
   }
 
-  /** A server caches a script from its first call until it restarts. One that does not say, as with a restricted user, may have it. */
+  /**
+   * Whether the format 1 release may have claimed a key on one of the servers. Redis caches a script from its first call until a restart,
+   * so this looks for that release's claim script. If a server refuses the command, as for a restricted user, the result is true.
+   */
   async #mayHaveRunFormat1(): Promise<boolean> {
     const mayHaveScript = (node: RedisClient): Promise<boolean> =>
       node.callBuffer('script', 'EXISTS', format1ClaimSha).then(
@@ -67,13 +78,16 @@ export class LegacyKeys {
     return (this.#client.nodes?.('master') as readonly RedisClient[] | undefined) ?? [this.#client];
   }
 
-  /** Keys under `bare`, the prefix without ioredis's `keyPrefix`. */
+  /**
+   * Whether this application seems to have stored keys of the namespace under `bare`, which is the store's prefix without ioredis's
+   * `keyPrefix`.
+   */
   async unprefixed(query: LegacyKeysQuery, bare: string): Promise<boolean> {
     const presence = await this.#remembered('unprefixed', query, async () => {
       const owner = await this.#client
         .callBuffer('get', this.#marker('owner', query.namespace, bare))
         .catch((error: unknown) => {
-          // A user who may not read such keys has not written any.
+          // A Redis user that may not read unprefixed keys cannot have written any, so treat them as another application's.
           if (error instanceof Error && error.message.startsWith('NOPERM')) return 'another user';
           throw error;
         });
@@ -90,7 +104,8 @@ export class LegacyKeys {
     const known = await read();
     if (known !== undefined && !(known === 'undecided' && query.decide)) return known;
     const presence = await search();
-    // Of consumers that start together, the later ones would take the first one's keys for a decision.
+    // When consumers start together, a later search finds the first consumer's new keys and concludes `absent`. NX keeps that from
+    // overwriting the first consumer's `undecided`.
     const onlyFirst = known === undefined && presence !== 'present' ? ['NX'] : [];
     const written = await this.#client.callBuffer('set', marker, presence, 'PX', query.retentionMs, ...onlyFirst);
     return written === null ? ((await read()) ?? presence) : presence;
@@ -120,7 +135,10 @@ export class LegacyKeys {
     return seen;
   }
 
-  /** Whether one of the keys is not an alias that this release wrote. Keys that share a lease have their notes in it. */
+  /**
+   * Whether any of these keys was written by an earlier release, as opposed to being an alias that this release wrote. The note shows
+   * which. For a key under a shared lease, the note is in the lease record.
+   */
   async #hasOriginal(prefix: string, names: readonly Buffer[]): Promise<boolean> {
     const read = async (keys: readonly (Buffer | string)[]): Promise<Buffer[]> =>
       (await Promise.all(keys.map((key) => this.#client.callBuffer('get', key)))).filter(Buffer.isBuffer);
@@ -131,7 +149,10 @@ export class LegacyKeys {
     return [...values, ...leases].some((value) => !isShared(value) && !value.includes(`"${aliasNote}"]\n`));
   }
 
-  /** The id of a lease has no colon. */
+  /**
+   * Returns the name of a marker key. It has the same prefix as the shared leases, but cannot collide with one, because a lease's ID has no
+   * colon.
+   */
   #marker(kind: string, namespace: string, prefix = this.#prefix): string {
     return `${this.#heads.leaseHead(prefix)}${kind}:${namespace}`;
   }

@@ -12,13 +12,12 @@ import type {
 
 export interface MemoryStoreOptions {
   /**
-   * Returns milliseconds since the Unix epoch.
+   * The store's clock: a function that returns milliseconds since the Unix epoch.
    * @defaultValue the platform's monotonic clock
    */
   readonly clock?: (() => number) | undefined;
   /**
-   * Claims beyond this many keys are rejected, since evicting a key would let its duplicates
-   * through.
+   * The most keys that the store keeps. Claims of further keys are rejected, since evicting a key would let its duplicates through.
    * @defaultValue `1_000_000`
    */
   readonly maxKeys?: number | undefined;
@@ -27,14 +26,14 @@ export interface MemoryStoreOptions {
 interface Claimed {
   readonly fence: number;
   readonly attempt: number;
-  /** `done` ends with `expiresAtMs`; `held` when `leaseEndsAtMs` has passed; `free` was released. */
+  /** A key is `held` until `leaseEndsAtMs`, `free` once it is released, and `done` from its completion until `expiresAtMs`. */
   state: 'held' | 'free' | 'done';
   leaseEndsAtMs: number;
   expiresAtMs: number;
   record: StoredRecord;
 }
 
-/** Keys checked for expiry per claim; more than one, so that the map shrinks. */
+/** How many stored keys are checked for expiry for each claimed key. It is more than one, so that the map can shrink. */
 const expiredPerClaim = 4;
 
 /**
@@ -145,7 +144,10 @@ class MemoryStore implements LeaseStore {
     return claimed?.fence === fence ? claimed : undefined;
   }
 
-  /** Claims and completions move a key to the end of the map, so that the oldest come first. */
+  /**
+   * Removes the expired keys among the `most` oldest. The oldest come first in the map, because claiming or completing a key moves it to
+   * the end.
+   */
   #forgetExpired(nowMs: number, most: number): void {
     let checked = 0;
     for (const [name, { expiresAtMs }] of this.#keys) {
@@ -155,7 +157,7 @@ class MemoryStore implements LeaseStore {
   }
 }
 
-/** A namespace has no NUL, so no two pairs share a name. */
+/** Joins a namespace and a key into a map key. A namespace contains no NUL, so different pairs never give the same text. */
 function nameOf(namespace: string, key: Buffer): string {
   return `${namespace}\0${key.toString('latin1')}`;
 }

@@ -1,5 +1,6 @@
-// Format 1 has a row for each result, under the call's name. Format 2 adds a row for each call's state, under a name that no call can have,
-// which earlier releases ignore and remove with the others. So it needs no migration.
+// The rows that record an event's external calls. Format 1 has a row for each call's result, under the call's name. Format 2 adds a row for
+// each call's state, under `statePrefix` plus the name; no call's own name can begin with that prefix. Earlier releases ignore the state
+// rows and remove them with the others, so format 2 needs no migration.
 
 import type { CallState } from '@sendonce/postgres';
 
@@ -10,13 +11,13 @@ export interface CallRow {
   readonly result: string | null;
 }
 
-/** With the fingerprint, in base64, and the note of the event that the call was made for. */
+/** A call's state as it is stored. The event's fingerprint (in base64) and note show whether a later run has the same payload. */
 export interface StoredCallState extends CallState {
   readonly fingerprint: string | null;
   readonly note: string | null;
 }
 
-/** The rows of one event, by the call's name. */
+/** Groups the rows of one event by call name, giving each call's result row and parsed state. */
 export function callsIn<Row extends CallRow>(
   rows: readonly Row[],
 ): Map<string, { resultRow?: Row; state?: StoredCallState }> {
@@ -31,13 +32,13 @@ export function callsIn<Row extends CallRow>(
 
 export interface CallSummary {
   readonly name: string;
-  /** `unknown`: it is running, or its error shows no refusal. */
+  /** `unknown` means that the call may have had an effect: it is still running, or its error does not show that the request was refused. */
   readonly outcome: 'succeeded' | 'unknown' | 'failed';
   readonly atMs: number;
   readonly result: string | null;
 }
 
-/** For operators, from the rows of one event. */
+/** Summarises each external call of one event, for tools that show the calls to an operator. */
 export function callSummaries(rows: readonly (CallRow & { readonly recordedAtMs: number })[]): CallSummary[] {
   return Array.from(callsIn(rows), ([name, { resultRow, state }]) =>
     resultRow === undefined

@@ -19,19 +19,19 @@ export class KeyError extends DedupError {
   }
 }
 
-/** A partition whose stored offset is lower than it was. */
+/** Describes a partition whose stored offset has gone back, which means that the store has lost committed transactions. */
 export interface OffsetGap {
   readonly topic: string;
   readonly partition: number;
-  /** What the store is known to have had. */
+  /** The offset that the store is known to have had. */
   readonly expected: bigint;
-  /** What it has now; `null` for no offset. */
+  /** The offset that the store has now, or `null` if it has none. */
   readonly stored: bigint | null;
 }
 
 /**
- * The store has lost committed transactions, typically in a failover to a replica that lagged. Nothing was committed. Read the partition again
- * from `stored`. Code `STORE_BEHIND`.
+ * The store has lost committed transactions, typically in a failover to a replica that lagged. The current message's transaction was not
+ * committed. Read the partition again from the offset in `stored`. Code `STORE_BEHIND`.
  */
 export class StoreBehindError extends DedupError implements OffsetGap {
   override readonly name = 'StoreBehindError';

@@ -2,8 +2,8 @@ import { StoreBehindError } from './errors.ts';
 import type { MessageSource, TopicPartition } from './message.ts';
 
 /**
- * Lowers the expected offset to that below which these messages would leave a gap; `undefined` if there is none. What is missing from
- * their first offset on is no gap: it is being read again.
+ * Returns `at` with its `expectedOffset` lowered to the first offset of these messages, or removed if that is 0. The messages are being
+ * read again, so it does no harm if the store has lost transactions from their first offset on.
  */
 export function withExpectedOffset(
   at: TopicPartition | undefined,
@@ -18,7 +18,7 @@ export function withExpectedOffset(
   return { ...at, expectedOffset: expected > 0n ? expected : undefined };
 }
 
-/** Throws {@link StoreBehindError} if `stored`, which is 0 for no offset, is below the expected offset. */
+/** Throws {@link StoreBehindError} if the stored offset is below the expected one. Pass 0 as `stored` if no offset is stored. */
 export function checkExpectedOffset(
   { topic, partition, expectedOffset }: Pick<TopicPartition, 'topic' | 'partition' | 'expectedOffset'>,
   stored: bigint,

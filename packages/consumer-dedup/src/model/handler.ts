@@ -31,11 +31,11 @@ export interface LeaseBatchContext {
 /** Additional context for a batch handler, with every store. */
 export interface BatchMarks {
   /**
-   * Marks a message's effect as complete. With a lease store the message then counts as processed
-   * even if the handler throws, and its key is marked at once: await the promise, which never
-   * rejects, and a crash does not repeat it either. `result` is for `keepResult`. A call after the
-   * handler has ended is ignored. With a transaction store this does nothing, since a handler that
-   * throws has its effects rolled back.
+   * Marks a message's effect as complete. With a lease store, the message then counts as processed even if the handler throws later, and
+   * its key is marked as done at once. Await the promise, which never rejects, so that a crash does not repeat the effect either. `result`
+   * is stored if `keepResult` is on. A call after the handler has ended is ignored.
+   *
+   * With a transaction store this does nothing, since all effects of a handler that throws are rolled back.
    */
   markDone(message: ConsumedMessage, result?: unknown): Promise<void>;
 }
@@ -44,56 +44,65 @@ export interface BatchMarks {
 export interface TransactionContext<Client> {
   /** Write the effect with this client, so that it commits atomically with the claim (rule D3). */
   readonly client: Client;
-  /** Increases each time the handler is retried in a new transaction. */
+  /** The number of this attempt, which starts at 1 and increases each time the handler is retried in a new transaction. */
   readonly attempt: number;
 }
 
 export type Handler<M, Context, R> = (message: M, context: Context) => R | Promise<R>;
 
 /**
- * Gets a batch's new messages, in order; never an empty list. Returns nothing, or one result per
- * message.
+ * A handler that receives the new messages of a batch in order, and is never called with an empty list. It returns nothing, or one result
+ * per message.
  */
 export type BatchHandler<M, Context, R> =
   | ((fresh: readonly M[], context: Context) => readonly R[] | Promise<readonly R[]>)
   | ((fresh: readonly M[], context: Context) => void);
 
 /**
- * Why handlers should not share transactions: one used the store's `pool`, changed its role or other `settings`, made an external `call`, or `blocked`, or the
- * transaction ended in a `deadlock`.
+ * Why several messages' handlers should not share one transaction:
+ *
+ * - `pool`: a handler took another connection from the store's pool.
+ * - `settings`: a handler changed the database role or another setting.
+ * - `call`: a handler made an external call.
+ * - `blocked`: a handler did not return in time.
+ * - `deadlock`: the transaction ended in a deadlock.
  */
 export type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock' | 'call';
 
 /** A transaction that has claimed several messages: see `shareTransaction`. */
 export interface SharedTransaction<M, Context> {
-  /** How many leading messages can run: those before the first conflict or unreadable key. */
+  /** How many of the messages can run in this transaction: all before the first that is a conflict or has an unreadable key. */
   readonly count: number;
-  /** Once it is set, a further `run` rolls the transaction back. Final when `shareTransaction` has resolved. */
+  /**
+   * Why the handlers should not share a transaction, if a reason has been found. Once there is one, a further `run` rolls the transaction
+   * back. The value is final when `shareTransaction` has resolved.
+   */
   readonly hazard?: SharingHazard | null;
   /**
-   * Runs the next message, unless it is a duplicate, and resolves when the handler has ended or has blocked. The claims of messages that
-   * do not run are released. Rejects only if it is called more than `count` times, or after `work` has resolved.
+   * Runs the handler for the next message, unless that is a duplicate, and resolves when the handler has ended or is found to be blocked.
+   * The claims of messages that never run are released. Rejects only if it is called more than `count` times, or after the `work` function
+   * given to `shareTransaction` has resolved.
    */
   run(handler: Handler<M, Context, unknown>): Promise<SharedCall>;
 }
 
 /** A message that has run in a {@link SharedTransaction}. */
 export interface SharedCall {
-  /** The transaction will roll back, so no further message should run. */
+  /** True if the shared transaction will roll back, in which case no further message should run. */
   readonly hasFailed: boolean;
   /**
-   * Call it once, after `shareTransaction` has resolved. Reports and returns the message's outcome. If the transaction did not commit,
-   * the message is first processed in its own, as by `process`; with `null` it fails instead.
+   * Returns the message's outcome and reports it to the hooks. Call this once, after `shareTransaction` has resolved. If the shared
+   * transaction did not commit, the message is first processed again in a transaction of its own, as by `process`. If `at` is `null`, the
+   * message fails instead.
    */
   finish(at: TopicPartition | null): Promise<Outcome>;
 }
 
 /**
- * The scope of a batch handler's failure. `batch`: all messages of the call fail. `message`: each
- * is then retried alone, so that one poison message does not block the rest.
+ * Which messages fail when a batch handler throws. With `batch`, all messages of the call fail. With `message`, each is then retried alone,
+ * so that one poison message does not block the rest.
  *
- * With a lease store a failed handler's effects remain. So retried messages are delivered one at a
- * time, and none is handled while another consumer holds an earlier one: of the same partition with
- * `batch`, of the same record key with `message`.
+ * A lease store cannot roll back a failed handler's effects. So it delivers retried messages one at a time, and a message waits while
+ * another consumer holds an earlier one: of the same partition with `batch`, or of the same record key with `message`.
  */
 export type Isolation = 'batch' | 'message';

@@ -11,22 +11,22 @@ export interface OutcomeEvent {
   readonly source: MessageSource;
   readonly status: Outcome['status'];
   readonly key: Buffer | null;
-  /** For `failed` only. */
+  /** Why the message failed, or `null` unless `status` is `failed`. */
   readonly reason: FailureReason | null;
   /** Why the message was not processed; `null` for `processed` and `duplicate`. */
   readonly error: unknown;
-  /** For `duplicate` and `conflict`: the run that came first. */
+  /** The record of the run that first processed the key, or `null` unless `status` is `duplicate` or `conflict`. */
   readonly first: FirstRun | null;
-  /** From the call to the outcome; messages of one batch share it. */
+  /** The time from the call of `process` or `processBatch` to the outcome. All messages of a batch report the same duration. */
   readonly durationMs: number;
 }
 
 /** Returned by `onMessage` to follow one message. */
 export interface MessageWatch {
   /**
-   * Stored with the claim if this message processes its key, and returned with each duplicate as
-   * `first.note`. Meant for a trace context such as `traceparent`. Printable ASCII, at most 256
-   * characters; anything else is dropped. Read once, before the claim.
+   * Text that is stored with the key if this message processes it, and returned with each later duplicate as `first.note`. It is meant for
+   * a trace context such as `traceparent`. A note must be printable ASCII of at most 256 characters, or it is dropped. The property is read
+   * once, before the claim.
    */
   readonly note?: string | undefined;
   /**
@@ -35,7 +35,7 @@ export interface MessageWatch {
    * messages.
    */
   run?(work: () => void): void;
-  /** Called just before the call resolves, and before `DedupHooks.onOutcome`. */
+  /** Called with the message's outcome just before `process` or `processBatch` resolves, and before `DedupHooks.onOutcome`. */
   onOutcome?: ((event: OutcomeEvent) => void) | undefined;
 }
 
@@ -49,7 +49,7 @@ export interface StoreOperationEvent {
   readonly operation: StoreOperation;
   readonly keys: number;
   readonly durationMs: number;
-  /** `null` when it succeeded. */
+  /** The request's error, or `null` if the request succeeded. */
   readonly error: unknown;
 }
 
@@ -83,8 +83,8 @@ export interface ClaimsForgottenEvent {
 }
 
 /**
- * With a lease store, the handler of several messages threw and had marked none as done. They are tried again one at a time, so each effect
- * that it had finished happens once more.
+ * Emitted with a lease store when a batch handler throws without having marked any of its messages as done. The messages are then retried
+ * one at a time, so each effect that the handler had already finished happens once more.
  */
 export interface BatchRepeatedEvent {
   readonly namespace: string;
@@ -115,8 +115,8 @@ export interface PartitionBlockedEvent {
 }
 
 /**
- * Called synchronously, in event order. Their errors are ignored: a failing hook never fails
- * processing.
+ * Callbacks that observe a deduplicator. They are called synchronously, in event order. Their errors are ignored, so a failing hook never
+ * fails a message.
  */
 export interface DedupHooks {
   /**
@@ -124,23 +124,26 @@ export interface DedupHooks {
    * before it is processed.
    */
   onMessage?: ((message: ConsumedMessage, source: MessageSource) => MessageWatch | undefined) | undefined;
-  /** A message's outcome is known. */
+  /** Called when a message's outcome is known. */
   onOutcome?: ((event: OutcomeEvent) => void) | undefined;
-  /** A store request ended. */
+  /** Called when a request to the store has completed or failed. */
   onStoreOperation?: ((event: StoreOperationEvent) => void) | undefined;
-  /** A claim took over an expired lease. */
+  /** Called when a claim takes over a key whose lease has expired. */
   onLeaseTakeover?: ((event: LeaseTakeoverEvent) => void) | undefined;
-  /** A lease expired during its handler. */
+  /** Called when a lease expires while its handler is running. */
   onLeaseLost?: ((event: LeaseLostEvent) => void) | undefined;
-  /** Claims were missing when their handler finished. */
+  /** Called when a handler has finished and the store turns out to have lost its claims. */
   onClaimsForgotten?: ((event: ClaimsForgottenEvent) => void) | undefined;
-  /** A failed batch is retried message by message. */
+  /** Called when a batch has failed with a lease store, and its messages are retried one at a time. */
   onBatchRepeated?: ((event: BatchRepeatedEvent) => void) | undefined;
-  /** The handler runs again in a new database transaction. */
+  /** Called when the database has aborted a transaction, and the handler will run again in a new one. */
   onTransactionRetry?: ((event: TransactionRetryEvent) => void) | undefined;
-  /** A KafkaJS adapter cannot pass a message. */
+  /** Called each time a message fails in a KafkaJS adapter and blocks its partition. */
   onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
-  /** Must call `start` before it returns. A request to the store that belongs to no message runs in the context of that call. */
+  /**
+   * Wraps store requests that belong to no message, such as opening the store or removing expired keys, for example to keep them out of a
+   * message's trace. The hook must call `start` before it returns, and the request runs in the async context of that call.
+   */
   aroundUpkeep?: ((start: () => void) => void) | undefined;
 }
 
@@ -157,7 +160,9 @@ export const hookNames = [
   'aroundUpkeep',
 ] as const satisfies readonly (keyof DedupHooks)[];
 
-/** Calls one hook, if there is one. The event is built only when it is. */
+/**
+ * Calls a hook if it is set, and ignores its errors. `event` is a function, so that no event object is built for a hook that is not set.
+ */
 export function callHook<E>(
   hooks: DedupHooks | MessageWatch,
   hook: ((event: E) => void) | undefined,
@@ -166,7 +171,7 @@ export function callHook<E>(
   if (hook !== undefined) guarded(() => hook.call(hooks, event()));
 }
 
-/** Makes one request to a store and reports it. `request` must reject, not throw. */
+/** Runs one store request and reports it to the `onStoreOperation` hook. `request` must fail by rejecting, not by throwing. */
 export function observed<T>(
   { namespace, hooks }: { readonly namespace: string; readonly hooks: DedupHooks },
   store: string,
@@ -190,11 +195,12 @@ export function observed<T>(
   return response;
 }
 
+/** Runs a store request that belongs to no message inside the `aroundUpkeep` hook. */
 export function asUpkeep<T>({ hooks }: { readonly hooks: DedupHooks }, request: () => T): T {
   return runWrapped((start) => hooks.aroundUpkeep?.(start), request);
 }
 
-/** Calls `onMessage` for each message and returns its results; `null` without that hook. */
+/** Calls the `onMessage` hook for each message and returns the results, or `null` if that hook is not set. */
 export function watchMessages(
   hooks: DedupHooks,
   messages: readonly ConsumedMessage[],
@@ -206,13 +212,13 @@ export function watchMessages(
 
 const notePattern = /^[\x20-\x7e]{1,256}$/;
 
-/** A watch's note, if every store can keep it. */
+/** Returns the note that the `onMessage` hook gave, or `null` if there is none or it is not 1 to 256 printable ASCII characters. */
 export function noteOf(watch: MessageWatch | undefined): string | null {
   const note: unknown = guarded(() => watch?.note);
   return typeof note === 'string' && notePattern.test(note) ? note : null;
 }
 
-/** Runs the work inside the watch's `run`. The work runs exactly once, whatever the hook does. */
+/** Runs `work` inside the `run` wrapper that the `onMessage` hook returned, if any. `work` runs exactly once, whatever the wrapper does. */
 export function runWatched<T>(watch: MessageWatch | undefined, work: () => Promise<T>): Promise<T> {
   return watch === undefined ? work() : runWrapped((start) => watch.run?.(start), work);
 }

@@ -1,8 +1,9 @@
 import type { ConsumedMessage } from './message.ts';
 
 /**
- * Returns a function that undoes what application code assigns to the message's fields and to a headers object from now on. The handler gets
- * its client's own object, which may be needed again: for another attempt, for its offset, or for a dead-letter topic. Added fields stay.
+ * Saves a message's fields and its headers object, and returns a function that restores them. The handler receives the Kafka client's own
+ * message object and may modify it, but the original is needed again for a retry, for its offset, or for a dead-letter topic. Fields that
+ * the handler has added are not removed.
  */
 export function snapshotOf(message: ConsumedMessage): () => void {
   const { topic, partition, offset, timestamp, key, value, headers } = message;
@@ -15,7 +16,7 @@ export function snapshotOf(message: ConsumedMessage): () => void {
 
 function restore(target: object, fields: object): void {
   for (const [name, value] of Object.entries(fields)) {
-    // Unlike an assignment, this does not throw for a field that only has a getter.
+    // Unlike an assignment, `Reflect.set` does not throw for a field that only has a getter.
     if (Reflect.get(target, name) !== value) Reflect.set(target, name, value);
   }
 }

@@ -24,8 +24,8 @@ export interface ConsumedMessage {
   readonly key?: Uint8Array | string | null | undefined;
   readonly value?: Uint8Array | string | null | undefined;
   /**
-   * The value after decoding, which `@sendonce/consumer` sets with its `decode` option. Where `value` is not JSON, as with Avro, JSON pointers
-   * are resolved in this, and two values that decode to the same are the same payload.
+   * The decoded value, which `@sendonce/consumer` sets when it has a `decode` option. If `value` is not JSON, as with Avro, JSON pointers
+   * are resolved in the decoded value, and two messages with equal decoded values count as the same payload.
    */
   readonly decodedValue?: unknown;
   readonly headers?: MessageHeaders | null | undefined;
@@ -59,14 +59,13 @@ export interface LogPosition {
 export interface TopicPartition {
   readonly topic: string;
   readonly partition: number;
-  /** The topic ID, if the client knows it. Lets `commitOffsets` distinguish a recreated topic. */
+  /** The topic ID, if the Kafka client knows it. With the ID, `commitOffsets` can distinguish a recreated topic from the old one. */
   readonly topicId?: string | undefined;
-  /** Identifies the reader. `commitOffsets` stores it with the offset. */
+  /** Text that identifies the consumer that read the messages. `commitOffsets` stores it with the offset. */
   readonly reader?: string | undefined;
   /**
-   * With `commitOffsets`: the offset that earlier calls have stored for this partition. If the
-   * store has less, it has lost transactions: the messages fail with {@link StoreBehindError}, and
-   * the offset does not move past the gap.
+   * With `commitOffsets`: the offset that earlier calls have stored for this partition. If the store has a lower offset, it has lost
+   * transactions. The messages then fail with {@link StoreBehindError}, and the stored offset does not advance past the lost ones.
    * @defaultValue no check
    */
   readonly expectedOffset?: bigint | undefined;
@@ -76,34 +75,53 @@ export interface TopicPartition {
    */
   readonly originalTopic?: OriginalTopic | undefined;
   /**
-   * In such a topic, for `onMissingKey: 'use-position'`: the original position of a message without
-   * the `sendonce-positions` header.
+   * Returns the original position of a message in a retry or dead-letter topic. It is called with `onMissingKey: 'use-position'`, for a
+   * message without the `sendonce-positions` header.
    */
   originalPosition?(message: ConsumedMessage): LogPosition | null;
   /**
-   * For `process`: the partition's next message, if it will probably be submitted as soon as this call resolves. Postgres then claims
-   * it in the request that commits this one, and releases it if it does not follow within a few milliseconds. Until then it must not change.
-   * It need not have its `decodedValue` yet.
+   * The partition's next message, if it will probably be passed to `process` as soon as this call resolves. To save a round trip, the
+   * Postgres store then claims its key in the request that commits the current message, and releases the key if the message does not follow
+   * within a few milliseconds. The next message must not change meanwhile, but need not have its `decodedValue` yet.
    */
   readonly next?: ConsumedMessage | undefined;
-  /** True if the handler changes no message that it is given, so that none needs restoring before it runs again. */
+  /**
+   * True if the handler never modifies the message objects that it receives. The deduplicator then need not save their fields in order to
+   * restore them before a retry.
+   */
   readonly isCopied?: boolean | undefined;
-  /** Set by the client for a handler that can make external calls: an object that changes with each assignment of the partition. */
+  /**
+   * An object whose identity changes each time the partition is assigned. It is set only if the handler can make external calls through the
+   * sendonce client, and enables the recording of those calls.
+   */
   readonly assignment?: object | undefined;
-  /** From `createCheckpoint`: the transaction may leave its offset to this. Needs `reader` and `expectedOffset`. */
+  /**
+   * The partition's checkpoint from `createCheckpoint`. The transaction may then store no offset, and leave that to the checkpoint.
+   * Requires `reader` and `expectedOffset`.
+   */
   readonly checkpoint?: OffsetCheckpoint | undefined;
-  /** For `process`, from `createConcurrentCheckpoint`: the transaction stores no offset, and may run beside others of its partition. */
+  /**
+   * The partition's checkpoint from `createConcurrentCheckpoint`, for `process` only. The transaction then stores no offset, and may run
+   * concurrently with others of its partition.
+   */
   readonly concurrent?: ConcurrentCheckpoint | undefined;
 }
 
-/** Holds the offset that a partition's transactions have reached and not stored. They must run one at a time. */
+/**
+ * Remembers the offset that a partition's transactions have reached, so that it can be stored now and then instead of in each transaction.
+ * The transactions must run one at a time.
+ */
 export interface OffsetCheckpoint {
   /**
-   * Stores the offset, unless the database has lost one of those transactions: then `offsets` and `expectedOffset` show that. Call it before
-   * committing to Kafka, and before comparing with `offsets`. Calls in one tick share a transaction.
+   * Stores the remembered offset, unless the database has lost one of the transactions. In that case the stored offset stays behind, which
+   * `offsets` and the `expectedOffset` check then reveal. Call this before committing offsets to Kafka, and before comparing a position
+   * with `offsets`. Calls in the same tick share one transaction.
    */
   store(): Promise<void>;
-  /** Has the next transaction store its own offset, so that a skipped message is not read again after a crash. */
+  /**
+   * Makes the next transaction store its offset itself. Call this after skipping a message, so that the message is not read again after a
+   * crash.
+   */
   interrupt(): void;
 }
 
@@ -125,7 +143,10 @@ function offsetOf(offset: string | number | bigint): bigint {
 
 type HeaderObject = Readonly<Record<string, HeaderValue | readonly HeaderValue[]>>;
 
-/** The values of the header `name`, in order; `undefined` or `null` for one without a value. Kafka's header names are case-sensitive and may repeat. */
+/**
+ * Returns all values of the header `name` in order, with `undefined` or `null` for a header that has no value. Kafka's header names are
+ * case-sensitive and may repeat.
+ */
 export function headerValues(headers: MessageHeaders | null | undefined, name: string): HeaderValue[] {
   if (headers === null || headers === undefined) return [];
   if (!isArray(headers) && !(headers instanceof Map)) {
@@ -170,7 +191,7 @@ function isArray(value: unknown): value is readonly unknown[] {
   return Array.isArray(value);
 }
 
-/** The headers that have a value, in any client's form, as pairs. */
+/** Returns a message's headers as pairs of name and value, whichever client's form they have. Headers without a value are left out. */
 export function headerPairsOf({ headers }: ConsumedMessage): (readonly [string, Uint8Array | string])[] {
   return [...new Set(headerNames(headers))].flatMap((name) =>
     headerValues(headers, name).flatMap((value) =>

@@ -1,11 +1,11 @@
 /** The offset from which a partition resumes. */
 export interface StoredOffset {
   readonly topic: string;
-  /** `null` if the writer did not know it. */
+  /** The topic's ID, or `null` if the consumer that stored the offset did not know the ID. */
   readonly topicId: string | null;
   readonly partition: number;
   readonly nextOffset: bigint;
-  /** The reader that stored it; `null` if none was given. */
+  /** Identifies the consumer that stored the offset, by the `reader` that it passed with its messages. `null` if it passed none. */
   readonly reader: string | null;
 }
 
@@ -16,41 +16,52 @@ export interface NextOffset extends StoredOffset {
    * is none.
    */
   readonly processedFrom: bigint | null;
-  /** What the stored offset is known to have reached: above 0 and below `nextOffset`. See `TransactionStore.checksOffsets`. */
+  /**
+   * The offset that earlier transactions are known to have stored: above 0 and below `nextOffset`. If the store has a lower one, it has
+   * lost transactions. See `TransactionStore.checksOffsets`.
+   */
   readonly expectedOffset?: bigint | undefined;
 }
 
-/** Remembers the keys of a partition whose messages are processed concurrently, so that no transaction has to store an offset. */
+/**
+ * Stores the offset of a partition whose messages are processed concurrently, so that their transactions need not. It remembers the keys
+ * that they commit, and checks that the database still has those keys before it stores an offset.
+ */
 export interface ConcurrentCheckpoint {
   /**
-   * Looks for those keys, and stores `offset` if all are there and `mayReplace` accepts the stored one. Every message before `offset` must
-   * have its outcome. Calls in one tick share a transaction.
+   * Stores `offset` if the database still has all remembered keys and `mayReplace` accepts the offset that is stored now. Every message
+   * before `offset` must already have its outcome. Calls in the same tick share one transaction.
    */
   store(offset: NextOffset | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<CheckpointResult>;
-  /** The partition is read again from `offset`. */
+  /** Forgets the keys from `offset` on. Call this when the consumer rewinds the partition to that offset. */
   restart(offset: bigint): void;
   /**
-   * For a consumer that holds keys: from now on, checkpoints count the partition's transactions in the database, and forget their keys. Resolves
-   * to whether the database has the count `previous`. Rejects unless `mayReplace` accepts the stored offset.
+   * Makes each later checkpoint store a count of the partition's transactions, and then forget their keys. A consumer with `holdKeys` needs
+   * this, because its offset stays at a waiting message while later ones finish.
+   *
+   * Resolves to whether the database has reached the count `previous`. Rejects unless `mayReplace` accepts the stored offset.
    */
   startCounting?(
     partition: Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>,
     previous: CommitCount | null,
     mayReplace: (stored: StoredOffset | null) => boolean,
   ): Promise<boolean>;
-  /** After `startCounting`: the count of all transactions so far, which the next `store` writes. */
+  /** The count of the partition's transactions so far, which the next `store` writes. Available after `startCounting`. */
   readonly commitCount?: CommitCount | null;
 }
 
-/** How many of a partition's transactions a database has. Counts of different series cannot be compared. */
+/**
+ * A count of a partition's committed transactions. After the database has lost transactions, counting starts a new series, and counts of
+ * different series cannot be compared.
+ */
 export interface CommitCount {
   readonly series: number;
   readonly count: number;
 }
 
-/** What a {@link ConcurrentCheckpoint} has done and found. */
+/** The result of {@link ConcurrentCheckpoint.store}. */
 export interface CheckpointResult {
   readonly isStored: boolean;
-  /** The first offset whose key the database has lost. */
+  /** The offset of the first message whose key the database has lost, or `null` if it has lost nothing. */
   readonly lostFrom: bigint | null;
 }

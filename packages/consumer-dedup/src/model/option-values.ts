@@ -1,7 +1,10 @@
 import { flagFromText, numberFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
 import { DedupConfigError } from './errors.ts';
 
-/** An option as an environment file gives it: white space and quotes around text are removed, and blank text is an option that is not set. */
+/**
+ * Cleans an option value that may come from an environment file: removes white space and quotes around text, and treats blank text as
+ * unset.
+ */
 export function given(value: unknown): unknown {
   return typeof value === 'string' ? unquoted(value) || undefined : value;
 }
@@ -27,19 +30,19 @@ function flagOf(value: unknown): boolean | undefined {
   return typeof read === 'boolean' ? read : undefined;
 }
 
-/** False if it is not set. */
+/** Reads a boolean option, which defaults to false. */
 export function flag(field: string, value: unknown): boolean {
   return flagOf(given(value) ?? false) ?? fail(field, `is ${shown(value)}; it must be true or false`);
 }
 
-/** `'auto'` if it is not set. */
+/** Reads an option that is a boolean or `'auto'`, which is the default. */
 export function flagOrAuto(field: string, value: unknown): boolean | 'auto' {
   const text = lowerCase(value) ?? 'auto';
   if (text === 'auto') return text;
   return flagOf(text) ?? fail(field, `is ${shown(value)}; it must be true, false or 'auto'`);
 }
 
-/** The first of `choices` if it is not set. Letter case does not matter, nor which of space, `-` and `_` divides words. */
+/** Reads an option that must be one of `choices`, and defaults to the first. Ignores letter case, and treats space, `-` and `_` alike. */
 export function choice<const T extends string>(field: string, value: unknown, choices: readonly T[]): T {
   const words = (text: unknown): unknown => (typeof text === 'string' ? text.replace(/[ _-]/g, ' ') : text);
   const wanted = words(lowerCase(value) ?? choices[0]);
@@ -62,8 +65,8 @@ const characterNames: Readonly<Record<string, string>> = {
 };
 
 /**
- * Warns of a probably unintended character in a name. The name is still used unchanged, since keys
- * may be stored under it.
+ * Returns a warning if a name has a character that is probably unintended, such as a line feed, and otherwise `null`. The name is still
+ * used unchanged, since keys may already be stored under it.
  */
 export function strayCharacterWarning(field: string, name: string): string | null {
   const [stray] = /[\p{Cc}\p{Cf}]|[^\S ]|^ | $|^["'](?=.*["']$)/u.exec(name) ?? [];
@@ -89,7 +92,7 @@ export function fail(field: string, problem: string, ...others: string[]): never
   throw new DedupConfigError(`${field}: ${problem}`, [field, ...others]);
 }
 
-/** Rejects a promise from an option's function, whose result is needed synchronously. */
+/** Returns the result of a function that was given as an option. Throws if the result is a promise, because it is needed synchronously. */
 export function notAsync<T>(option: string, returned: T): T {
   if (!(returned instanceof Promise)) return returned;
   returned.catch(() => undefined);

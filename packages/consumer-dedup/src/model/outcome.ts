@@ -3,11 +3,11 @@ import type { MessageSource } from './message.ts';
 
 /** What the store recorded when a key was first processed. */
 export interface FirstRun {
-  /** By the store's clock. */
+  /** When the key was processed, by the store's clock. */
   readonly processedAt: Date;
   /** The position of the message that was processed. */
   readonly source: MessageSource;
-  /** The note that a hook stored with that run (`MessageWatch.note`), or `null`. */
+  /** The note that the `onMessage` hook gave the processed message (`MessageWatch.note`), or `null`. */
   readonly note: string | null;
   /** The handler's result, when `keepResult` was on and it returned one; else `undefined`. */
   readonly result: unknown;
@@ -25,7 +25,7 @@ export interface Processed<R = unknown> {
   readonly status: 'processed';
   readonly key: Buffer;
   readonly result: R;
-  /** 1 for the first attempt at this key that the store knows of. */
+  /** The number of this attempt at the key, starting at 1. Only attempts that the store knows of are counted. */
   readonly attempt: number;
 }
 
@@ -54,10 +54,10 @@ export interface InProgress {
   readonly error: InProgressError;
 }
 
-/** Not processed; nothing marks the key as done. `error` is the handler's own, unchanged, where the handler failed (rule D7). */
+/** The message was not processed, and its key is not marked as done. If the handler threw, `error` is that same error (rule D7). */
 export interface Failed {
   readonly status: 'failed';
-  /** `null` where the key could not be read. */
+  /** The message's business key, or `null` if the key could not be read. */
   readonly key: Buffer | null;
   readonly reason: FailureReason;
   readonly error: unknown;
@@ -89,7 +89,9 @@ export function isUnprocessable(outcome: Outcome): outcome is Conflict | Failed 
   return outcome.status === 'conflict' || (outcome.status === 'failed' && outcome.reason === 'message');
 }
 
-/** Returns a committable outcome, and throws the error of any other: the handler's own, unchanged, where the handler failed. */
+/**
+ * Returns the outcome if it is committable, and otherwise throws its `error`. If the handler threw, that is the handler's error, unchanged.
+ */
 export function committable<R>(outcome: Outcome<R>): Committable<R> {
   if (isCommittable(outcome)) return outcome;
   throw outcome.error;

@@ -5,7 +5,7 @@ export type { NextOffset, StoredOffset };
 
 /** A request to claim one key for a message. */
 export interface ClaimRequest {
-  /** At most a few hundred bytes: long keys arrive as their hash. */
+  /** The key as it is stored, at most a few hundred bytes long: a longer key has already been replaced by its hash. */
   readonly key: Buffer;
   readonly fingerprint: Buffer | null;
   readonly source: MessageSource;
@@ -18,9 +18,9 @@ export interface StoredRecord {
   readonly processedAtMs: number;
   readonly source: MessageSource;
   readonly fingerprint: Buffer | null;
-  /** The note of the claim that was completed. */
+  /** The {@link ClaimRequest.note} of the claim that processed the key. */
   readonly note: string | null;
-  /** JSON text, or `null` when no result was kept. */
+  /** The handler's result as JSON text, or `null` if no result was kept. */
   readonly result: string | null;
 }
 
@@ -44,7 +44,7 @@ export interface LeasedAnswer {
   readonly claimedAtMs: number;
   /** Whether an earlier claim's lease had expired without completion or release. */
   readonly takeover: boolean;
-  /** Opaque store state, passed back in the {@link Lease}. */
+  /** Any data that the store needs to find this claim again. The deduplicator passes it back unchanged as {@link Lease.handle}. */
   readonly handle?: unknown;
 }
 
@@ -59,17 +59,23 @@ export interface HeldAnswer {
 export interface Lease {
   readonly key: Buffer;
   readonly fence: number;
-  /** The handle from the claim response. */
+  /** The {@link LeasedAnswer.handle} that the store returned with the claim. */
   readonly handle?: unknown;
 }
 
-/** Asks whether a namespace holds keys that an earlier release stored under other names. */
+/**
+ * Asks a store whether a namespace still holds keys in the format of an earlier release. Format 1 stored the business key alone, whereas
+ * the current format puts a scope before it: `topic/tenant/key`.
+ */
 export interface LegacyKeysQuery {
   readonly namespace: string;
   readonly retentionMs: number;
-  /** A regular expression that matches the start of keys with a scope: other keys are format 1. `null`: do not look for those. */
+  /**
+   * A regular expression that matches the start of every key in the current format, so a key that does not match is in format 1. If it is
+   * `null`, the store need not search for format 1 keys.
+   */
   readonly scopedKey: string | null;
-  /** Enough messages have been handled that the response must not be `undecided`. */
+  /** If true, the store must respond `present` or `absent`, not `undecided`: the consumer has handled enough messages to stop waiting. */
   readonly decide: boolean;
   /** Aborted when the deduplicator closes. */
   readonly signal: AbortSignal;
@@ -77,17 +83,17 @@ export interface LegacyKeysQuery {
 
 /** The response to a {@link LegacyKeysQuery}. */
 export interface LegacyKeysAnswer {
-  /** `undecided`: there are none yet, but a consumer that writes them may be running. */
+  /** Whether the namespace has format 1 keys. `undecided` means that it has none yet, but a consumer that writes them may be running. */
   readonly keys: 'present' | 'absent' | 'undecided';
-  /** Each is logged once. */
+  /** Warnings for the application's log. The deduplicator logs each distinct text once. */
   readonly warnings?: readonly string[] | undefined;
 }
 
-/** An entry that a consumer has announced. */
+/** A consumer's record of its group and topics, from which other consumers detect a shared namespace. See {@link LeaseStore.announce}. */
 export interface Announcement {
-  /** JSON text, stored verbatim. */
+  /** The consumer's description of itself as JSON text, which the store keeps verbatim. */
   readonly entry: string;
-  /** When it was last announced, by the store's clock. */
+  /** When the entry was last announced, in milliseconds by the store's clock. */
   readonly atMs: number;
 }
 
@@ -101,150 +107,189 @@ export interface Announcement {
  */
 export interface LeaseStore {
   readonly kind: 'lease';
-  /** For events and messages: `redis`, `memory`. */
+  /** The store's name in hook events and error messages, such as `redis` or `memory`. */
   readonly name: string;
   /**
-   * Called before the first use, and again after a rejection. Rejects if the store cannot provide
-   * its guarantee.
+   * Prepares the store, and rejects if the store cannot provide its guarantee. The deduplicator calls this before the first use, and again
+   * after a rejection.
    */
   open(): Promise<void>;
-  /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
+  /**
+   * Reports whether a namespace has keys in format 1, which an earlier release wrote without a topic or tenant. The deduplicator calls this
+   * after `open`, then about once a minute. A store without this method is assumed to have no such keys.
+   */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
   /**
-   * Records `entry` for the namespace with the current time, for at least `keepMs`, and returns the namespace's other entries; its own
-   * and expired ones may be among them. Called after `open`, every five seconds for each consumer, to detect groups that share a namespace.
-   * Without it, only groups that use the same store object are detected.
+   * Lets consumers detect another group that uses the same namespace. Records `entry` for the namespace with the current time, keeps it for
+   * at least `keepMs`, and returns the namespace's other entries. The result may also include the caller's own entry and expired ones.
+   *
+   * Each consumer calls this every five seconds, after `open`. If a store lacks this method, only groups that use the same store object are
+   * detected.
    */
   announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
   /**
-   * Claims each key that is neither done nor held under a lease that is still running. A held key stays held for
-   * `leaseMs`, whatever happens to its holder, and nothing of a claim outlives `leaseMs` and `retentionMs` together.
+   * Claims each key that is neither done nor held under an unexpired lease. A claimed key stays held for `leaseMs`, even if its holder
+   * crashes. The store keeps no data of a claim for longer than `leaseMs` plus `retentionMs`.
    */
   claim(
     namespace: string,
     requests: readonly ClaimRequest[],
     times: { readonly leaseMs: number; readonly retentionMs: number },
   ): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]>;
-  /** Restarts the lease. False for a claim that has been superseded. */
+  /** Extends each lease to `leaseMs` from now. Returns false for a lease whose claim has been superseded. */
   renew(namespace: string, leases: readonly Lease[], leaseMs: number): Promise<readonly boolean[]>;
   /**
-   * Marks keys as done for `retentionMs` (at most one lease longer), atomically with the fence
-   * check (R3). Also true if this claim was already completed, or if its lease has expired without
-   * a takeover.
+   * Marks keys as done and keeps them for `retentionMs`, or at most one lease longer. Checking the fencing token and marking the key must
+   * be one atomic step (R3). Returns true for each key that was marked, also if this claim had already marked it, or if the lease has
+   * expired but no other consumer has taken the key over.
    */
   complete(
     namespace: string,
     leases: readonly (Lease & { readonly result: string | null })[],
     retentionMs: number,
   ): Promise<readonly boolean[]>;
-  /** Makes keys claimable at once, atomically with the fence check. */
+  /** Ends the leases, so that the keys can be claimed again at once. Checking the fencing token and releasing must be one atomic step. */
   release(namespace: string, leases: readonly Lease[]): Promise<readonly boolean[]>;
 }
 
-/** A key as one transaction committed it. The time distinguishes it from the same key that was claimed again after a failover. */
+/**
+ * A key, with the time of the transaction that committed it. If a failover loses that transaction and the key is then claimed again, the
+ * time distinguishes the two claims.
+ */
 export interface CommittedKey {
   readonly key: Buffer;
-  /** That transaction's `startedAtMs`. */
+  /** The {@link DedupTransaction.startedAtMs} of the transaction that committed the key. */
   readonly processedAtMs: number;
 }
 
 export interface TransactionSettings {
   readonly namespace: string;
-  /** How long a claim may wait for a concurrent one of the same key. */
+  /** How long a claim may wait for a concurrent transaction that has claimed the same key. */
   readonly waitMs: number;
   /** The timeout of each of the store's own requests, excluding waits for a concurrent claim. */
   readonly storeTimeoutMs: number;
   /**
-   * How long claims are held after this process was last active; it sends keep-alives while the
-   * handler runs. After that the store aborts the transaction, and
-   * {@link TransactionStore.transaction} rejects with {@link LeaseLostError}.
+   * How long the store keeps a transaction open after this process was last active. The process sends keep-alives while the handler runs.
+   * If they stop for this long, the store aborts the transaction, and {@link TransactionStore.transaction} rejects with
+   * {@link LeaseLostError}.
    */
   readonly leaseMs: number;
   readonly onRetry: (attempt: number, error: unknown) => void;
-  /** The handler locks a table before its first query, but reads from the snapshot that the claim took earlier. */
+  /**
+   * Called if the handler locks a table before its first query, although the claim has already taken the transaction's snapshot. The
+   * handler then does not see what was committed while it waited for the lock.
+   */
   readonly onLateLock?: (() => void) | undefined;
 }
 
 /** An open transaction of a {@link TransactionStore}. */
 export interface DedupTransaction<Client> {
-  /** What the handler uses for its effect, so that it commits with the claim. */
+  /** The database client with which the handler writes its effect, so that the effect commits together with the claim. */
   readonly client: Client;
-  /** The store's time of the transaction, in milliseconds since 1970-01-01 UTC: what its keys are recorded with. */
+  /** The transaction's start by the store's clock, in milliseconds since 1970-01-01 UTC. Its keys are recorded with this time. */
   readonly startedAtMs: number;
   /** 1 for the first attempt; increases each time the transaction is retried. */
   readonly attempt: number;
-  /** Rejects when the store has rolled the transaction back for taking too long. The handler is no longer awaited then. */
+  /**
+   * A promise that rejects when the store has rolled the transaction back for taking too long. The deduplicator then stops waiting for the
+   * handler.
+   */
   readonly expiry?: Promise<never> | null;
-  /** The time after which `expiry` rejects. */
+  /** How long the transaction may run before `expiry` rejects. */
   readonly maxTransactionMs?: number | null;
   /**
-   * Claims keys in the order given; the caller sorts them, so that all transactions take them in one order (rule D5), and
-   * gives each key once. `fresh` keys are this transaction's until it ends. Waits for a concurrent transaction that
-   * claimed one of them; after `waitMs` rejects with {@link InProgressError}, and the transaction is over.
+   * Claims keys in the order given. The caller passes each key once, and sorts the keys so that transactions cannot deadlock (rule D5).
+   * Returns `fresh` for a new key, which this transaction then holds until it ends, and the stored record for a processed key.
+   *
+   * If a concurrent transaction has claimed one of the keys, the call waits for it. After `waitMs` the call rejects with
+   * {@link InProgressError}, and this transaction is over.
    */
   claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
   /**
-   * Called when a handler has returned. Ends its use of the client, and rejects if its work must not commit. The next handler call reads
-   * `client` again. With `isShared` it also rejects if the transaction is aborted, or work of an earlier call may have been undone.
+   * Called when a handler has returned. Revokes that handler's use of the client, and rejects if its work must not commit. The next handler
+   * call reads `client` again. `isShared` means that several messages share the transaction: the call then also rejects if the transaction
+   * is aborted, or if an earlier handler's work may have been undone.
    */
   endHandler?(isShared?: boolean): Promise<void>;
-  /** Whether a handler that has ended may have changed the role or a setting. Such a handler shares no transaction. */
+  /**
+   * Whether a finished handler may have changed the database role or a setting. Other handlers would inherit the change, so such a handler
+   * does not share its transaction with them.
+   */
   readonly changesSettings?: boolean;
-  /** Runs a handler, and calls `onUse` whenever it asks the store's pool for a connection. An error from `onUse` fails that request. */
+  /**
+   * Runs a handler, and calls `onUse` whenever the handler asks the store's pool for a connection. If `onUse` returns an error, the request
+   * for a connection fails with it.
+   */
   watchPool?<T>(onUse: () => Error | null, handler: () => T): T;
-  /** Releases claims of this transaction. */
+  /** Removes keys that this transaction has claimed, so that its commit does not record them as processed. */
   forget(keys: readonly Buffer[]): Promise<void>;
+  /** Stores handler results, as JSON text, with keys that this transaction has claimed. */
   keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void>;
   /**
-   * Moves an offset back only if the topic was recreated: it has another ID, or a message before
-   * the stored offset is not a duplicate. Duplicates do not move it back, since they may come from
-   * a stale consumer. With `mayDefer` the store may send them with the commit, and reject the transaction instead of this call.
+   * Stores partitions' offsets in this transaction. A stored offset moves back only if the topic was recreated, which shows in another
+   * topic ID, or in a message before the stored offset that is not a duplicate. Duplicates do not move it back, since they may come from a
+   * stale consumer.
+   *
+   * With `mayDefer`, the store may send the offsets with the commit. An error then rejects the transaction instead of this call.
    */
   storeOffsets(offsets: readonly NextOffset[], mayDefer?: boolean): Promise<void>;
-  /** Replaces the notes of this transaction's claims. Without it, messages that share a transaction keep no note of a hook. */
+  /**
+   * Replaces the notes of keys that this transaction has claimed. If a store lacks this method, a hook's note is not stored for messages
+   * that share a transaction.
+   */
   keepNotes?(notes: readonly { readonly key: Buffer; readonly note: string }[]): Promise<void>;
   /**
-   * A hint: a transaction with the same settings will probably claim this key, alone, as soon as this one has committed, and expect
-   * `previous`, which is a key of this one. Must not throw.
+   * Lets the store prepare the next claim. As soon as this transaction has committed, another with the same settings will probably claim
+   * only the key in `request`, and pass `previous`, a key of this transaction, to `expectKey`. This is only a hint, and must not throw.
    */
   expectNext?(request: ClaimRequest, previous?: CommittedKey): void;
-  /** For {@link TransactionStore.checkpoint}: whether `expectKey` is cheap enough for every transaction. */
+  /** Whether `expectKey` is cheap enough to use in every transaction, which {@link TransactionStore.checkpoint} requires. */
   readonly findsKeys?: boolean | undefined;
-  /** Has `claim` look for this key too, and set `hasExpectedKey`. */
+  /**
+   * Makes `claim` also check that the key of an earlier transaction still exists, since a failover may have lost it. `claim` reports the
+   * result in `hasExpectedKey`.
+   */
   expectKey?(key: CommittedKey): void;
   readonly hasExpectedKey?: boolean | undefined;
-  /** For {@link TransactionStore.checkpointKeys}: a partition's stored offset, or 0. Takes no lock. */
+  /** Reads a partition's stored offset, or 0 if it has none, without taking a lock. Used with {@link TransactionStore.checkpointKeys}. */
   readOffset?(topic: string, partition: number): Promise<bigint>;
   /** Runs `work` in a savepoint: if it throws, only its own changes are rolled back. */
   savepoint<T>(work: () => Promise<T>): Promise<T>;
-  /** Whether the error calls for a new transaction: a serialization failure or a deadlock. */
+  /** Whether the error is a serialization failure or a deadlock, after which the work must be retried in a new transaction. */
   wantsRetry(error: unknown): boolean;
 }
 
-/** The result of one retention step. */
+/**
+ * What {@link TransactionStore.maintain} did. `none`: no step was due. `cleared`: it removed expired keys. `overlap-begun` and `advanced`:
+ * it began or finished the switch to a new table of keys. `busy`: running transactions or another process were in the way.
+ */
 export type MaintenanceStep = 'none' | 'cleared' | 'overlap-begun' | 'advanced' | 'busy';
 
 /** A store where the claim and the effect commit together (rule D3). */
 export interface TransactionStore<Client> {
   readonly kind: 'transaction';
-  /** For events and messages: `postgres`, `pglite`. */
+  /** The store's name in hook events and error messages, such as `postgres` or `pglite`. */
   readonly name: string;
   /**
-   * True if `storeOffsets` rejects with {@link StoreBehindError} when the stored offset is below
-   * `expectedOffset`, missing, or of another topic ID. Otherwise `offsets` is called before each
-   * transaction, which costs a request and misses a failover between the two.
+   * Whether `storeOffsets` itself detects lost transactions: it rejects with {@link StoreBehindError} if the stored offset is below
+   * `expectedOffset`, is missing, or has another topic ID. If false, the deduplicator calls `offsets` before each transaction, which costs
+   * a request and misses a failover between that request and the transaction.
    * @defaultValue `false`
    */
   readonly checksOffsets?: boolean | undefined;
   /**
-   * Called before the first use, and again after a rejection. Ensures that keys are kept for at
-   * least `retentionMs`. Resolves to warnings about guarantees that the current setup weakens. A
-   * store that resolves to nothing predates that, and is assumed to have format 1 keys.
+   * Prepares the store, and ensures that keys are kept for at least `retentionMs`. The deduplicator calls this before the first use, and
+   * again after a rejection. Resolves to warnings about guarantees that the current setup weakens.
+   *
+   * A store that resolves to `undefined` was written for an earlier release, and is assumed to have keys in that release's format 1.
    */
   open(retentionMs: number): Promise<readonly string[]>;
-  /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
+  /**
+   * Reports whether a namespace has keys in format 1, which an earlier release wrote without a topic or tenant. The deduplicator calls this
+   * after `open`, then about once a minute. A store without this method is assumed to have no such keys.
+   */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
-  /** As for a {@link LeaseStore}. */
+  /** Lets consumers detect another group that uses the same namespace. The contract is that of {@link LeaseStore.announce}. */
   announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
   /**
    * Runs `work` in a transaction and commits, or rolls back if it throws. Retries it in a new
@@ -254,11 +299,16 @@ export interface TransactionStore<Client> {
     settings: TransactionSettings,
     work: (transaction: DedupTransaction<Client>) => Promise<T>,
   ): Promise<T>;
+  /** Reads the namespace's stored offsets for the partitions of these topics. */
   offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
   /**
-   * Lets consecutive transactions of a partition check the previous one's key instead of storing an offset. In one durable transaction,
-   * reads each partition's offset, or `null` if that or the key is missing, and stores what `decide` returns, as `storeOffsets` does.
-   * Needs `checksOffsets`.
+   * Stores offsets on behalf of transactions that ran one after another, each of which only checked that its predecessor's key exists. Each
+   * entry of `partitions` has the offset that the partition's last transaction reached, and that transaction's key. Requires
+   * `checksOffsets`.
+   *
+   * In one durable transaction, the store must:
+   * 1. Read each partition's stored offset, or take `null` if the offset or the key is missing.
+   * 2. Pass those to `decide`, and store the offsets that it returns, as `storeOffsets` does.
    */
   checkpoint?(
     namespace: string,
@@ -266,8 +316,12 @@ export interface TransactionStore<Client> {
     decide: (stored: readonly (StoredOffset | null)[]) => readonly NextOffset[],
   ): Promise<void>;
   /**
-   * Lets a partition's transactions run concurrently. In one durable transaction, reads the topics' offsets, finds which of `keys` are
-   * missing although they cannot have expired, and stores what `decide` returns, as `storeOffsets` does. Needs `checksOffsets`.
+   * Stores offsets on behalf of transactions that ran concurrently within a partition, and so stored none themselves. `keys` are the keys
+   * that they committed. Requires `checksOffsets`.
+   *
+   * In one durable transaction, the store must:
+   * 1. Read the stored offsets of `topics`, and find which of `keys` are missing although they are too recent to have expired.
+   * 2. Pass both to `decide`, and store the offsets that it returns, as `storeOffsets` does.
    */
   checkpointKeys?(
     namespace: string,
@@ -275,7 +329,7 @@ export interface TransactionStore<Client> {
     keys: readonly CommittedKey[],
     decide: (stored: readonly StoredOffset[], missing: ReadonlySet<CommittedKey>) => readonly NextOffset[],
   ): Promise<void>;
-  /** Runs one retention step, if one is due. Safe to call from every consumer at any time. */
+  /** Runs one step of removing expired keys, if a step is due. Every consumer may safely call this at any time. */
   maintain(): Promise<MaintenanceStep>;
 }
 

@@ -3,8 +3,10 @@ import { leaseHead, type RedisClient, runScript } from './client.ts';
 import { clock, script } from './script.ts';
 
 /**
- * A namespace's entries are one JSON object, from entry to time. One key suits a Cluster, and needs no command that the other scripts do not
- * use. ARGV: 1 the entry, 2 how long it is kept.
+ * Stores a consumer's announcement, drops expired ones, and returns all that remain. ARGV: 1 the entry, 2 how long it is kept, in ms.
+ *
+ * A namespace's announcements are one JSON object that maps each entry to its time. A single string key works in a Cluster, and needs no
+ * permission for a command that the other scripts do not use.
  */
 const announceScript = script(`${clock}
 local kept = {}
@@ -17,7 +19,7 @@ redis.call('SET', KEYS[1], text, 'PX', ARGV[2])
 return text
 `);
 
-/** See `announce` of a store. `client` applies no `keyPrefix`. */
+/** Implements `LeaseStore.announce`. `prefix` must include ioredis's `keyPrefix`, and `client` must not add that again. */
 export async function announce(
   client: RedisClient,
   prefix: string,

@@ -1,13 +1,14 @@
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 
-/** Authentication and ACL errors, which retries cannot fix. */
+/** Matches authentication and ACL errors, which retries cannot fix. */
 const authErrors = /^(NOAUTH|WRONGPASS|NOPERM)\b/;
-/** The server echoes the arguments of an unknown command, which may include credentials. */
+/** Matches the end of an "unknown command" error, where the server echoes the arguments. They may include credentials. */
 const repeatedArguments = /,? with args beginning with:.*$/s;
 
 /**
- * Strips an error down to its message: ioredis attaches the command and its arguments, and those of
- * a failed AUTH include the password. A Cluster error also carries the last node's error.
+ * Returns a copy of an ioredis error with only its name and message. ioredis attaches the command and its arguments to an error, and those
+ * of a failed AUTH include the password. For a Cluster error, the message of the last node's error is appended. An authentication error
+ * becomes a {@link StoreSetupError}.
  */
 export function withoutCommand(error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof DedupError) return error;

@@ -3,7 +3,7 @@ import type { Script } from './script.ts';
 
 export type RedisArgument = string | number | Buffer;
 
-/** One server. */
+/** A connection to one Redis server: a standalone server, or one node of a Cluster. */
 export interface RedisNode {
   call(command: string, ...args: RedisArgument[]): Promise<unknown>;
 }
@@ -16,26 +16,29 @@ export interface RedisClient extends RedisNode {
     readonly enableAutoPipelining?: boolean | undefined;
     readonly keyPrefix?: string | undefined;
   };
-  /** A `Cluster` only. */
+  /** Returns the master nodes. Only a `Cluster` has this method. */
   nodes?(role: 'master'): readonly RedisNode[];
 }
 
 /**
- * The prefix of a namespace's keys. A namespace has no NUL, so no two pairs of namespace and key
- * share a name.
+ * Returns the prefix of the Redis names of a namespace's keys. A namespace contains no NUL, so different pairs of namespace and key never
+ * get the same name.
  */
 export function keyHead(prefix: string, namespace: string): string {
   return `${prefix}${namespace}\0`;
 }
 
-/** The prefix of all other names. A namespace is never empty, so no key has it. */
+/**
+ * Returns the prefix of the Redis names that are not deduplication keys: shared leases, announcements and search results. A namespace is
+ * never empty, so no deduplication key has this prefix.
+ */
 export function leaseHead(prefix: string): string {
   return `${prefix}\0`;
 }
 
 /**
- * The same connection without its `keyPrefix`, which the store puts in front itself: whether ioredis applies it to a script's
- * keys, and to names that are not text, depends on its version.
+ * Returns a view of the same connection that does not apply ioredis's `keyPrefix`. The store adds that prefix itself, because whether
+ * ioredis applies it to a script's keys, and to names that are not text, depends on the ioredis version.
  */
 export function withoutKeyPrefix(client: RedisClient): RedisClient {
   if (!client.options?.keyPrefix) return client;
@@ -56,7 +59,10 @@ export function withoutKeyPrefix(client: RedisClient): RedisClient {
   };
 }
 
-/** Whether earlier releases, which sent `EVALSHA` in capitals, got no `keyPrefix` from this client: ioredis before 5.9. */
+/**
+ * Tests whether this client omits its `keyPrefix` from the keys of a script command in capitals, as ioredis before 5.9 does. Earlier
+ * releases sent `EVALSHA` in capitals, so with such a client they stored their keys without the prefix.
+ */
 export async function ignoredKeyPrefix(client: RedisClient): Promise<boolean> {
   return (await client.call('EVAL', 'return KEYS[1]', 1, 'probe')) === 'probe';
 }
@@ -69,7 +75,7 @@ export async function runScript(
   args: readonly RedisArgument[],
 ): Promise<unknown> {
   try {
-    // In lower case: ioredis before 5.9 finds the keys, and so a Cluster's node, of no other spelling.
+    // The command name must be in lower case. Otherwise ioredis before 5.9 does not recognise the keys, and cannot choose the Cluster node.
     return await client.callBuffer('evalsha', sha, names.length, ...names, ...args);
   } catch (error) {
     if (!(error instanceof Error) || !error.message.startsWith('NOSCRIPT')) throw withoutCommand(error);

@@ -33,10 +33,11 @@ export interface RedisStoreOptions {
    */
   readonly allowEviction?: boolean | undefined;
   /**
-   * With ioredis before 5.9, earlier releases stored keys without the client's `keyPrefix`.
-   * `'auto'`: while there are such keys, one counts for a message with the same key and payload.
-   * `true`: always, and keys are also written there, for consumers that still run such a release.
-   * `false`: they belong to another application.
+   * How to treat keys that lack the client's `keyPrefix`, as earlier releases stored them with ioredis before 5.9.
+   *
+   * - `'auto'`: while Redis has such keys, a message with the same key and payload as one of them is a duplicate.
+   * - `true`: such keys are always read, and also written, for consumers that still run an earlier release.
+   * - `false`: such keys are ignored, because they belong to another application.
    * @defaultValue `'auto'`
    */
   readonly unprefixedKeys?: boolean | 'auto' | undefined;
@@ -59,7 +60,7 @@ export function redisStore(options: RedisStoreOptions): LeaseStore {
     );
   }
   if (client.options?.enableAutoPipelining === true) {
-    // ioredis then omits the name of a command sent with `call`.
+    // With auto-pipelining, ioredis omits the name of a command that is sent with `call`.
     throw new DedupConfigError(
       'client: has enableAutoPipelining, with which ioredis corrupts commands; use a client without it, since the store batches its own requests',
       ['client'],
@@ -73,7 +74,7 @@ export function redisStore(options: RedisStoreOptions): LeaseStore {
   return new RedisStore(client, prefix, options);
 }
 
-/** What is done with a namespace's keys without `keyPrefix`. */
+/** Whether a namespace's keys without ioredis's `keyPrefix` are ignored, only read, or both read and written. */
 type Unprefixed = 'ignore' | 'read' | 'write';
 
 class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
@@ -108,7 +109,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
 
   async open(): Promise<void> {
     try {
-      // Also makes a Cluster find its nodes.
+      // The PING also makes a Cluster client discover its nodes, which the eviction check needs.
       await this.#client.call('PING');
       if (!this.#allowEviction) await refuseEviction(this.#client.nodes?.('master') ?? [this.#client]);
     } catch (error) {
@@ -121,7 +122,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
       const warnings = this.#searchesUnprefixed ? await this.#findUnprefixed(query) : [];
       if (!this.#client.options?.keyPrefix) await this.#legacy.register(query);
       if (query.scopedKey === null) return { keys: 'absent', warnings };
-      // Keys without `keyPrefix` may be of either format.
+      // Keys without `keyPrefix` may be in format 1 or in the current format, so format 1 must be read too while they are in use.
       if (warnings.length > 0 || this.#writesUnprefixed) return { keys: 'present', warnings };
       return { keys: await this.#legacy.format1(query, query.scopedKey) };
     } catch (error) {
@@ -136,13 +137,14 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
 
   async #findUnprefixed(query: LegacyKeysQuery): Promise<readonly string[]> {
     const { namespace } = query;
-    // Until a search has ruled them out.
+    // Read the unprefixed keys until a search has shown that there are none.
     if (!this.#unprefixed.has(namespace)) this.#unprefixed.set(namespace, 'read');
     if (!(await this.#legacy.unprefixed(query, this.#prefix))) {
       this.#unprefixed.set(namespace, 'ignore');
       return [];
     }
-    // With a client that always applied its prefix, writing there could drop the messages of an application without one.
+    // Write unprefixed keys only if this ioredis version is one that omitted the prefix. Otherwise the keys may belong to an application
+    // without a `keyPrefix`, which would skip its own messages as duplicates of ours.
     const writes = await ignoredKeyPrefix(this.#client);
     this.#unprefixed.set(namespace, writes ? 'write' : 'read');
     const sideBySide = writes ? '' : ' Set unprefixedKeys: true while consumers with such an ioredis still run.';
@@ -152,7 +154,10 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   }
 }
 
-/** Applications with different prefixes shared these names, so only the payload shows whose record it is. */
+/**
+ * Returns the alias for a key's name without `keyPrefix`. Applications with different prefixes all wrote to that same name, so a record
+ * there counts only if its fingerprint does not differ from the message's.
+ */
 function unprefixedAlias({ key, fingerprint }: ClaimRequest, isWritten: boolean): Alias {
   return { key, isWritten, matches: (record) => !fingerprintsDiffer(record.fingerprint, fingerprint) };
 }

@@ -2,34 +2,41 @@ import { clock, digitsOfLength, doneFunction, helpers, script } from './script.t
 import { idBytes } from './value.ts';
 
 /**
- * A key's value is one string: a state byte, four doubles (fence, attempt, end of the lease in ms, time of the claim in ms), what the
- * claim said about its message, a line feed, and the result if one was kept.
+ * The Lua scripts that work on the Redis keys themselves. leases.ts explains the life of a lease.
  *
- *     H  held, until the lease ends. The claim's ID follows, `T` for a takeover or else `-`, a line feed, and the lease's length
- *        in ms as digits. Earlier releases write and read only the length.
- *     F  free again: released
+ * A key's value is one string: a state byte, four doubles (fence, attempt, end of the lease in ms, time of the claim in ms), the "message",
+ * and the result if one was kept. In these scripts, "message" means the line of JSON from `encodeMessage`, with its line feed. The states
+ * are:
+ *
+ *     H  held until the lease ends. After the message come the claim's ID, `T` for a takeover or else `-`, a line feed, and the
+ *        lease's length in ms as digits. Earlier releases write and read only the length.
+ *     F  released, and free to be claimed again
  *     D  done      R  done, and a result follows
- *     S  claimed together with others: nothing but its index (a byte) and the id of the lease they share, which knows the rest
+ *     S  under a shared lease. The value has only the key's index in that lease (a byte) and the lease's ID.
  *
- * Each script checks and writes in one step (R3); the time is Redis's own. The fence is never below the time in microseconds, so that it
- * grows even when a key was lost in a failover or has expired in between.
+ * Each script checks and writes in one atomic step (R3), and uses Redis's own clock. A fence is never below the time in microseconds, so it
+ * still increases if the key's previous value has expired or was lost in a failover.
  *
- * After a lost response ioredis sends a script call again. A claim recognises its leases by its ID, and returns them again.
+ * After a lost response, ioredis sends a script call again. The repeated claim recognises its own leases by the claim's ID, and returns
+ * them again instead of reporting the keys as held.
  *
- * A command that a script calls costs more than all the rest, so a key that nobody had yet takes one to claim it, and one to complete
- * it if it was claimed alone.
+ * The Redis commands that a script calls cost more than the rest of the script. So a new key takes only one command to claim, and, if it
+ * was claimed alone, one write to complete.
  */
 
 /**
- * The ARGV of each claim begins with the lease ms, the retention ms, the caller's upper bound on the time, by which other leases expire
- * (see `server-clock.ts`), and the claim's ID. `first` is the claim of a new key.
+ * The start of every claim script. ARGV: 1 the lease's length in ms, 2 the retention in ms, 3 the caller's upper bound on Redis's time,
+ * which decides whether other leases have expired (see server-clock.ts), 4 the claim's ID. `first` holds the four doubles for a new key.
  */
 const claimStart = `${clock}
 local lease_ends_ms, claimed_ms = now_ms + ARGV[1], math.floor(now_ms)
 local first = struct.pack('>dddd', micros, 1, lease_ends_ms, claimed_ms)
 `;
 
-/** `T` or `-` if the key's last claim has this ID, as its value records; otherwise nil. */
+/**
+ * Defines `own_mark`, which checks whether a key's last claim has the given ID. If so, it returns that claim's takeover mark, `T` or `-`,
+ * and otherwise nil.
+ */
 const ownMark = `
 local function own_mark(key, id)
   local claim = redis.call('GETRANGE', key, -${idBytes + digitsOfLength + 2}, -${digitsOfLength + 2})
@@ -38,8 +45,11 @@ end
 `;
 
 /**
- * Claims a key that has a value. Returns the value if it is done or shared, `H` and the remaining
- * lease time, or `L` and the new claim, with `T` for a takeover.
+ * Defines `claim_again`, which claims a key that already exists in Redis. It returns one of:
+ *
+ * - the stored value, if the key is done or under a shared lease;
+ * - `H` and the remaining lease time, if another claim holds the key;
+ * - `L`, the new claim's four doubles, and `T` for a takeover or else `-`.
  */
 const claimAgain = `${helpers}${ownMark}
 local believed_ms = math.min(now_ms, tonumber(ARGV[3]))
@@ -70,8 +80,8 @@ end
 `;
 
 /**
- * Acts on each key that is held under its fence; the fences start at index `first_fence` of ARGV.
- * Returns `1` for those keys and `0` for others.
+ * Defines `each_held`, which calls `act` for each key that is still held under the caller's fence. The keys' fences start at index
+ * `first_fence` of ARGV. It returns `1` for each such key and `0` for the others.
  */
 const eachHeld = `${helpers}
 local function each_held(first_fence, act)
@@ -87,19 +97,23 @@ end
 `;
 
 export const keyScripts = {
-  /** ARGV: also the message. Returns the claim if the key is new, or else the same as `claimTogether`. */
+  /**
+   * Claims one key under a lease of its own. ARGV: 1 to 4 as in `claimStart`, 5 the key's message. Returns the claim's four doubles if the
+   * key is new, and otherwise a list as `claimTogether` does.
+   */
   claimAlone: script(`${claimStart}
 if redis.call('SET', KEYS[1], 'H' .. first .. ARGV[5] .. ARGV[4] .. '-\\n' .. ARGV[1], 'PX', ARGV[2], 'NX') then return first end
 ${claimAgain}
 return { first, string.char(0) .. claim_again(KEYS[1], ARGV[5]) }
 `),
   /**
-   * KEYS: the keys, then their shared lease's key. ARGV: also the keys' messages, concatenated. The lease has the claim's ID. Returns the claim of
-   * all new keys, then for each other key its index as a byte and its response.
+   * Claims several keys, and puts the new ones under one shared lease, which takes the claim's ID. KEYS: the keys, then the lease record.
+   * ARGV: 1 to 4 as in `claimStart`, 5 the keys' messages, concatenated. Returns a list: first the four doubles that apply to all new keys,
+   * then, for each key that already existed, its index as a byte followed by the result of `claim_again`.
    *
-   * Keys that share a lease have their common data, and their completion, written once. Each key's
-   * own value is short enough for Redis to embed it in its object. They are kept for one lease longer
-   * than their retention, which suffices whenever in the lease they are completed.
+   * A new key's own value is only a pointer to the lease, short enough for Redis to embed it in its object. Completion normally writes only
+   * the lease record, and so cannot reset the keys' expiry. They are therefore kept for the retention plus one lease, which is enough at
+   * whatever time in the lease they are completed.
    */
   claimTogether: script(`${claimStart}${claimAgain}
 local id, messages, count = ARGV[4], ARGV[5], #KEYS - 1
@@ -135,8 +149,9 @@ end
 return replies
 `),
   /**
-   * Claims keys that their shared lease has given up. ARGV: also, for each key, its old value, that claim's fence, `T` if its lease had
-   * expired, and the message. Returns the same as a claim of a key with a value; a key that is shared again by then counts as held.
+   * Claims keys that their shared lease has marked as abandoned. ARGV: 1 to 4 as in `claimStart`, then four values for each key: its old
+   * value, the old claim's fence, `T` if the old lease had expired, and the message. Returns a response for each key as `claim_again` does.
+   * A key that has come under another shared lease meanwhile is reported as held.
    */
   claimAbandoned: script(`${claimStart}${claimAgain}
 local replies = {}
@@ -151,7 +166,7 @@ for index, key in ipairs(KEYS) do
 end
 return replies
 `),
-  /** ARGV: lease ms, then the fence of each key. */
+  /** Extends the lease of each key that is still held under its fence. ARGV: the lease's length in ms, then each key's fence. */
   renew: script(`${clock}${eachHeld}
 local lease_ms = tonumber(ARGV[1])
 return each_held(2, function(key)
@@ -160,7 +175,10 @@ return each_held(2, function(key)
   if redis.call('PTTL', key) < lease_ms then redis.call('PEXPIRE', key, lease_ms) end
 end)
 `),
-  /** ARGV: retention ms, then the fence and the result of each key; the result with `-` before it, or empty for none. */
+  /**
+   * Marks each key as done if it is still held under its fence. ARGV: the retention in ms, then each key's fence and result. A result has
+   * `-` before it, and an empty string means that there is none.
+   */
   complete: script(`${doneFunction}
 local replies = ''
 for index = 1, #KEYS do
@@ -175,11 +193,14 @@ for index = 1, #KEYS do
 end
 return replies
 `),
-  /** ARGV: the fence of each key. The value stays, so that the next claim's fence and attempt continue from it. */
+  /**
+   * Releases each key that is still held under its fence. ARGV: each key's fence. The value is kept, so that the next claim's fence and
+   * attempt number continue from it.
+   */
   release: script(`${eachHeld}
 return each_held(1, function(key) redis.call('SETRANGE', key, 0, 'F') end)
 `),
-  /** Releases the keys that a claim holds by their own values. ARGV: the claim's ID. */
+  /** Releases the keys that a failed claim holds under leases of their own, as opposed to a shared lease. ARGV: the claim's ID. */
   releaseClaim: script(`${helpers}${ownMark}
 for _, key in ipairs(KEYS) do
   if header(key) == 'H' and own_mark(key, ARGV[1]) then redis.call('SETRANGE', key, 0, 'F') end

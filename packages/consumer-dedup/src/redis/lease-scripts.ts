@@ -1,17 +1,21 @@
 import { clock, doneFunction, helpers, keysPerCallMax, type Script, script } from './script.ts';
 
 /**
- * A shared lease is one string: `L`, the number of keys in its claim (a byte), three doubles
- * (fence, lease expiry in ms, claim time in ms), a state byte for each key, their messages, each
- * with its line feed, and the lease's length in ms as digits.
+ * Lua functions for the record of a shared lease (see shared-leases.ts). The record is one string with these parts:
  *
- *     H  held      F  free again: released      D  done      -  not claimed by this lease
+ * 1. `L`, and the number of keys in the claim as a byte.
+ * 2. Three doubles: the fence, the lease's expiry in ms, and the claim's time in ms.
+ * 3. A state byte for each key.
+ * 4. A "message" for each key: the line of JSON from `encodeMessage`, with its line feed.
+ * 5. The lease's length in ms, as digits.
+ *
+ *     H  held      F  released      D  done      -  not claimed by this lease
  *     O  done, as recorded in the key's own value, with its result if one was kept
- *     h, f  expired or released, and given up: the next claim of the key gets it
+ *     h, f  abandoned after the lease expired (h) or the key was released (f): the next claim of the key gets it
  *
- * All state changes happen here, and a key's value is replaced only after it is given up. So a
- * completion and a takeover never both succeed, although one of them reads only the lease, and no
- * script needs a lease and a key from different Cluster slots.
+ * Every change of a key's state is decided in this record, and another claim overwrites the key only after the record shows it as
+ * abandoned. So a completion and a takeover never both succeed, although a completion may read only the record. A takeover also needs no
+ * script that touches both the record and the key, which may be in different Cluster slots.
  */
 const sharedFunctions = `
 local STATES_AT, MOST_KEYS = 26, ${keysPerCallMax}
@@ -59,17 +63,22 @@ end
 const sharedScript = (body: string): Script => script(clock + helpers + doneFunction + sharedFunctions + body);
 
 /**
- * KEYS begins with the lease's key; ARGV with its fence and one byte per key index. Returns `1` or
- * `0` for each. Scripts that only change states also get whether the indexes cover every key
- * exactly once.
+ * The scripts that work on a shared lease's record, whose name is always KEYS[1]. Unless a script says otherwise, ARGV[1] is the lease's
+ * fence, ARGV[2] has the index of each affected key as a byte, and the reply has `1` or `0` for each of those keys. For `complete` and
+ * `release`, ARGV[3] is `all` if the indexes cover every key of the lease exactly once, which allows a faster path.
  */
 export const sharedLease = {
   /**
-   * Reads the states of keys, and gives up those that are claimable. ARGV: one byte per index, the
-   * caller's lease ms, and the upper bound on the time, as for a claim. Returns one byte for each:
-   * `D` done, `H` held, `O` done as recorded in its own value, `T` given up after its lease
-   * expired, `F` given up after a release. Then the remaining lease time, the fence and the claim
-   * time as doubles, and the messages of the `D` keys.
+   * Reads the states of keys, and marks those that can be claimed again as abandoned.
+   *
+   * ARGV: 1 the keys' indexes as bytes, 2 the caller's lease length in ms, 3 the caller's upper bound on Redis's time (see
+   * server-clock.ts).
+   *
+   * Returns three strings:
+   * 1. A byte for each key: `D` done, `H` held, `O` done as recorded in its own value, `T` abandoned after the lease expired, or `F`
+   *    abandoned after a release.
+   * 2. The remaining lease time, the fence and the claim's time, as doubles.
+   * 3. The messages of the `D` keys.
    */
   inspect: sharedScript(`
 local lease = lease_of(KEYS[1], nil)
@@ -104,23 +113,29 @@ if changed then write_states(KEYS[1], states) end
 local rest_ms = math.max(0, lease.ends_ms - believed_ms)
 return { table.concat(replies), struct.pack('>ddd', rest_ms, lease.fence, lease.claimed_ms), table.concat(of_done) }
 `),
-  /** Returns nil if the lease has expired: `completeEach` must then extend the retention too. */
+  /**
+   * Marks held keys as done, in the lease record only. Returns nil if the lease has expired: the keys would then expire before a full
+   * retention has passed, so the caller must use `completeEach`, which resets their expiry.
+   */
   complete: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])
 if lease and lease.ends_ms <= now_ms then return false end
 return change(lease, HELD, DONE)
 `),
-  /** The lease stays, so that the next claim's fence and attempt continue from it. */
+  /** Marks held keys as released. The lease record is kept, so that the next claim's fence and attempt number continue from it. */
   release: sharedScript('return change(lease_of(KEYS[1], ARGV[1]), HELD, FREE)'),
-  /** Releases all keys that the lease holds, for a caller that never learned its fence. No ARGV. */
+  /**
+   * Releases all keys that the lease holds. It takes no ARGV, since it serves a caller whose claim failed and who never learned the fence.
+   */
   releaseAll: sharedScript(`
 local lease = lease_of(KEYS[1], nil)
 if lease then redis.call('SETRANGE', KEYS[1], STATES_AT, (string.gsub(lease.states, 'H', 'F'))) end
 `),
   /**
-   * KEYS: also all keys of the lease. ARGV: the fence, lease ms, how long the keys are kept from
-   * now, and the lease's ID. A key that is missing is given up, even if another claim has it by
-   * then, whose retention is left alone.
+   * Extends the lease and the expiry of the keys that it holds. KEYS: the lease record, then all keys of the lease. ARGV: 1 the fence, 2
+   * the lease's length in ms, 3 how long the keys are kept from now, 4 the lease's ID.
+   *
+   * A key that no longer points to this lease is marked as abandoned. Another claim may have that key by now, so its expiry is left alone.
    */
   renew: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])
@@ -144,9 +159,9 @@ redis.call('PEXPIRE', KEYS[1], tonumber(ARGV[3]) + 1000)
 return table.concat(replies)
 `),
   /**
-   * Marks each key as done in its own value, as if it had been claimed alone: for keys with a
-   * result, and those whose lease has expired. KEYS: also the keys. ARGV: also retention ms, the
-   * lease's ID, and each result, prefixed with `-`, or empty for none.
+   * Marks each key as done in its own value, as if it had been claimed alone. This is needed to store results, and after the lease has
+   * expired. KEYS: the lease record, then the keys. ARGV: 1 the fence, 2 the indexes, 3 the retention in ms, 4 the lease's ID, then each
+   * key's result as `encodeResult` gives it.
    */
   completeEach: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])

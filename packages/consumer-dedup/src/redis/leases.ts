@@ -9,21 +9,34 @@ import { ServerClock } from './server-clock.ts';
 import { type Abandoned, newClaimId, SharedKey, SharedLeases } from './shared-leases.ts';
 import { decodeClaim, decodeFlags, decodeResponse, encodeMessage, encodeResult, type SharedResponse } from './value.ts';
 
-// A vanished Redis claim is claimed again and marked (D4). That one rule covers takeover, expiry and flush. Leases
-// store their length, which bounds the effect of clock jumps.
+// Leases in Redis (rule D4). Redis cannot commit a key together with the handler's effect, so a key goes through separate steps:
+//
+// 1. `claim` stores the key as held, with a fencing token (the "fence") and the time at which the lease expires.
+// 2. `renew` postpones that time while the handler runs.
+// 3. `complete` marks the key as done, or `release` frees it for a retry.
+//
+// If the holder crashes or stalls, its lease expires, and the next claim takes the key over with a higher fence. With a plain lock, the
+// stalled holder could then unlock its successor's claim. Here, steps 2 and 3 check the fence and write in one Lua script, and return false
+// to a holder that has lost its lease.
+//
+// A claim is also lost if Redis expires the key or is flushed. The caller treats all three cases alike: when `complete` returns false, it
+// claims the key again, and marks it as done if no other consumer has it.
+//
+// Two precautions limit the effect of a jump of Redis's clock. server-clock.ts keeps a forward jump from expiring leases early, and each
+// lease stores its length, so that a backward jump cannot prolong it indefinitely. For the stored values, see key-scripts.ts.
 
 type ClaimResponse = DoneAnswer | LeasedAnswer | HeldAnswer;
 type Times = { readonly leaseMs: number; readonly retentionMs: number };
 type Completed = Lease & { readonly result: string | null };
 type Flags = Promise<readonly boolean[]>;
 
-/** One script call that may have taken leases. */
+/** A claim script that was sent to Redis. If the claim fails, the script may still have taken leases, which must then be released. */
 interface SentClaim {
   readonly id: string;
   readonly keys: readonly { readonly key: Buffer }[];
 }
 
-/** The claims and leases under one prefix. */
+/** Claims, renews, completes and releases the keys under one Redis key prefix. */
 export class RedisLeases {
   readonly #client: RedisClient;
   readonly #prefix: string;
@@ -44,7 +57,7 @@ export class RedisLeases {
       const responses = await inGroups(requests, this.#callOf, (part) =>
         this.#claimTogether(namespace, part, times, sent),
       );
-      // Most keys are new, and need no further request.
+      // Only a key that an earlier claim put under a shared lease needs further requests. Most keys are new, and need none.
       return responses.every(isFinal)
         ? responses
         : await this.#resolveShared(namespace, requests, responses, times, sent);
@@ -87,7 +100,7 @@ export class RedisLeases {
       : this.#change(keyScripts.release, namespace, leases, fences);
   }
 
-  /** Keeps copies, because the caller's objects refer to whole messages. */
+  /** Remembers leases whose release failed. It copies them, because the caller's objects would keep whole messages in memory. */
   #orphanLeases(namespace: string, leases: readonly Lease[]): void {
     const copies = leases.map(({ key, fence, handle }) => ({ key, fence, handle }));
     this.#orphans.add(namespace, copies, () => this.#release(namespace, copies));
@@ -101,11 +114,14 @@ export class RedisLeases {
     });
   }
 
-  /** In a Cluster a script's keys must share a hash slot, which different keys almost never do. */
+  /**
+   * Returns the number of the script call that handles the key at `index`. In a Cluster each key gets its own call, because a script's keys
+   * must share a hash slot, which different keys almost never do.
+   */
   readonly #callOf = (_: unknown, index: number): number =>
     this.#client.isCluster ? index : Math.floor(index / keysPerCallMax);
 
-  /** One call per shared lease, and batched calls for keys that were claimed alone. */
+  /** Groups leases into script calls: one call for each shared lease, and batches for the keys that have a lease of their own. */
   readonly #leaseOf = ({ handle }: Lease, index: number): unknown =>
     handle instanceof SharedKey ? handle.lease : this.#callOf(handle, index);
 
@@ -144,7 +160,10 @@ export class RedisLeases {
     return responses;
   }
 
-  /** Resolves keys that were claimed under a shared lease, which says whether each is done, held or claimable. */
+  /**
+   * Finishes a claim that found keys under other claims' shared leases. Reads each such lease to learn whether the key is done or held, and
+   * then claims the keys that are neither.
+   */
   async #resolveShared(
     namespace: string,
     requests: readonly ClaimRequest[],
@@ -177,7 +196,10 @@ export class RedisLeases {
     );
   }
 
-  /** ioredis writes a command that is all text several times as fast as one with bytes in it. */
+  /**
+   * Returns the Redis names of these keys. ASCII keys become strings, because ioredis writes a command that has only strings several times
+   * as fast as one with a `Buffer`.
+   */
   #namesOf(namespace: string, items: readonly { readonly key: Buffer }[]): RedisArgument[] {
     const head = keyHead(this.#prefix, namespace);
     return items.map(({ key }) =>
@@ -187,8 +209,8 @@ export class RedisLeases {
 }
 
 /**
- * Sends one request per group, each as soon as it is encoded, so that the server can start on the first. The responses are in the items'
- * order.
+ * Groups `items` by `groupOf`, sends one request per group, and returns the responses in the items' order. Each request is sent as soon as
+ * it is encoded, so that the server can work on the first while the others are being encoded.
  */
 function inGroups<T, R>(
   items: readonly T[],

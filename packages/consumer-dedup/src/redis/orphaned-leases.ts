@@ -1,13 +1,17 @@
 import { nameOf } from '../legacy/alias.ts';
 
-// When a claim or a release fails, Redis may hold leases that no handler uses. The next claim of such a key would wait
-// until its lease expires, so it first releases the lease. A release names its claim's ID or fence, and so cannot
-// affect another claim, however late it is sent.
+// An orphaned lease is one that Redis holds for this process although no handler uses it. It arises when a claim fails after Redis has run
+// the script, for example because the response is lost, or when a release fails. The message is then retried, and its new claim would wait
+// for the process's own lease to expire.
+//
+// To avoid that wait, the keys of each failed request are remembered with a function that releases them, and the next claim of such a key
+// calls that function first. The release names the ID or fence of the orphaned claim, so it cannot affect another claim, however late it is
+// sent.
 
 type Keys = readonly { readonly key: Buffer }[];
 type Release = () => Promise<unknown>;
 
-/** Beyond this many keys the oldest are forgotten, and their leases expire by themselves. */
+/** The most keys that are remembered. Beyond that the oldest are forgotten, and their leases are left to expire. */
 const maxKeys = 10_000;
 
 const entryOf = (namespace: string, key: Buffer): string => `${namespace}\0${nameOf(key)}`;
@@ -27,7 +31,7 @@ export class OrphanedLeases {
     }
   }
 
-  /** Releases the orphaned leases of these keys. Rejects if Redis cannot be reached, and then keeps them for the next call. */
+  /** Releases the orphaned leases of these keys. If Redis cannot be reached, it rejects and remembers the leases for the next call. */
   async release(namespace: string, keys: Keys): Promise<void> {
     const due = new Set(keys.flatMap(({ key }) => this.#releases.get(entryOf(namespace, key)) ?? []));
     if (due.size === 0) return;
@@ -36,7 +40,10 @@ export class OrphanedLeases {
   }
 }
 
-/** Redis may refuse a release every time, which must not block the keys. */
+/**
+ * Rethrows a connection error, but ignores an error reply. Redis might refuse the same release every time, and the keys could then never be
+ * claimed.
+ */
 function unlessRefused(error: unknown): void {
   if (!(error instanceof Error) || error.name !== 'ReplyError') throw error;
 }

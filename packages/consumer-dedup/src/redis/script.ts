@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 
 /**
- * Keys per script call: enough to save round trips, few enough that other clients wait less than a
+ * The most keys in one script call: enough to save round trips, and few enough that the script blocks other Redis clients for less than a
  * millisecond.
  */
 export const keysPerCallMax = 100;
@@ -11,10 +11,13 @@ export interface Script {
   readonly sha: string;
 }
 
-/** A fixed width that fits the longest lease, so that it can be overwritten in place. */
+/**
+ * The number of digits with which a lease's length in ms is stored. The width fits the longest lease, and is fixed so that a renewal can
+ * overwrite the length in place.
+ */
 export const digitsOfLength = 10;
 
-/** The length of a lease as scripts take it. */
+/** Formats a lease's length as the zero-padded digits that the scripts store. */
 export function lengthDigits(leaseMs: number): string {
   return String(leaseMs).padStart(digitsOfLength, '0');
 }
@@ -23,21 +26,24 @@ export function script(source: string): Script {
   return { source, sha: createHash('sha1').update(source).digest('hex') };
 }
 
-/** Reads Redis's time. */
+/** Lua code that reads Redis's time into `micros` and `now_ms`. */
 export const clock = `
 local time = redis.call('TIME')
 local micros = time[1] * 1000000 + time[2]
 local now_ms = micros / 1000
 `;
 
-/** The value of a key that is done (see `key-scripts.ts`). */
+/** Defines the Lua function `done`, which builds the stored value of a processed key. For the layout, see key-scripts.ts. */
 export const doneFunction = `
 local function done(claim_and_message, result)
   return (result == '' and 'D' or 'R') .. claim_and_message .. string.sub(result, 2)
 end
 `;
 
-/** Lua creates each function anew in every call, so the scripts that run for each message leave these out. */
+/**
+ * Lua functions that several scripts share. Lua creates each function anew in every script call, so the paths that run for every message,
+ * claiming one new key and completing it, do not define them.
+ */
 export const helpers = `
 local HEADER_BYTES = 33
 local function header(key)

@@ -9,7 +9,7 @@ describe('D4: the upper bound on Redis’s clock', () => {
   it('is unbounded before the first response, and then follows the server, whatever the latency', () => {
     const clock = new ServerClock();
     expect(clock.latestMs(0)).toBe(Number.MAX_SAFE_INTEGER);
-    // Sent at 100, read at 400; sent at 500, read at 510.
+    // The first request is sent at 100 and reaches Redis at 400. The second is sent at 500 and reaches Redis at 510.
     clock.observe(aheadMs + 400, 100, windowMs);
     clock.observe(aheadMs + 510, 500, windowMs);
     expect(clock.latestMs(600)).toBe(aheadMs + 610);

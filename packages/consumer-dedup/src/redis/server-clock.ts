@@ -1,16 +1,16 @@
-/** Stands for no limit in a script, whose numbers are doubles. */
+/** The upper bound that means "no limit". It is passed to Lua scripts, whose numbers are doubles. */
 const neverMs = Number.MAX_SAFE_INTEGER;
 
 /**
- * An upper bound on Redis's time, from its earlier responses and our monotonic clock. Another
- * consumer's lease has expired only when both clocks agree: otherwise a forward jump, or a failover
- * to a replica with a fast clock, would expire all leases at once.
+ * Estimates the latest time that Redis's clock should show, from its earlier responses and our monotonic clock. A claim treats another
+ * consumer's lease as expired only if it has expired both by Redis's clock and by this estimate. Otherwise a forward jump of Redis's clock,
+ * or a failover to a replica with a fast clock, would expire all leases at once.
  *
- * A clock that stays ahead is trusted after one to two `windowMs`. A backward jump, like the first
- * response, is trusted at once.
+ * The estimate follows a forward jump only once it has lasted for one to two `windowMs`. It follows a backward jump, and the first
+ * response, at once.
  */
 export class ServerClock {
-  /** The smallest lead of Redis's clock over ours, in this window and the previous one. */
+  /** The smallest lead of Redis's clock over ours in the current time window. `#aheadBeforeMs` is the same for the previous window. */
   #aheadMs = Number.POSITIVE_INFINITY;
   #aheadBeforeMs = Number.POSITIVE_INFINITY;
   #windowFromMs = Number.NEGATIVE_INFINITY;

@@ -5,22 +5,30 @@ import { sharedLease } from './lease-scripts.ts';
 import { lengthDigits, type Script } from './script.ts';
 import { decodeFlags, decodeMessages, encodeResult, idBytes, type SharedResponse } from './value.ts';
 
-// Up to 100 Redis keys share one lease record, so one write marks a batch. In return, a duplicate costs a second round
-// trip, and keys outlive their retention by up to one lease. In Redis Cluster each key has its own.
+// Shared leases make batches cheap. If every key held its own lease, completing a batch would rewrite every key. Instead, the new keys of
+// one claim call, up to 100, store only a pointer to one lease record, which holds the state of each. One write to that record completes
+// them all.
+//
+// A later claim of such a key takes more steps:
+//
+// 1. The claim script finds the pointer and returns it.
+// 2. `inspect` reads the lease record. If the key is done or still held, that is the response.
+// 3. Otherwise `inspect` marks the key as abandoned in the record, so that the old holder can no longer complete it, and the script
+//    `claimAbandoned` replaces the pointer with a lease of the key's own.
+//
+// So a duplicate costs a second round trip, and keys outlive their retention by up to one lease. In Redis Cluster, keys are claimed one by
+// one, and each has its own lease. For the record's layout, see lease-scripts.ts.
 
-/**
- * One lease for keys that were claimed together, so that one write changes them all. See
- * `lease-scripts.ts`.
- */
+/** A lease on several keys that were claimed together, so that one write can complete or release them all. */
 interface SharedLease {
   readonly id: string;
   readonly fence: number;
   readonly keyNames: readonly RedisArgument[];
-  /** How long the keys are kept after a claim or a renewal. */
+  /** How long Redis keeps the keys after a claim or a renewal: the lease plus the retention. */
   readonly keptMs: number;
 }
 
-/** The handle of a lease that is shared. */
+/** The `handle` of a key that was claimed under a shared lease: that lease, and the key's index in it. */
 export class SharedKey {
   readonly lease: SharedLease;
   readonly index: number;
@@ -32,26 +40,26 @@ export class SharedKey {
 }
 
 /**
- * The key must be claimed again. Its shared lease has given it up, and it still holds `value`
- * unless another consumer was faster or it has been overwritten.
+ * A key that its shared lease no longer holds, and that must be claimed again. The Redis key still contains `value`, the pointer to that
+ * lease, unless another consumer has claimed or completed the key meanwhile.
  */
 export interface Abandoned {
   readonly state: 'abandoned';
-  /** Empty if the key is known to have been overwritten. */
+  /** The value that the claim found in the Redis key, or an empty buffer if the key is known to have been overwritten since. */
   readonly value: Buffer;
-  /** The previous claim's fence; 0 if the lease is gone. */
+  /** The fence of the previous claim, or 0 if its lease record no longer exists. */
   readonly fence: number;
   readonly takeover: boolean;
 }
 
-/** Keys of one shared lease. */
+/** Keys that all belong to the same shared lease. */
 type Members<Fields = unknown> = readonly (Fields & { readonly handle: SharedKey })[];
 
 const randomBytesPerId = (idBytes * 6) >> 3;
 const idsPerDraw = 64;
 let drawn = Buffer.alloc(0);
 
-/** Drawing random bytes takes as long as claiming a key, so one draw serves many IDs. */
+/** Returns a random ID for a claim. Generating random bytes takes as long as claiming a key, so they are generated for many IDs at once. */
 export function newClaimId(): string {
   if (drawn.length === 0) drawn = randomBytes(randomBytesPerId * idsPerDraw);
   const id = drawn.toString('base64url', 0, randomBytesPerId);
@@ -59,7 +67,7 @@ export function newClaimId(): string {
   return id;
 }
 
-/** The requests about shared leases; each is one script call. */
+/** Reads and changes the records of shared leases, through the scripts in lease-scripts.ts. */
 export class SharedLeases {
   readonly #prefix: string;
   readonly #client: RedisClient;
@@ -73,7 +81,10 @@ export class SharedLeases {
     return this.#prefix + id;
   }
 
-  /** Reads the states of one lease's keys. Claimable ones are given up, and become {@link Abandoned}. */
+  /**
+   * Reads the states of keys that share one lease. A key that was released, or whose lease has expired, is marked as abandoned in the lease
+   * record and returned as {@link Abandoned}.
+   */
   async inspect(
     keys: readonly SharedResponse[],
     ownLeaseMs: number,
@@ -87,7 +98,7 @@ export class SharedLeases {
       const state = String.fromCharCode(states[at]!);
       if (state === 'D') return { state: 'done', record: records.next().value! };
       if (state === 'H') return { state: 'held', remainingMs: numbers.readDoubleBE(0) };
-      // Completed between the read of the key and the read of its lease.
+      // The key was completed in its own value after our claim had read it. Claiming it again will return that new value.
       if (state === 'O') return { state: 'abandoned', value: Buffer.alloc(0), fence: 0, takeover: false };
       return { state: 'abandoned', value, fence: numbers.readDoubleBE(8), takeover: state === 'T' };
     });
@@ -117,7 +128,7 @@ export class SharedLeases {
     return (await this.#change(sharedLease.release, keys))!;
   }
 
-  /** Does nothing if no lease has this ID. */
+  /** Releases every key that the shared lease with this ID still holds. Does nothing if there is no such lease. */
   async releaseAll(id: string): Promise<void> {
     await runScript(this.#client, sharedLease.releaseAll, [this.nameOf(id)], []);
   }
@@ -140,7 +151,7 @@ export class SharedLeases {
   }
 }
 
-/** An index is below 128, so its byte is a character that UTF-8 leaves as it is. */
+/** Encodes key indexes as a string with one byte each. An index is below 128, so UTF-8 encodes it as that same byte. */
 function bytesOf(indices: readonly number[]): string {
   return String.fromCharCode(...indices);
 }

@@ -1,7 +1,7 @@
 import { StoreSetupError } from '../model/errors.ts';
 import type { ClaimRequest, DoneAnswer, HeldAnswer, LeasedAnswer, StoredRecord } from '../model/store.ts';
 
-/** See `key-scripts.ts` for the layout. */
+/** The byte offset of the fence in a key's stored value. key-scripts.ts describes the layout to which this and the next offsets refer. */
 const fenceAt = 1;
 const attemptAt = 9;
 const claimedAt = 25;
@@ -9,12 +9,12 @@ const headerBytes = 33;
 const takeoverMark = 'T'.charCodeAt(0);
 const withResult = 'R'.charCodeAt(0);
 
-/** Characters of a claim's ID, which is also that of its shared lease. */
+/** The length of a claim's ID in characters. A shared lease has the ID of the claim that created it. */
 export const idBytes = 22;
 
 /**
- * A claim's message as JSON (position, fingerprint and optional note), terminated by a line feed,
- * which JSON never contains.
+ * Encodes what Redis stores about a claim's message: its position, its fingerprint and the optional note. The result is JSON followed by a
+ * line feed, which can serve as a terminator because `JSON.stringify` never writes one.
  */
 export function encodeMessage({ source, fingerprint, note }: ClaimRequest): string {
   const { topic, partition, offset } = source;
@@ -23,29 +23,30 @@ export function encodeMessage({ source, fingerprint, note }: ClaimRequest): stri
   return `${JSON.stringify(fields)}\n`;
 }
 
+/** Encodes a handler's result as a script argument: `-` followed by the result, or an empty string if there is none. */
 export function encodeResult(result: string | null): string {
   return result === null ? '' : `-${result}`;
 }
 
 const yes = '1'.charCodeAt(0);
 
-/** Decodes a script's `1` or `0` for each key. */
+/** Decodes a script's reply that has one character for each key: `1` for true or `0` for false. */
 export function decodeFlags(reply: unknown): boolean[] {
   const flags: boolean[] = [];
   for (const flag of reply as Buffer) flags.push(flag === yes);
   return flags;
 }
 
-/** The key was claimed together with others, and their shared lease holds its state. */
+/** The claim response for a key whose value only points to a shared lease. Whether the key is done or held must be read from that lease. */
 export interface SharedResponse {
   readonly state: 'shared';
   readonly leaseId: string;
-  /** Its index in that lease. */
+  /** The key's index among the keys of the shared lease. */
   readonly index: number;
   readonly value: Buffer;
 }
 
-/** Decodes the claim that all new keys share, which has no state byte. */
+/** Decodes the lease that a claim script returns for its new keys. The layout is that of a stored value without the leading state byte. */
 export function decodeClaim(claim: Buffer): LeasedAnswer {
   return {
     state: 'leased',
@@ -83,7 +84,7 @@ export function decodeResponse(response: Buffer): DoneAnswer | LeasedAnswer | He
   }
 }
 
-/** Decodes a lease's concatenated messages. */
+/** Decodes the concatenated lines of `encodeMessage` from a shared lease, giving the stored record of each key. */
 export function* decodeMessages(messages: Buffer, claimedAtMs: number): Generator<StoredRecord> {
   for (let at = 0; at < messages.length; ) {
     const [message, end] = messageAt(messages, at);

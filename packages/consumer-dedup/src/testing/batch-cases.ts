@@ -7,7 +7,7 @@ function keyOf(message: TestMessage): string {
   return String(message.headers['idempotency-key']);
 }
 
-/** Cases about many messages at once. */
+/** The conformance cases for batches of messages. */
 export const batchCases: readonly Case[] = [
   {
     name: 'a batch passes only new messages to its handler, and returns outcomes in order',

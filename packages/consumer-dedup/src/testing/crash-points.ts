@@ -4,22 +4,25 @@ import type { ClaimRequest, DedupStore, DedupTransaction, LeaseStore, Transactio
 import type { AnyContext } from './environment.ts';
 import { messageOf } from './messages.ts';
 
-/** How a store behaves when a process crashes. */
+/**
+ * The kinds of store that behave differently in a crash: a transaction store, a lease store whose keys survive the process, and the memory
+ * store.
+ */
 export type Durability = 'transaction' | 'lease' | 'memory';
 
 /** A point at which a consumer process crashes. */
 export interface CrashPoint {
   readonly id: 'before-claim' | 'after-claim' | 'during-handler' | 'after-effect' | 'after-mark';
-  /** A phrase for the matrix. */
+  /** Describes the point in the crash table of the documentation, such as "before the claim". */
   readonly name: string;
-  /** What must hold when the message is redelivered to another process. */
+  /** For each kind of store, the required result when the message is redelivered to another process after the crash. */
   readonly holds: Readonly<Record<Durability, CrashResult>>;
 }
 
 export interface CrashResult {
-  /** The effect's count at the end. */
+  /** How many times the effect has been applied in total, by the crashed process and by its successor. */
   readonly effects: number;
-  /** What the process that takes over sees. */
+  /** The message's outcome in the process that takes over after the crash. */
   readonly outcome: Outcome['status'];
   readonly why: string;
 }
@@ -27,7 +30,10 @@ export interface CrashResult {
 const once = (outcome: 'processed' | 'duplicate', why: string): CrashResult => ({ effects: 1, outcome, why });
 const twice = (why: string): CrashResult => ({ effects: 2, outcome: 'processed', why });
 
-/** The crash-point matrix (rule D9): enforced by a test on every store, and printed into docs/reference/deduplication.md from here. */
+/**
+ * Every point at which a consumer can crash, with the required results (rule D9). A test enforces them on every store, and the crash table
+ * in docs/reference/deduplication.md is generated from this list.
+ */
 export const crashPoints: readonly CrashPoint[] = [
   {
     id: 'before-claim',
@@ -77,8 +83,8 @@ export const crashPoints: readonly CrashPoint[] = [
 ];
 
 /**
- * The results at each of these points when the host disappears with the process, as in a power cut
- * or network partition. No connection is closed then, so the store is not notified.
+ * The last row of the crash table: what changes if the host disappears with the process, as in a power cut or a network partition. No
+ * connection is closed then, so the store is not notified.
  */
 export const hostVanishes: Readonly<Record<Durability, string>> = {
   transaction: 'the same, after `leaseMs`; PGlite’s data stays on the host’s disk',
@@ -87,8 +93,8 @@ export const hostVanishes: Readonly<Record<Durability, string>> = {
 };
 
 /**
- * Short, so that the takeover is quick. Longer for transactions: one late renewal aborts a
- * transaction, but an expired lease survives unless it is taken over.
+ * The `leaseMs` of the crash tests, which is short so that the takeover is quick. Transaction stores get more, because one late keep-alive
+ * aborts a transaction, whereas an expired lease stays usable until it is taken over.
  */
 const crashLeaseMs = { lease: 400, transaction: 1_500 } as const;
 
@@ -97,16 +103,16 @@ export interface CrashRun {
   readonly namespace: string;
   readonly point: CrashPoint['id'];
   /**
-   * One message goes through `process`, more through `processBatch`.
+   * How many messages are processed. A single message goes through `process`, and several go through `processBatch`.
    * @defaultValue `1`
    */
   readonly messages?: number | undefined;
   effect(context: AnyContext): Promise<void>;
-  /** Called at the point; the process is killed there, so it must never settle. */
+  /** Called when the crash point is reached. The test kills the process there, so the promise must never settle. */
   atPoint(): Promise<never>;
 }
 
-/** In the process that dies: processes the messages up to the crash point. */
+/** Processes the messages up to the crash point. Call this in the process that the test will kill. */
 export async function runUntilCrash({
   store,
   namespace,
@@ -125,7 +131,7 @@ export async function runUntilCrash({
   await at('after-mark');
 }
 
-/** In the process that takes over: processes the same messages. */
+/** Processes the same messages as {@link runUntilCrash} did. Call this in the process that takes over after the crash. */
 export function takeOverAfterCrash({
   store,
   namespace,
@@ -136,7 +142,10 @@ export function takeOverAfterCrash({
   return processAll(dedup, messages, (applyEach) => applyEach(effect));
 }
 
-/** Does an effect once for each message that the handler was given: leases that end one after the other come in several calls. */
+/**
+ * Applies an effect once for each message of the current handler call. After a crash, the messages' leases may expire one after another, so
+ * a batch can reach the handler in several calls.
+ */
 type ApplyEach = (effect: CrashRun['effect']) => Promise<void>;
 
 async function processAll(

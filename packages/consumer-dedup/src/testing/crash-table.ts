@@ -6,7 +6,10 @@ const columns: readonly (readonly [Durability, string])[] = [
   ['memory', 'Memory'],
 ];
 
-/** The crash-point matrix as docs/reference/deduplication.md shows it: the effects in the end, and what the process that takes over sees. */
+/**
+ * Renders the crash table of docs/reference/deduplication.md. Each cell has the final number of effects, and the outcome in the process
+ * that takes over.
+ */
 export function crashTable(): string {
   const rows = crashPoints.map((point) => row([point.name, ...columns.map(([durability]) => cell(point, durability))]));
   const names = ['The process dies', ...columns.map(([, name]) => name)];

@@ -4,18 +4,18 @@ import type { DedupStore } from '../model/store.ts';
 /** A handler's context with any store. */
 export type AnyContext = ContextOf<DedupStore> | BatchContextOf<DedupStore>;
 
-/** Determines which cases apply to a store. */
+/** The properties of a store that determine which conformance cases apply to it. */
 export interface StoreTraits {
   readonly kind: DedupStore['kind'];
-  /** Whether keys can be processed concurrently; PGlite has one connection. */
+  /** Whether the store can process several keys concurrently. PGlite cannot, because it has only one connection. */
   readonly concurrent: boolean;
 }
 
 /** What the suite needs to know about a store. All stores of one environment see the same keys. */
 export interface ConformanceEnvironment extends StoreTraits {
-  /** A store as one consumer process would have it. */
+  /** Returns a store as a separate consumer process would create it. It sees the same keys as the environment's other stores. */
   store(): DedupStore;
-  /** A store whose keys and settings no other case shares: for cases about retention. */
+  /** Creates a store that shares neither keys nor settings with other cases. The cases about retention need that. */
   isolatedStore(): Promise<DedupStore>;
   /**
    * Applies a countable effect, as a handler of this store should: for example, a row written with
@@ -24,7 +24,7 @@ export interface ConformanceEnvironment extends StoreTraits {
   effect(context: AnyContext, name: string): Promise<void>;
   /** How many times the effect `name` has been applied. */
   effects(name: string): Promise<number>;
-  /** How often races are repeated. 1,000 where a run is cheap. */
+  /** How many times the cases that test a race repeat it. Use 1,000 if a round is cheap. */
   readonly rounds: number;
 }
 
@@ -33,9 +33,9 @@ export interface ConformanceEnvironment extends StoreTraits {
  * and it rejects if the store fails.
  */
 export interface ConformanceCase {
-  /** A sentence about behaviour. */
+  /** A sentence that states the required behaviour, suitable as the name of a test. */
   readonly name: string;
-  /** The rule it shows. */
+  /** The numbers of the rules that the case checks, such as `D4`. See docs/internals/rules.md. */
   readonly rule: string;
   /** Whether the case applies to a store. */
   applies(traits: StoreTraits): boolean;

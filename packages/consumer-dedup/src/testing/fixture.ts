@@ -9,21 +9,21 @@ import { messageOf, uniqueName } from './messages.ts';
 
 type Options = Partial<DeduplicatorOptions<DedupStore>>;
 
-/** What one run of a case works with. */
+/** The helpers that one run of a conformance case receives. */
 export interface Fixture {
   readonly environment: ConformanceEnvironment;
-  /** The run's own namespace, which is also the name of its effect. */
+  /** A name unique to this run. It serves as the namespace, and as the name under which the run's effects are counted. */
   readonly name: string;
-  /** A deduplicator on a store of its own connection, as another process would have it. */
+  /** Creates a deduplicator whose store has its own connection, which simulates another consumer process. */
   consumer(options?: Options): Deduplicator<DedupStore>;
-  /** A handler that applies the effect. */
+  /** A handler that applies the run's effect once. `expectEffects` checks how often that has happened. */
   effect(message: unknown, context: AnyContext): Promise<void>;
-  /** A batch handler that applies it for each message. */
+  /** A batch handler that applies the run's effect once for each message. */
   effectOfEach(messages: readonly unknown[], context: AnyContext): Promise<void>;
   expectEffects(count: number): Promise<void>;
 }
 
-/** A case that applies to all stores of its list, unless it says otherwise. */
+/** A conformance case as the suite defines it. Without `applies`, it applies to every store of the kind that is passed to `casesOf`. */
 export interface Case extends Pick<ConformanceCase, 'name' | 'rule'>, Partial<Pick<ConformanceCase, 'applies'>> {
   run(fixture: Fixture): Promise<void>;
 }
@@ -42,7 +42,7 @@ export function fixtureOf(environment: ConformanceEnvironment): Fixture {
   return {
     environment,
     name,
-    // Cases that look into the store expect the key as it is in the message.
+    // With this scope, keys get no topic prefix, so cases that call the store directly can use the key as it is in the message.
     consumer: (options) =>
       createDeduplicator({ store: environment.store(), namespace: name, scope: 'namespace', ...options }),
     effect: (_, context) => environment.effect(context, name),
@@ -53,7 +53,10 @@ export function fixtureOf(environment: ConformanceEnvironment): Fixture {
   };
 }
 
-/** Starts to process `key`, and resolves once the handler runs. The returned function lets it continue with `rest`. */
+/**
+ * Starts to process a message with `key`, and resolves once its handler is running and paused. The returned function lets the handler
+ * continue with `rest`, and resolves to the outcome.
+ */
 export async function hold(
   dedup: Deduplicator<DedupStore>,
   key: string,

@@ -4,7 +4,10 @@ import { expectEqual } from './expect.ts';
 import type { Case } from './fixture.ts';
 import { uniqueName } from './messages.ts';
 
-/** Cases about consumer groups in separate processes. A store without `announce` passes them. */
+/**
+ * The conformance cases for detecting groups in separate processes that share a namespace. They pass trivially if the store has no
+ * `announce`.
+ */
 export const groupCases: readonly Case[] = [
   {
     name: 'groups that read a topic with one namespace detect each other for as long as both run, and a successor is not reported',

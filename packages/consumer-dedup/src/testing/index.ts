@@ -1,6 +1,6 @@
 /**
- * The conformance suite for deduplication stores. Free of any test framework: run each case that applies in a test of
- * yours; it rejects when the store breaks the rule.
+ * The conformance suite for deduplication stores. It needs no particular test framework: for each case that applies to your store, call its
+ * `run` in a test of your own. `run` rejects if the store breaks the rule.
  */
 import { batchCases } from './batch-cases.ts';
 import type { ConformanceCase } from './environment.ts';

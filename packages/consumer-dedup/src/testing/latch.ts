@@ -1,4 +1,4 @@
-/** A point that some code waits at until other code opens it. */
+/** A one-time signal: `opened` resolves when `open` is called. */
 export interface Latch {
   readonly opened: Promise<void>;
   open(): void;

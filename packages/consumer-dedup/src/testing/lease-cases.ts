@@ -40,7 +40,7 @@ interface NewLease extends Lease {
   readonly attempt: number;
 }
 
-/** Claims keys that nobody has had yet, in one call. */
+/** Claims new keys in one call of the store, and returns their leases. */
 async function claimNew<const Keys extends readonly string[]>(
   store: LeaseStore,
   namespace: string,
@@ -55,7 +55,7 @@ async function claimNew<const Keys extends readonly string[]>(
   }) as { [Index in keyof Keys]: NewLease };
 }
 
-/** Claims until the key's holder has lost it, and holds it for longer than any case takes. */
+/** Retries a claim until the current holder's lease has expired, and returns the new fence. The new lease outlasts any test case. */
 async function takeOver(store: LeaseStore, namespace: string, key: string): Promise<number> {
   for (;;) {
     const [response] = await store.claim(namespace, [request(key)], { ...times, leaseMs: 60_000 });
@@ -68,7 +68,7 @@ async function takeOver(store: LeaseStore, namespace: string, key: string): Prom
   }
 }
 
-/** Cases about stores with leases (rule D4). */
+/** The conformance cases for lease stores (rule D4). */
 export const leaseCases: readonly Case[] = [
   {
     name: 'a claim is held for its lease, not for its retention, and the fence grows with every claim',
@@ -153,7 +153,7 @@ export const leaseCases: readonly Case[] = [
     name: 'a handler that runs longer than its lease keeps it',
     rule: 'D4, R2',
     async run({ consumer, effect, expectEffects }) {
-      // Long enough for a renewal to be in time on a machine that stands still for a moment.
+      // The lease is long enough to be renewed in time even if the test machine stalls briefly.
       const leaseMs = 8 * testLeaseMs;
       const finishSlow = await hold(consumer({ leaseMs }), 'k', async (_, context) => {
         await sleep(1.5 * leaseMs);
@@ -177,7 +177,7 @@ export const leaseCases: readonly Case[] = [
       });
       const outcome = await dedup.process(messageOf('k'), async (_, context) => {
         if (!('fence' in context)) throw new Error('a lease store was expected');
-        // The holder was out for longer than its lease: as if it had been paused, another one comes.
+        // Simulate a holder that was paused for longer than its lease: shorten the lease to 1 ms, and let another claim take the key over.
         await store.renew(name, [{ key: Buffer.from('k'), fence: context.fence }], 1);
         await takeOver(store, name, 'k');
         await new Promise((resolve) => context.signal.addEventListener('abort', resolve, { once: true }));
@@ -235,7 +235,7 @@ export const leaseCases: readonly Case[] = [
           if (!('signal' in context)) throw new Error('a lease store was expected');
           if (fresh.length > 1) throw new Error('not together');
           const { signal } = context;
-          // A process that was paused, whose timers come late.
+          // Block the event loop until the lease has expired. As in a paused process, the renewal timer then fires too late.
           const until = performance.now() + 2 * testLeaseMs;
           while (performance.now() < until);
           await takeOver(store, name, 'b');

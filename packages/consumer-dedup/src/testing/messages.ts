@@ -9,12 +9,12 @@ export interface TestMessage extends ConsumedMessage {
   readonly headers: Readonly<Record<string, string | Buffer>>;
 }
 
-/** A message with the key `key` in its header. */
+/** Builds a test message whose `idempotency-key` header is `key`. */
 export function messageOf(key: string | Buffer, { offset = 0n, value = 'payload', partition = 0 } = {}): TestMessage {
   return { topic: 'payments', partition, offset, value, headers: { 'idempotency-key': key } };
 }
 
-/** Cases share a store; a name of their own keeps them apart. */
+/** Returns a unique name, such as a namespace, which keeps apart the cases that share a store. */
 export function uniqueName(prefix: string): string {
   return `${prefix}-${randomUUID()}`;
 }

@@ -4,17 +4,17 @@ import { expectEqual, expectStatus, expectStatuses } from './expect.ts';
 import type { Case } from './fixture.ts';
 import { messageOf } from './messages.ts';
 
-/** What quoting and escaping could spoil, at the longest a note may be. */
+/** A note of the maximum length, with characters that a store's quoting or escaping could corrupt. */
 const awkward = `00-"quoted"-'; \\x00 {tag} %s $1 ~`.padEnd(256, '.');
 
-/** Notes each message with what the function says of it. */
+/** Returns deduplicator options whose `onMessage` hook gives each message the note that `note` returns. */
 const noting = (note: () => string): { hooks: DedupHooks } => ({ hooks: { onMessage: () => ({ note: note() }) } });
 
 function noteOf(outcome: Outcome): string | null {
   return expectStatus(outcome, 'duplicate').first.note;
 }
 
-/** Cases about what a hook wants to be kept with a claim. */
+/** The conformance cases for notes, the text that an `onMessage` hook stores with a claim. */
 export const noteCases: readonly Case[] = [
   {
     name: 'a duplicate is shown the note of the run that processed its key, not of one that failed, nor its own',

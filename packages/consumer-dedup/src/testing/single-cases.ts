@@ -3,7 +3,7 @@ import { expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.
 import { type Case, hold } from './fixture.ts';
 import { messageOf } from './messages.ts';
 
-/** Cases about one message at a time. */
+/** The conformance cases for messages that are processed one at a time. */
 export const singleCases: readonly Case[] = [
   {
     name: 'a key is processed once, and its duplicate reports when, from where and with what result',

@@ -3,7 +3,7 @@ import { expectEqual, expectStatuses } from './expect.ts';
 import type { Case } from './fixture.ts';
 import { messageOf } from './messages.ts';
 
-/** Cases about stores where claim and effect commit together (rule D3). */
+/** The conformance cases for transaction stores, where the claim and the effect commit together (rule D3). */
 export const transactionCases: readonly Case[] = [
   {
     name: 'offsets are stored with the effects, up to the first message that may not be committed, and repeats don’t move them back',
@@ -44,12 +44,12 @@ export const transactionCases: readonly Case[] = [
           partition: 0,
           topicId,
         });
-      // Nobody knows the ids, as with kafkajs: the first new message that lies before the stored offset shows it.
+      // Without topic IDs, as with KafkaJS, a recreated topic shows only in a new message that lies before the stored offset.
       await process(999n);
       expectEqual(await next(), [1_000n]);
       await dedup.process(messageOf('recreated', { offset: 0n }), () => undefined);
       expectEqual(await next(), [1n]);
-      // The first one that has its topic's ID continues from there.
+      // The first message that comes with a topic ID continues from the stored offset, and binds that offset to its ID.
       await process(1n, 'second');
       expectEqual([await next(), await next('second'), await next('third')], [[2n], [2n], []]);
       await process(7n, 'third');
@@ -95,7 +95,7 @@ export const transactionCases: readonly Case[] = [
       expectEqual(await process(9n, 9n), 5n);
       expectEqual(await process(9n, 5n, 'second'), null);
       await expectEffects(1);
-      // What is being read again is no gap, and neither are offsets without a message.
+      // The store is not behind if the missing offsets are those being read again, or offsets that have no message.
       expectEqual(await process(5n, 9n), 'processed');
       expectEqual(await process(9n, 6n), 'processed');
       expectEqual(await process(4n, 10n), 'duplicate');
