@@ -37,7 +37,7 @@ export interface GroupWatch {
  * What a consumer announces about itself in the store, as JSON. Other releases read it, so fields may be added but never changed or
  * removed.
  */
-interface Reader {
+interface AnnouncedConsumer {
   readonly groupId: string;
   readonly topics: readonly string[];
   readonly scope: string;
@@ -66,7 +66,7 @@ export class StoreGroupWatch implements GroupWatch {
   readonly #closesLate: boolean;
   readonly #inProcess = new Activity();
   readonly #inStore = new Activity();
-  #reader: Reader;
+  #consumer: AnnouncedConsumer;
   #checks = 0;
   #failures = 0;
   #hasWarned = false;
@@ -78,19 +78,19 @@ export class StoreGroupWatch implements GroupWatch {
    */
   constructor(context: GroupWatchContext, groupId: string, topics: readonly string[], closesLate: boolean) {
     this.#context = context;
-    this.#reader = { groupId, topics, scope: context.settings.scope.scope };
+    this.#consumer = { groupId, topics, scope: context.settings.scope.scope };
     this.#closesLate = closesLate;
     this.#watches = watchesOfStore.get(context.store) ?? new Set();
     watchesOfStore.set(context.store, this.#watches.add(this));
   }
 
   async check(topics: readonly string[]): Promise<Error | null> {
-    this.#reader = { ...this.#reader, topics: [...new Set(topics)].sort() };
+    this.#consumer = { ...this.#consumer, topics: [...new Set(topics)].sort() };
     // Watches in this process have no announcement time. The sum of a group's check counts serves as one, since it changes with each check.
     this.#checks++;
     const checks = new Map<string, number>();
     for (const other of this.#otherGroupsInProcess()) {
-      const { groupId } = other.#reader;
+      const { groupId } = other.#consumer;
       checks.set(groupId, (checks.get(groupId) ?? 0) + other.#checks);
     }
     this.#inProcess.update(checks);
@@ -103,7 +103,7 @@ export class StoreGroupWatch implements GroupWatch {
     if (this.#error !== null || this.#watches.size === 1) return this.#error;
     const other = this.#otherGroupsInProcess().find((each) => !each.#closesLate);
     if (other === undefined) return null;
-    this.#inProcess.confirm(other.#reader.groupId, other.#checks);
+    this.#inProcess.confirm(other.#consumer.groupId, other.#checks);
     return this.#report();
   }
 
@@ -114,15 +114,15 @@ export class StoreGroupWatch implements GroupWatch {
   #otherGroupsInProcess(): StoreGroupWatch[] {
     const { namespace } = this.#context.settings;
     return [...this.#watches].filter(
-      (other) => other.#context.settings.namespace === namespace && competes(this.#reader, other.#reader),
+      (other) => other.#context.settings.namespace === namespace && competes(this.#consumer, other.#consumer),
     );
   }
 
   #latestOfOtherGroups(announced: readonly Announcement[]): ReadonlyMap<string, number> {
     const latest = new Map<string, number>();
     for (const { entry, atMs } of announced) {
-      const other = readerIn(entry);
-      if (other === null || !competes(this.#reader, other)) continue;
+      const other = parseAnnouncement(entry);
+      if (other === null || !competes(this.#consumer, other)) continue;
       latest.set(other.groupId, Math.max(atMs, latest.get(other.groupId) ?? atMs));
     }
     return latest;
@@ -132,7 +132,7 @@ export class StoreGroupWatch implements GroupWatch {
     const { store, settings } = this.#context;
     const { namespace, storeTimeoutMs } = settings;
     try {
-      const request = store.announce?.(namespace, JSON.stringify(this.#reader), keepMs);
+      const request = store.announce?.(namespace, JSON.stringify(this.#consumer), keepMs);
       const announced = request && (await withTimeout(request, storeTimeoutMs, 'announcing the consumer group'));
       this.#failures = 0;
       return announced;
@@ -153,7 +153,7 @@ export class StoreGroupWatch implements GroupWatch {
       other === undefined
         ? null
         : new DedupError(
-            `The consumer groups ${names(this.#reader.groupId, other)} both use the deduplication namespace ${names(this.#context.settings.namespace)}, so each skips the events that the other has handled. Give each group its own namespace. If one group is replacing the other, stop the old one; if they are meant to share their keys, set allowSharedNamespace.`,
+            `The consumer groups ${names(this.#consumer.groupId, other)} both use the deduplication namespace ${names(this.#context.settings.namespace)}, so each skips the events that the other has handled. Give each group its own namespace. If one group is replacing the other, stop the old one; if they are meant to share their keys, set allowSharedNamespace.`,
             { code: 'SHARED_NAMESPACE' },
           );
     return this.#error;
@@ -164,16 +164,16 @@ export class StoreGroupWatch implements GroupWatch {
  * Whether two consumers are in different groups and can claim each other's keys. A consumer of a dead-letter topic shares the original
  * topic's keys on purpose, through `originalTopics`, so only the topics that are actually read are compared.
  */
-function competes(one: Reader, other: Reader): boolean {
+function competes(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {
   if (one.groupId === other.groupId) return false;
   if (one.scope === 'namespace' && other.scope === 'namespace') return true;
   return one.topics.some((topic) => other.topics.includes(topic));
 }
 
-function readerIn(entry: string): Reader | null {
+function parseAnnouncement(entry: string): AnnouncedConsumer | null {
   try {
-    const reader = JSON.parse(entry) as Reader;
-    return typeof reader.groupId === 'string' && Array.isArray(reader.topics) ? reader : null;
+    const consumer = JSON.parse(entry) as AnnouncedConsumer;
+    return typeof consumer.groupId === 'string' && Array.isArray(consumer.topics) ? consumer : null;
   } catch {
     return null;
   }

@@ -7,7 +7,7 @@ import { snapshotOf } from '../model/message-snapshot.ts';
 import { choice, wholeNumber } from '../model/option-values.ts';
 import { isCommittable, type Outcome, type Uncommittable } from '../model/outcome.ts';
 import { type GroupChecker, GroupChecks } from './group-checks.ts';
-import { nameOf, StoredOffsets } from './stored-offsets.ts';
+import { partitionName, StoredOffsets } from './stored-offsets.ts';
 
 // Adapters that turn a deduplicated handler into KafkaJS's `eachMessage` or `eachBatch`.
 //
@@ -213,7 +213,7 @@ class Adapter<M extends ConsumedMessage> {
     this.#stored.record(messages, outcomes, at);
     for (const [index, outcome] of outcomes.entries()) {
       if (!isCommittable(outcome)) await this.#skipOrBlock(outcome, messages[index]!, at, controls);
-      if (this.#blocks.size > 0) this.#blocks.delete(nameOf(at));
+      if (this.#blocks.size > 0) this.#blocks.delete(partitionName(at));
       onCommittable?.(messages[index]!);
     }
   }
@@ -222,9 +222,9 @@ class Adapter<M extends ConsumedMessage> {
     const error = await this.#blockingCause(outcome, message, at);
     if (error === null) return;
     const offset = String(message.offset);
-    const before = this.#blocks.get(nameOf(at));
+    const before = this.#blocks.get(partitionName(at));
     const deliveries = before?.offset === offset ? before.deliveries + 1 : 1;
-    this.#blocks.set(nameOf(at), { offset, deliveries });
+    this.#blocks.set(partitionName(at), { offset, deliveries });
     const retryInMs = Math.min(firstPauseMs * 2 ** (deliveries - 1), longestPauseMs);
     // The error thrown below makes KafkaJS fetch all partitions again. Without the pause, this partition would fail again at once, and keep
     // interrupting the others.

@@ -25,7 +25,7 @@ export class StoredOffsets {
    * has just been rewound to recover lost transactions.
    */
   expectedBefore(message: ConsumedMessage, at: TopicPartition): bigint | undefined {
-    const progress = this.#partitions.get(nameOf(at));
+    const progress = this.#partitions.get(partitionName(at));
     if (progress?.gapAt === undefined || (offsetOf(message) ?? progress.gapAt) >= progress.gapAt) return progress?.next;
     this.forget(at);
     return undefined;
@@ -38,7 +38,10 @@ export class StoredOffsets {
     if (count === 0 || (refused >= 0 && !outcomes.some(({ status }) => status === 'processed'))) return;
     const [first, last] = [offsetOf(messages[0]!), offsetOf(messages[count - 1]!)];
     if (first === null || last === null) return;
-    this.#partitions.set(nameOf(at), { first: this.#partitions.get(nameOf(at))?.first ?? first, next: last + 1n });
+    this.#partitions.set(partitionName(at), {
+      first: this.#partitions.get(partitionName(at))?.first ?? first,
+      next: last + 1n,
+    });
   }
 
   /**
@@ -46,17 +49,17 @@ export class StoredOffsets {
    * again.
    */
   gapBefore(message: ConsumedMessage, error: StoreBehindError): bigint {
-    const progress = this.#partitions.get(nameOf(error));
+    const progress = this.#partitions.get(partitionName(error));
     if (progress !== undefined) progress.gapAt = offsetOf(message) ?? error.expected;
     return error.stored ?? progress?.first ?? error.expected;
   }
 
   forget(at: TopicPartition): void {
-    this.#partitions.delete(nameOf(at));
+    this.#partitions.delete(partitionName(at));
   }
 }
 
-export function nameOf({ topic, partition }: TopicPartition): string {
+export function partitionName({ topic, partition }: TopicPartition): string {
   return `${partition} ${topic}`;
 }
 

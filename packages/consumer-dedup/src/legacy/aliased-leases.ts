@@ -27,8 +27,8 @@ class AliasedHandle {
 
 /**
  * Claims, renews, completes and releases keys together with their aliases (see alias.ts) in a lease store. Aliases are claimed first, and a
- * key only if none of its aliases is held, so that two consumers do not end up with the key and its alias respectively. A call that
- * involves no aliases goes to the store unchanged.
+ * key is claimed only if no other consumer holds one of its aliases. Otherwise one consumer could get the key while another gets its alias.
+ * A call that involves no aliases goes to the store unchanged.
  */
 export class AliasedLeases<R extends ClaimRequest> implements Leases {
   readonly #keys: Leases;

@@ -23,7 +23,7 @@ const format1ClaimSha = '9d1a5efdc6dbcecc349d5e9d806a1c5ede213cac';
  * Searches Redis for keys that earlier releases wrote. Each result is saved in a marker key, where all consumers reuse it for one retention
  * period.
  */
-export class LegacyKeys {
+export class LegacyKeySearch {
   readonly #client: RedisClient;
   readonly #prefix: string;
   readonly #heads: Heads;

@@ -67,7 +67,7 @@ class MemoryStore implements LeaseStore {
     const nowMs = this.#clock();
     this.#forgetExpired(nowMs, expiredPerClaim * requests.length);
     return requests.map(({ key, fingerprint, source, note }) => {
-      const name = nameOf(namespace, key);
+      const name = mapKeyOf(namespace, key);
       const known = this.#keys.get(name);
       const current = known !== undefined && known.expiresAtMs > nowMs ? known : undefined;
       if (current?.state === 'done') return { state: 'done', record: current.record };
@@ -122,7 +122,7 @@ class MemoryStore implements LeaseStore {
         claimed.state = 'done';
         claimed.expiresAtMs = nowMs + retentionMs;
         claimed.record = { ...claimed.record, result: lease.result };
-        const name = nameOf(namespace, lease.key);
+        const name = mapKeyOf(namespace, lease.key);
         this.#keys.delete(name);
         this.#keys.set(name, claimed);
       }
@@ -140,7 +140,7 @@ class MemoryStore implements LeaseStore {
   }
 
   #claimOf(namespace: string, { key, fence }: Lease): Claimed | undefined {
-    const claimed = this.#keys.get(nameOf(namespace, key));
+    const claimed = this.#keys.get(mapKeyOf(namespace, key));
     return claimed?.fence === fence ? claimed : undefined;
   }
 
@@ -158,6 +158,6 @@ class MemoryStore implements LeaseStore {
 }
 
 /** Joins a namespace and a key into a map key. A namespace contains no NUL, so different pairs never give the same text. */
-function nameOf(namespace: string, key: Buffer): string {
+function mapKeyOf(namespace: string, key: Buffer): string {
   return `${namespace}\0${key.toString('latin1')}`;
 }

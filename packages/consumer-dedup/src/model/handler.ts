@@ -102,7 +102,7 @@ export interface SharedCall {
  * Which messages fail when a batch handler throws. With `batch`, all messages of the call fail. With `message`, each is then retried alone,
  * so that one poison message does not block the rest.
  *
- * A lease store cannot roll back a failed handler's effects. So it delivers retried messages one at a time, and a message waits while
- * another consumer holds an earlier one: of the same partition with `batch`, or of the same record key with `message`.
+ * With a lease store, a failed handler's effects remain. So retried messages are delivered one at a time, and a message waits while another
+ * consumer holds an earlier one: of the same partition with `batch`, or of the same record key with `message`.
  */
 export type Isolation = 'batch' | 'message';

@@ -159,27 +159,27 @@ export function headerValues(headers: MessageHeaders | null | undefined, name: s
     else found.push(value as HeaderValue);
   };
   if (headers instanceof Map) {
-    for (const [key, value] of headers) if (nameOf(key) === name) take(value);
+    for (const [key, value] of headers) if (headerNameText(key) === name) take(value);
     return found;
   }
   for (const header of headers as readonly unknown[]) {
     if (!isArray(header)) take(ownValue(header as HeaderObject, name));
-    else if (nameOf(header[0] as string | Uint8Array) === name) take(header[1] as HeaderValue);
+    else if (headerNameText(header[0] as string | Uint8Array) === name) take(header[1] as HeaderValue);
   }
   return found;
 }
 
 /** The names of a message's headers, each once. */
 export function headerNames(headers: MessageHeaders | null | undefined): string[] {
-  if (headers instanceof Map) return [...new Set(Array.from(headers.keys(), nameOf))];
+  if (headers instanceof Map) return [...new Set(Array.from(headers.keys(), headerNameText))];
   if (!isArray(headers)) return Object.keys(headers ?? {});
   const names = (headers as readonly unknown[]).flatMap((header) =>
-    isArray(header) ? [nameOf(header[0] as string | Uint8Array)] : Object.keys(header as HeaderObject),
+    isArray(header) ? [headerNameText(header[0] as string | Uint8Array)] : Object.keys(header as HeaderObject),
   );
   return [...new Set(names)];
 }
 
-function nameOf(name: string | Uint8Array): string {
+function headerNameText(name: string | Uint8Array): string {
   return typeof name === 'string' ? name : Buffer.from(name.buffer, name.byteOffset, name.byteLength).toString('utf8');
 }
 

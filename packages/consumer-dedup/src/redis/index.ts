@@ -2,7 +2,7 @@ import { checkOptions } from '../call-checks.ts';
 import { fingerprintsDiffer } from '../key/fingerprint.ts';
 import { type Alias, noAliases } from '../legacy/alias.ts';
 import { AliasedLeases } from '../legacy/aliased-leases.ts';
-import { LegacyKeys } from '../legacy/redis-search.ts';
+import { LegacyKeySearch } from '../legacy/redis-search.ts';
 import { DedupConfigError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
 import { flag, flagOrAuto, strayCharacterWarning } from '../model/option-values.ts';
@@ -83,7 +83,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   readonly #client: RedisClient;
   readonly #prefix: string;
   readonly #allowEviction: boolean;
-  readonly #legacy: LegacyKeys;
+  readonly #legacy: LegacyKeySearch;
   readonly #searchesUnprefixed: boolean;
   readonly #writesUnprefixed: boolean;
   readonly #unprefixed: Map<string, Unprefixed>;
@@ -101,7 +101,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
     this.#client = client;
     this.#prefix = prefix;
     this.#allowEviction = flag('allowEviction', options.allowEviction);
-    this.#legacy = new LegacyKeys(plain, keyPrefix + prefix, { keyHead, leaseHead });
+    this.#legacy = new LegacyKeySearch(plain, keyPrefix + prefix, { keyHead, leaseHead });
     this.#searchesUnprefixed = wanted === 'auto' && keyPrefix !== '';
     this.#unprefixed = unprefixed;
     this.#writesUnprefixed = byDefault === 'write';

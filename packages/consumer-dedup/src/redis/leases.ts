@@ -6,7 +6,7 @@ import { keyScripts } from './key-scripts.ts';
 import { OrphanedLeases } from './orphaned-leases.ts';
 import { keysPerCallMax, lengthDigits, type Script } from './script.ts';
 import { ServerClock } from './server-clock.ts';
-import { type Abandoned, newClaimId, SharedKey, SharedLeases } from './shared-leases.ts';
+import { type Abandoned, newClaimId, SharedLeaseHandle, SharedLeases } from './shared-leases.ts';
 import { decodeClaim, decodeFlags, decodeResponse, encodeMessage, encodeResult, type SharedResponse } from './value.ts';
 
 // Leases in Redis (rule D4). Redis cannot commit a key together with the handler's effect, so a key goes through separate steps:
@@ -54,7 +54,7 @@ export class RedisLeases {
     if (!this.#orphans.isEmpty) await this.#orphans.release(namespace, requests);
     const sent: SentClaim[] = [];
     try {
-      const responses = await inGroups(requests, this.#callOf, (part) =>
+      const responses = await inGroups(requests, this.#callNumberOf, (part) =>
         this.#claimTogether(namespace, part, times, sent),
       );
       // Only a key that an earlier claim put under a shared lease needs further requests. Most keys are new, and need none.
@@ -68,7 +68,7 @@ export class RedisLeases {
   }
 
   renew(namespace: string, leases: readonly Lease[], leaseMs: number): Flags {
-    return inGroups(leases, this.#leaseOf, (part) =>
+    return inGroups(leases, this.#callGroupOf, (part) =>
       areShared(part)
         ? this.#shared.renew(part, leaseMs)
         : this.#change(keyScripts.renew, namespace, part, [lengthDigits(leaseMs), ...part.map(({ fence }) => fence)]),
@@ -76,7 +76,7 @@ export class RedisLeases {
   }
 
   complete(namespace: string, leases: readonly Completed[], retentionMs: number): Flags {
-    return inGroups(leases, this.#leaseOf, (part) => {
+    return inGroups(leases, this.#callGroupOf, (part) => {
       if (areShared(part)) return this.#shared.complete(part, retentionMs);
       const args: RedisArgument[] = [retentionMs];
       for (const { fence, result } of part) args.push(fence, encodeResult(result));
@@ -85,7 +85,7 @@ export class RedisLeases {
   }
 
   release(namespace: string, leases: readonly Lease[]): Flags {
-    return inGroups(leases, this.#leaseOf, (part) =>
+    return inGroups(leases, this.#callGroupOf, (part) =>
       this.#release(namespace, part).catch((error: unknown) => {
         this.#orphanLeases(namespace, part);
         throw error;
@@ -118,12 +118,12 @@ export class RedisLeases {
    * Returns the number of the script call that handles the key at `index`. In a Cluster each key gets its own call, because a script's keys
    * must share a hash slot, which different keys almost never do.
    */
-  readonly #callOf = (_: unknown, index: number): number =>
+  readonly #callNumberOf = (_: unknown, index: number): number =>
     this.#client.isCluster ? index : Math.floor(index / keysPerCallMax);
 
   /** Groups leases into script calls: one call for each shared lease, and batches for the keys that have a lease of their own. */
-  readonly #leaseOf = ({ handle }: Lease, index: number): unknown =>
-    handle instanceof SharedKey ? handle.lease : this.#callOf(handle, index);
+  readonly #callGroupOf = ({ handle }: Lease, index: number): unknown =>
+    handle instanceof SharedLeaseHandle ? handle.lease : this.#callNumberOf(handle, index);
 
   #change(script: Script, namespace: string, leases: readonly Lease[], args: readonly RedisArgument[]): Flags {
     return runScript(this.#client, script, this.#namesOf(namespace, leases), args).then(decodeFlags);
@@ -145,7 +145,7 @@ export class RedisLeases {
     const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), id, messages];
     const reply = (await (isAlone
       ? runScript(this.#client, keyScripts.claimAlone, keyNames, args)
-      : runScript(this.#client, keyScripts.claimTogether, [...keyNames, this.#shared.nameOf(id)], args))) as
+      : runScript(this.#client, keyScripts.claimTogether, [...keyNames, this.#shared.recordName(id)], args))) as
       | Buffer
       | Buffer[];
     const fresh = decodeClaim(Array.isArray(reply) ? reply[0]! : reply);
@@ -153,7 +153,9 @@ export class RedisLeases {
     this.#clock.observe(claimedAtMs, sentMs, leaseMs);
     const lease = isAlone ? null : { id, fence, keyNames, keptMs: leaseMs + retentionMs };
     const responses: (ClaimResponse | SharedResponse)[] = keyNames.map((_, index) =>
-      lease === null ? fresh : { state, fence, attempt, claimedAtMs, takeover, handle: new SharedKey(lease, index) },
+      lease === null
+        ? fresh
+        : { state, fence, attempt, claimedAtMs, takeover, handle: new SharedLeaseHandle(lease, index) },
     );
     if (Array.isArray(reply))
       for (const other of reply.slice(1)) responses[other[0]!] = decodeResponse(other.subarray(1));
@@ -180,7 +182,7 @@ export class RedisLeases {
     );
     return inGroups(
       requests.map((request, index) => ({ key: request.key, request, response: inspected[index]! })),
-      ({ response }, index) => (response.state === 'abandoned' ? this.#callOf(response, index) : null),
+      ({ response }, index) => (response.state === 'abandoned' ? this.#callNumberOf(response, index) : null),
       async (part) => {
         if (part[0]!.response.state !== 'abandoned') return part.map(({ response }) => response as ClaimResponse);
         const id = newClaimId();
@@ -227,8 +229,10 @@ function inGroups<T, R>(
   return allEnded(requests).then(() => responses);
 }
 
-function areShared<L extends Lease>(group: readonly L[]): group is readonly (L & { readonly handle: SharedKey })[] {
-  return group[0]!.handle instanceof SharedKey;
+function areShared<L extends Lease>(
+  group: readonly L[],
+): group is readonly (L & { readonly handle: SharedLeaseHandle })[] {
+  return group[0]!.handle instanceof SharedLeaseHandle;
 }
 
 function isFinal(response: ClaimResponse | SharedResponse): response is ClaimResponse {

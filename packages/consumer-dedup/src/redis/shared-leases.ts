@@ -29,7 +29,7 @@ interface SharedLease {
 }
 
 /** The `handle` of a key that was claimed under a shared lease: that lease, and the key's index in it. */
-export class SharedKey {
+export class SharedLeaseHandle {
   readonly lease: SharedLease;
   readonly index: number;
 
@@ -53,7 +53,7 @@ export interface Abandoned {
 }
 
 /** Keys that all belong to the same shared lease. */
-type Members<Fields = unknown> = readonly (Fields & { readonly handle: SharedKey })[];
+type Members<Fields = unknown> = readonly (Fields & { readonly handle: SharedLeaseHandle })[];
 
 const randomBytesPerId = (idBytes * 6) >> 3;
 const idsPerDraw = 64;
@@ -77,7 +77,7 @@ export class SharedLeases {
     this.#client = client;
   }
 
-  nameOf(id: string): string {
+  recordName(id: string): string {
     return this.#prefix + id;
   }
 
@@ -91,7 +91,7 @@ export class SharedLeases {
     latestMs: number,
   ): Promise<(DoneAnswer | HeldAnswer | Abandoned)[]> {
     const args = [bytesOf(keys.map(({ index }) => index)), ownLeaseMs, latestMs];
-    const reply = await runScript(this.#client, sharedLease.inspect, [this.nameOf(keys[0]!.leaseId)], args);
+    const reply = await runScript(this.#client, sharedLease.inspect, [this.recordName(keys[0]!.leaseId)], args);
     const [states, numbers, messages] = reply as [Buffer, Buffer, Buffer];
     const records = decodeMessages(messages, numbers.readDoubleBE(16));
     return keys.map(({ value }, at) => {
@@ -130,7 +130,7 @@ export class SharedLeases {
 
   /** Releases every key that the shared lease with this ID still holds. Does nothing if there is no such lease. */
   async releaseAll(id: string): Promise<void> {
-    await runScript(this.#client, sharedLease.releaseAll, [this.nameOf(id)], []);
+    await runScript(this.#client, sharedLease.releaseAll, [this.recordName(id)], []);
   }
 
   #change(script: Script, keys: Members): Promise<boolean[] | null> {
@@ -146,7 +146,7 @@ export class SharedLeases {
     names: readonly RedisArgument[],
     args: RedisArgument[],
   ): Promise<boolean[] | null> {
-    const reply = await runScript(this.#client, script, [this.nameOf(lease.id), ...names], [lease.fence, ...args]);
+    const reply = await runScript(this.#client, script, [this.recordName(lease.id), ...names], [lease.fence, ...args]);
     return reply === null ? null : decodeFlags(reply);
   }
 }
