@@ -5,21 +5,39 @@ import type { Announcement, DedupStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { Activity } from './activity.ts';
 
+// Detects two consumer groups that use the same namespace. Each group would take the other's keys for its own, and silently skip those
+// events as duplicates. The keys cannot reveal this, because they do not record a group, and a renamed group is meant to inherit them.
+//
+// 1. Every five seconds, each consumer announces its group, topics and key scope in the store, and reads the other announcements.
+// 2. It keeps those of other groups that can claim the same keys (see `competes`).
+// 3. It reports such a group once that group has renewed its announcement twice, which shows that it is still running (see activity.ts).
+//
+// Consumers that use the same store object also find each other in memory, which works even if the store has no `announce` method.
+
 /**
- * Detects another consumer group that uses the same namespace at the same time, so that each group skips what the other has handled. The
- * methods return an error with the code `SHARED_NAMESPACE` while there is one, and otherwise `null`.
+ * Detects another consumer group that uses the same namespace at the same time, which makes each group skip the events that the other has
+ * handled. `check` and `checkProcess` return an error with the code `SHARED_NAMESPACE` while there is such a group, and otherwise `null`.
  */
 export interface GroupWatch {
-  /** Call it every five seconds, with the topics that the consumer reads, except retry topics. One store request; never rejects. */
+  /**
+   * Announces this consumer and looks for other groups, in one store request. Call this every five seconds with the topics that the
+   * consumer reads, except retry topics. It never rejects.
+   */
   check(topics: readonly string[]): Promise<Error | null>;
-  /** Call it after a duplicate: another group on the same store object is then reported at once. No store request. */
+  /**
+   * Looks for another group that uses the same store object, without a store request. Call this after a duplicate, so that such a group is
+   * reported at once.
+   */
   checkProcess(): Error | null;
-  /** Call it when the consumer stops. */
+  /** Ends the watch. Call this when the consumer stops. */
   close(): void;
 }
 
-/** A consumer, as it is announced. Other releases read this, so fields may only be added. */
-interface Reader {
+/**
+ * What a consumer announces about itself in the store, as JSON. Other releases read it, so fields may be added but never changed or
+ * removed.
+ */
+interface AnnouncedConsumer {
   readonly groupId: string;
   readonly topics: readonly string[];
   readonly scope: string;
@@ -28,15 +46,18 @@ interface Reader {
 export interface GroupWatchContext {
   readonly store: DedupStore;
   readonly settings: Settings;
-  /** Opens the store, then runs the request. Does not run it if that fails, or once the deduplicator is closed. */
+  /** Opens the store, then runs the request. Resolves to `undefined` without running it if opening fails or the deduplicator is closed. */
   whenOpen<T>(request: () => Promise<T>): Promise<T | undefined>;
 }
 
 const keepMs = 60_000;
-/** A store outage is reported by the messages, so only a failure that lasts a minute is worth another warning. */
+/**
+ * The number of consecutive failed announcements, a minute's worth, after which a warning is logged. Failing messages already report a
+ * store outage, so a brief one needs no second warning.
+ */
 const failuresBeforeWarning = 12;
 
-/** The open watches of this process. They also cover stores that cannot announce. */
+/** The open watches of this process, by store object. Through this map they find each other even if the store has no `announce` method. */
 const watchesOfStore = new WeakMap<DedupStore, Set<StoreGroupWatch>>();
 
 export class StoreGroupWatch implements GroupWatch {
@@ -45,28 +66,31 @@ export class StoreGroupWatch implements GroupWatch {
   readonly #closesLate: boolean;
   readonly #inProcess = new Activity();
   readonly #inStore = new Activity();
-  #reader: Reader;
+  #consumer: AnnouncedConsumer;
   #checks = 0;
   #failures = 0;
   #hasWarned = false;
   #error: DedupError | null = null;
 
-  /** `closesLate`: the caller does not learn at once that its consumer has stopped. */
+  /**
+   * `closesLate` is true if the watch may stay open after its consumer has stopped, as with KafkaJS. Being open then does not prove that
+   * its group is running, so `checkProcess` of other watches ignores it.
+   */
   constructor(context: GroupWatchContext, groupId: string, topics: readonly string[], closesLate: boolean) {
     this.#context = context;
-    this.#reader = { groupId, topics, scope: context.settings.scope.scope };
+    this.#consumer = { groupId, topics, scope: context.settings.scope.scope };
     this.#closesLate = closesLate;
     this.#watches = watchesOfStore.get(context.store) ?? new Set();
     watchesOfStore.set(context.store, this.#watches.add(this));
   }
 
   async check(topics: readonly string[]): Promise<Error | null> {
-    this.#reader = { ...this.#reader, topics: [...new Set(topics)].sort() };
-    // The sum grows with each check of any member, as a time would.
+    this.#consumer = { ...this.#consumer, topics: [...new Set(topics)].sort() };
+    // Watches in this process have no announcement time. The sum of a group's check counts serves as one, since it changes with each check.
     this.#checks++;
     const checks = new Map<string, number>();
     for (const other of this.#otherGroupsInProcess()) {
-      const { groupId } = other.#reader;
+      const { groupId } = other.#consumer;
       checks.set(groupId, (checks.get(groupId) ?? 0) + other.#checks);
     }
     this.#inProcess.update(checks);
@@ -79,7 +103,7 @@ export class StoreGroupWatch implements GroupWatch {
     if (this.#error !== null || this.#watches.size === 1) return this.#error;
     const other = this.#otherGroupsInProcess().find((each) => !each.#closesLate);
     if (other === undefined) return null;
-    this.#inProcess.confirm(other.#reader.groupId, other.#checks);
+    this.#inProcess.confirm(other.#consumer.groupId, other.#checks);
     return this.#report();
   }
 
@@ -90,15 +114,15 @@ export class StoreGroupWatch implements GroupWatch {
   #otherGroupsInProcess(): StoreGroupWatch[] {
     const { namespace } = this.#context.settings;
     return [...this.#watches].filter(
-      (other) => other.#context.settings.namespace === namespace && competes(this.#reader, other.#reader),
+      (other) => other.#context.settings.namespace === namespace && competes(this.#consumer, other.#consumer),
     );
   }
 
   #latestOfOtherGroups(announced: readonly Announcement[]): ReadonlyMap<string, number> {
     const latest = new Map<string, number>();
     for (const { entry, atMs } of announced) {
-      const other = readerIn(entry);
-      if (other === null || !competes(this.#reader, other)) continue;
+      const other = parseAnnouncement(entry);
+      if (other === null || !competes(this.#consumer, other)) continue;
       latest.set(other.groupId, Math.max(atMs, latest.get(other.groupId) ?? atMs));
     }
     return latest;
@@ -108,7 +132,7 @@ export class StoreGroupWatch implements GroupWatch {
     const { store, settings } = this.#context;
     const { namespace, storeTimeoutMs } = settings;
     try {
-      const request = store.announce?.(namespace, JSON.stringify(this.#reader), keepMs);
+      const request = store.announce?.(namespace, JSON.stringify(this.#consumer), keepMs);
       const announced = request && (await withTimeout(request, storeTimeoutMs, 'announcing the consumer group'));
       this.#failures = 0;
       return announced;
@@ -129,24 +153,27 @@ export class StoreGroupWatch implements GroupWatch {
       other === undefined
         ? null
         : new DedupError(
-            `The consumer groups ${names(this.#reader.groupId, other)} both use the deduplication namespace ${names(this.#context.settings.namespace)}, so each skips the events that the other has handled. Give each group its own namespace. If one group is replacing the other, stop the old one; if they are meant to share their keys, set allowSharedNamespace.`,
+            `The consumer groups ${names(this.#consumer.groupId, other)} both use the deduplication namespace ${names(this.#context.settings.namespace)}, so each skips the events that the other has handled. Give each group its own namespace. If one group is replacing the other, stop the old one; if they are meant to share their keys, set allowSharedNamespace.`,
             { code: 'SHARED_NAMESPACE' },
           );
     return this.#error;
   }
 }
 
-/** Whether two groups can claim each other's keys. A reader of a dead-letter topic does so on purpose, with `originalTopics`. */
-function competes(one: Reader, other: Reader): boolean {
+/**
+ * Whether two consumers are in different groups and can claim each other's keys. A consumer of a dead-letter topic shares the original
+ * topic's keys on purpose, through `originalTopics`, so only the topics that are actually read are compared.
+ */
+function competes(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {
   if (one.groupId === other.groupId) return false;
   if (one.scope === 'namespace' && other.scope === 'namespace') return true;
   return one.topics.some((topic) => other.topics.includes(topic));
 }
 
-function readerIn(entry: string): Reader | null {
+function parseAnnouncement(entry: string): AnnouncedConsumer | null {
   try {
-    const reader = JSON.parse(entry) as Reader;
-    return typeof reader.groupId === 'string' && Array.isArray(reader.topics) ? reader : null;
+    const consumer = JSON.parse(entry) as AnnouncedConsumer;
+    return typeof consumer.groupId === 'string' && Array.isArray(consumer.topics) ? consumer : null;
   } catch {
     return null;
   }

@@ -12,13 +12,12 @@ import type {
 
 export interface MemoryStoreOptions {
   /**
-   * Returns milliseconds since the Unix epoch.
+   * The store's clock: a function that returns milliseconds since the Unix epoch.
    * @defaultValue the platform's monotonic clock
    */
   readonly clock?: (() => number) | undefined;
   /**
-   * Claims beyond this many keys are rejected, since evicting a key would let its duplicates
-   * through.
+   * The most keys that the store keeps. Claims of further keys are rejected, since evicting a key would let its duplicates through.
    * @defaultValue `1_000_000`
    */
   readonly maxKeys?: number | undefined;
@@ -27,14 +26,14 @@ export interface MemoryStoreOptions {
 interface Claimed {
   readonly fence: number;
   readonly attempt: number;
-  /** `done` ends with `expiresAtMs`; `held` when `leaseEndsAtMs` has passed; `free` was released. */
+  /** A key is `held` until `leaseEndsAtMs`, `free` once it is released, and `done` from its completion until `expiresAtMs`. */
   state: 'held' | 'free' | 'done';
   leaseEndsAtMs: number;
   expiresAtMs: number;
   record: StoredRecord;
 }
 
-/** Keys checked for expiry per claim; more than one, so that the map shrinks. */
+/** How many stored keys are checked for expiry for each claimed key. It is more than one, so that the map can shrink. */
 const expiredPerClaim = 4;
 
 /**
@@ -68,7 +67,7 @@ class MemoryStore implements LeaseStore {
     const nowMs = this.#clock();
     this.#forgetExpired(nowMs, expiredPerClaim * requests.length);
     return requests.map(({ key, fingerprint, source, note }) => {
-      const name = nameOf(namespace, key);
+      const name = mapKeyOf(namespace, key);
       const known = this.#keys.get(name);
       const current = known !== undefined && known.expiresAtMs > nowMs ? known : undefined;
       if (current?.state === 'done') return { state: 'done', record: current.record };
@@ -123,7 +122,7 @@ class MemoryStore implements LeaseStore {
         claimed.state = 'done';
         claimed.expiresAtMs = nowMs + retentionMs;
         claimed.record = { ...claimed.record, result: lease.result };
-        const name = nameOf(namespace, lease.key);
+        const name = mapKeyOf(namespace, lease.key);
         this.#keys.delete(name);
         this.#keys.set(name, claimed);
       }
@@ -141,11 +140,14 @@ class MemoryStore implements LeaseStore {
   }
 
   #claimOf(namespace: string, { key, fence }: Lease): Claimed | undefined {
-    const claimed = this.#keys.get(nameOf(namespace, key));
+    const claimed = this.#keys.get(mapKeyOf(namespace, key));
     return claimed?.fence === fence ? claimed : undefined;
   }
 
-  /** Claims and completions move a key to the end of the map, so that the oldest come first. */
+  /**
+   * Removes the expired keys among the `most` oldest. The oldest come first in the map, because claiming or completing a key moves it to
+   * the end.
+   */
   #forgetExpired(nowMs: number, most: number): void {
     let checked = 0;
     for (const [name, { expiresAtMs }] of this.#keys) {
@@ -155,7 +157,7 @@ class MemoryStore implements LeaseStore {
   }
 }
 
-/** A namespace has no NUL, so no two pairs share a name. */
-function nameOf(namespace: string, key: Buffer): string {
+/** Joins a namespace and a key into a map key. A namespace contains no NUL, so different pairs never give the same text. */
+function mapKeyOf(namespace: string, key: Buffer): string {
   return `${namespace}\0${key.toString('latin1')}`;
 }

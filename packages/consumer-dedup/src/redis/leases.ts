@@ -6,24 +6,37 @@ import { keyScripts } from './key-scripts.ts';
 import { OrphanedLeases } from './orphaned-leases.ts';
 import { keysPerCallMax, lengthDigits, type Script } from './script.ts';
 import { ServerClock } from './server-clock.ts';
-import { type Abandoned, newClaimId, SharedKey, SharedLeases } from './shared-leases.ts';
+import { type Abandoned, newClaimId, SharedLeaseHandle, SharedLeases } from './shared-leases.ts';
 import { decodeClaim, decodeFlags, decodeResponse, encodeMessage, encodeResult, type SharedResponse } from './value.ts';
 
-// A vanished Redis claim is claimed again and marked (D4). That one rule covers takeover, expiry and flush. Leases
-// store their length, which bounds the effect of clock jumps.
+// Leases in Redis (rule D4). Redis cannot commit a key together with the handler's effect, so a key goes through separate steps:
+//
+// 1. `claim` stores the key as held, with a fencing token (the "fence") and the time at which the lease expires.
+// 2. `renew` postpones that time while the handler runs.
+// 3. `complete` marks the key as done, or `release` frees it for a retry.
+//
+// If the holder crashes or stalls, its lease expires, and the next claim takes the key over with a higher fence. With a plain lock, the
+// stalled holder could then unlock its successor's claim. Here, steps 2 and 3 check the fence and write in one Lua script, and return false
+// to a holder that has lost its lease.
+//
+// A claim is also lost if Redis expires the key or is flushed. The caller treats all three cases alike: when `complete` returns false, it
+// claims the key again, and marks it as done if no other consumer has it.
+//
+// Two precautions limit the effect of a jump of Redis's clock. server-clock.ts keeps a forward jump from expiring leases early, and each
+// lease stores its length, so that a backward jump cannot prolong it indefinitely. For the stored values, see key-scripts.ts.
 
 type ClaimResponse = DoneAnswer | LeasedAnswer | HeldAnswer;
 type Times = { readonly leaseMs: number; readonly retentionMs: number };
 type Completed = Lease & { readonly result: string | null };
 type Flags = Promise<readonly boolean[]>;
 
-/** One script call that may have taken leases. */
+/** A claim script that was sent to Redis. If the claim fails, the script may still have taken leases, which must then be released. */
 interface SentClaim {
   readonly id: string;
   readonly keys: readonly { readonly key: Buffer }[];
 }
 
-/** The claims and leases under one prefix. */
+/** Claims, renews, completes and releases the keys under one Redis key prefix. */
 export class RedisLeases {
   readonly #client: RedisClient;
   readonly #prefix: string;
@@ -41,10 +54,10 @@ export class RedisLeases {
     if (!this.#orphans.isEmpty) await this.#orphans.release(namespace, requests);
     const sent: SentClaim[] = [];
     try {
-      const responses = await inGroups(requests, this.#callOf, (part) =>
+      const responses = await inGroups(requests, this.#callNumberOf, (part) =>
         this.#claimTogether(namespace, part, times, sent),
       );
-      // Most keys are new, and need no further request.
+      // Only a key that an earlier claim put under a shared lease needs further requests. Most keys are new, and need none.
       return responses.every(isFinal)
         ? responses
         : await this.#resolveShared(namespace, requests, responses, times, sent);
@@ -55,7 +68,7 @@ export class RedisLeases {
   }
 
   renew(namespace: string, leases: readonly Lease[], leaseMs: number): Flags {
-    return inGroups(leases, this.#leaseOf, (part) =>
+    return inGroups(leases, this.#callGroupOf, (part) =>
       areShared(part)
         ? this.#shared.renew(part, leaseMs)
         : this.#change(keyScripts.renew, namespace, part, [lengthDigits(leaseMs), ...part.map(({ fence }) => fence)]),
@@ -63,7 +76,7 @@ export class RedisLeases {
   }
 
   complete(namespace: string, leases: readonly Completed[], retentionMs: number): Flags {
-    return inGroups(leases, this.#leaseOf, (part) => {
+    return inGroups(leases, this.#callGroupOf, (part) => {
       if (areShared(part)) return this.#shared.complete(part, retentionMs);
       const args: RedisArgument[] = [retentionMs];
       for (const { fence, result } of part) args.push(fence, encodeResult(result));
@@ -72,7 +85,7 @@ export class RedisLeases {
   }
 
   release(namespace: string, leases: readonly Lease[]): Flags {
-    return inGroups(leases, this.#leaseOf, (part) =>
+    return inGroups(leases, this.#callGroupOf, (part) =>
       this.#release(namespace, part).catch((error: unknown) => {
         this.#orphanLeases(namespace, part);
         throw error;
@@ -87,7 +100,7 @@ export class RedisLeases {
       : this.#change(keyScripts.release, namespace, leases, fences);
   }
 
-  /** Keeps copies, because the caller's objects refer to whole messages. */
+  /** Remembers leases whose release failed. It copies them, because the caller's objects would keep whole messages in memory. */
   #orphanLeases(namespace: string, leases: readonly Lease[]): void {
     const copies = leases.map(({ key, fence, handle }) => ({ key, fence, handle }));
     this.#orphans.add(namespace, copies, () => this.#release(namespace, copies));
@@ -101,13 +114,16 @@ export class RedisLeases {
     });
   }
 
-  /** In a Cluster a script's keys must share a hash slot, which different keys almost never do. */
-  readonly #callOf = (_: unknown, index: number): number =>
+  /**
+   * Returns the number of the script call that handles the key at `index`. In a Cluster each key gets its own call, because a script's keys
+   * must share a hash slot, which different keys almost never do.
+   */
+  readonly #callNumberOf = (_: unknown, index: number): number =>
     this.#client.isCluster ? index : Math.floor(index / keysPerCallMax);
 
-  /** One call per shared lease, and batched calls for keys that were claimed alone. */
-  readonly #leaseOf = ({ handle }: Lease, index: number): unknown =>
-    handle instanceof SharedKey ? handle.lease : this.#callOf(handle, index);
+  /** Groups leases into script calls: one call for each shared lease, and batches for the keys that have a lease of their own. */
+  readonly #callGroupOf = ({ handle }: Lease, index: number): unknown =>
+    handle instanceof SharedLeaseHandle ? handle.lease : this.#callNumberOf(handle, index);
 
   #change(script: Script, namespace: string, leases: readonly Lease[], args: readonly RedisArgument[]): Flags {
     return runScript(this.#client, script, this.#namesOf(namespace, leases), args).then(decodeFlags);
@@ -129,7 +145,7 @@ export class RedisLeases {
     const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), id, messages];
     const reply = (await (isAlone
       ? runScript(this.#client, keyScripts.claimAlone, keyNames, args)
-      : runScript(this.#client, keyScripts.claimTogether, [...keyNames, this.#shared.nameOf(id)], args))) as
+      : runScript(this.#client, keyScripts.claimTogether, [...keyNames, this.#shared.recordName(id)], args))) as
       | Buffer
       | Buffer[];
     const fresh = decodeClaim(Array.isArray(reply) ? reply[0]! : reply);
@@ -137,14 +153,19 @@ export class RedisLeases {
     this.#clock.observe(claimedAtMs, sentMs, leaseMs);
     const lease = isAlone ? null : { id, fence, keyNames, keptMs: leaseMs + retentionMs };
     const responses: (ClaimResponse | SharedResponse)[] = keyNames.map((_, index) =>
-      lease === null ? fresh : { state, fence, attempt, claimedAtMs, takeover, handle: new SharedKey(lease, index) },
+      lease === null
+        ? fresh
+        : { state, fence, attempt, claimedAtMs, takeover, handle: new SharedLeaseHandle(lease, index) },
     );
     if (Array.isArray(reply))
       for (const other of reply.slice(1)) responses[other[0]!] = decodeResponse(other.subarray(1));
     return responses;
   }
 
-  /** Resolves keys that were claimed under a shared lease, which says whether each is done, held or claimable. */
+  /**
+   * Finishes a claim that found keys under other claims' shared leases. Reads each such lease to learn whether the key is done or held, and
+   * then claims the keys that are neither.
+   */
   async #resolveShared(
     namespace: string,
     requests: readonly ClaimRequest[],
@@ -161,7 +182,7 @@ export class RedisLeases {
     );
     return inGroups(
       requests.map((request, index) => ({ key: request.key, request, response: inspected[index]! })),
-      ({ response }, index) => (response.state === 'abandoned' ? this.#callOf(response, index) : null),
+      ({ response }, index) => (response.state === 'abandoned' ? this.#callNumberOf(response, index) : null),
       async (part) => {
         if (part[0]!.response.state !== 'abandoned') return part.map(({ response }) => response as ClaimResponse);
         const id = newClaimId();
@@ -177,7 +198,10 @@ export class RedisLeases {
     );
   }
 
-  /** ioredis writes a command that is all text several times as fast as one with bytes in it. */
+  /**
+   * Returns the Redis names of these keys. ASCII keys become strings, because ioredis writes a command that has only strings several times
+   * as fast as one with a `Buffer`.
+   */
   #namesOf(namespace: string, items: readonly { readonly key: Buffer }[]): RedisArgument[] {
     const head = keyHead(this.#prefix, namespace);
     return items.map(({ key }) =>
@@ -187,8 +211,8 @@ export class RedisLeases {
 }
 
 /**
- * Sends one request per group, each as soon as it is encoded, so that the server can start on the first. The responses are in the items'
- * order.
+ * Groups `items` by `groupOf`, sends one request per group, and returns the responses in the items' order. Each request is sent as soon as
+ * it is encoded, so that the server can work on the first while the others are being encoded.
  */
 function inGroups<T, R>(
   items: readonly T[],
@@ -205,8 +229,10 @@ function inGroups<T, R>(
   return allEnded(requests).then(() => responses);
 }
 
-function areShared<L extends Lease>(group: readonly L[]): group is readonly (L & { readonly handle: SharedKey })[] {
-  return group[0]!.handle instanceof SharedKey;
+function areShared<L extends Lease>(
+  group: readonly L[],
+): group is readonly (L & { readonly handle: SharedLeaseHandle })[] {
+  return group[0]!.handle instanceof SharedLeaseHandle;
 }
 
 function isFinal(response: ClaimResponse | SharedResponse): response is ClaimResponse {
