@@ -5,9 +5,9 @@ import type { TopicPartition } from '../model/topic-partition.ts';
 import { type Incarnation, Incarnations } from './incarnations.ts';
 
 export interface Leader {
-  /** -1 while the partition has no leader. */
+  /** The leader's broker ID, or -1 while the partition has no leader. */
   readonly brokerId: number;
-  /** -1: unknown. */
+  /** The leader epoch, or -1 if it is unknown. */
   readonly epoch: number;
 }
 
@@ -16,7 +16,7 @@ const noLeader: Leader = { brokerId: -1, epoch: -1 };
 interface KnownTopic {
   readonly errorCode: number;
   readonly topicId: string | undefined;
-  /** By partition. */
+  /** The leader of each partition, indexed by partition number. */
   readonly leaders: readonly Leader[];
 }
 
@@ -38,17 +38,20 @@ export class ClusterView {
     this.#topics = new Set(topics);
   }
 
-  /** Listeners run after each refresh, before any caller sees the new metadata: leaders may have moved, or topics been recreated. */
+  /**
+   * Registers a listener that runs after each refresh, before any caller sees the new metadata, to react to new leaders or recreated
+   * topics.
+   */
   onUpdate(listener: () => void): void {
     this.#listeners.push(listener);
   }
 
-  /** The last one that a broker named. */
+  /** The cluster ID from the most recent metadata response that had one. */
   get clusterId(): string | undefined {
     return this.#clusterId;
   }
 
-  /** Requests metadata for all topics. Concurrent callers share one request. */
+  /** Refreshes the metadata of all subscribed and watched topics. Concurrent callers share one request. */
   refresh(): Promise<void> {
     this.#refreshing ??= this.#update([...new Set([...this.#topics, ...this.#groupTopics])]).finally(() => {
       this.#refreshing = null;
@@ -56,7 +59,7 @@ export class ClusterView {
     return this.#refreshing;
   }
 
-  /** As {@link refresh}, with a request that is sent after this call. */
+  /** Like {@link refresh}, but never shares a request that was sent before this call, whose response could be outdated. */
   async refreshAfterNow(): Promise<void> {
     if (this.#refreshing !== null) await Promise.allSettled([this.#refreshing]);
     await this.refresh();
@@ -68,12 +71,12 @@ export class ClusterView {
     for (const topic of created) this.#firstCounts.set(topic, 0);
   }
 
-  /** Includes these topics in every refresh: a group's leader also watches those that only other members read. */
+  /** Adds these topics to every refresh. The group leader must also watch topics that only other members subscribe to. */
   watch(groupTopics: Iterable<string>): void {
     this.#groupTopics = [...groupTopics];
   }
 
-  /** -1 if no leader is known. */
+  /** Returns the broker ID of the partition's leader, or -1 if none is known. */
   leaderOf(partition: TopicPartition): number {
     return this.leaderAndEpochOf(partition).brokerId;
   }
@@ -86,12 +89,12 @@ export class ClusterView {
     return this.#known.get(topic)?.topicId;
   }
 
-  /** Of a subscribed topic; `undefined` until it has been seen to exist. */
+  /** Returns the current incarnation of a subscribed topic, or `undefined` until metadata has shown that the topic exists. */
   incarnationOf(topic: string): Incarnation | undefined {
     return this.#incarnations.of(topic);
   }
 
-  /** Records that an offset of an earlier topic of this name was found. */
+  /** Records that the topic was recreated, as shown by a committed or stored offset that belongs to an earlier topic of this name. */
   noteRecreated(topic: string): void {
     this.#incarnations.noteRecreated(topic, this.#known.get(topic)?.leaders.length ?? 0);
   }
@@ -120,7 +123,7 @@ export class ClusterView {
     return this.#known.get(topic)?.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED;
   }
 
-  /** Why a topic can't be read; `null` when it can. */
+  /** Returns a message that explains why a topic cannot be read, or `null` if no reason is known. */
   faultOf(topic: string): string | null {
     const known = this.#known.get(topic);
     if (known === undefined || known.errorCode === protocolErrorCodes.NONE) return null;
@@ -141,16 +144,16 @@ export class ClusterView {
     return new Map([...this.#known].map(([topic, { leaders }]) => [topic, leaders.length]));
   }
 
-  /** As the cached metadata knows them. */
+  /** Lists the topic's partitions according to the cached metadata. */
   partitionsOf(topic: string): TopicPartition[] {
     return (this.#known.get(topic)?.leaders ?? []).map((_, partition) => ({ topic, partition }));
   }
 
-  /** Fresh partition counts, also for topics that only other members subscribe to. */
+  /** Requests the current partition counts of `topics`, which may include topics that only other members subscribe to. */
   async countPartitions(topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const known = await this.#requestOrCached([...new Set([...this.#topics, ...topics])]);
     const unresolved = [...known].find(([, { errorCode }]) => !finalCodes.includes(errorCode));
-    // Counting unknown partitions as missing would revoke them from their owners.
+    // After a transient error a topic's count is unknown. Reporting 0 would make the assignor revoke its partitions from their owners.
     if (unresolved !== undefined) {
       throw new SendonceError(
         `Cannot get the partitions of topic "${unresolved[0]}": the broker returned ${protocolErrorName(unresolved[1].errorCode)}.`,
@@ -192,7 +195,9 @@ export class ClusterView {
   }
 }
 
-/** Results that settle the partition count, which is 0 for a missing or unauthorized topic. */
+/**
+ * The metadata error codes with which a topic's partition count is certain. The count is 0 for a missing, unauthorized or invalid topic.
+ */
 const finalCodes: readonly number[] = [
   protocolErrorCodes.NONE,
   protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,

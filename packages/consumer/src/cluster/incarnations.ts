@@ -2,14 +2,17 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { topicTagOf } from './topic-tag.ts';
 
-/** One topic, from its creation to its deletion. Offsets belong to it, not to its name. Compared by reference. */
+/**
+ * An incarnation is one topic from its creation to its deletion. A topic that is recreated under the same name is a new incarnation, in
+ * which the old offsets mean nothing. Incarnations are compared by reference.
+ */
 export interface Incarnation {
   readonly clusterId: string | undefined;
-  /** `undefined` while the cluster has no topic IDs, as before an upgrade. */
+  /** The topic's ID, or `undefined` while the cluster has no topic IDs, as before an upgrade. */
   readonly topicId: string | undefined;
-  /** See {@link topicTagOf}; `null` without a topic ID. */
+  /** The digest that identifies this incarnation in commit metadata (see {@link topicTagOf}), or `null` without a topic ID. */
   readonly tag: string | null;
-  /** How many partitions it had when it was found to replace another topic; 0 if it is not known to. */
+  /** The topic's partition count when the consumer found that it was recreated, or 0 if it is not known to be recreated. */
   readonly recreatedCount: number;
 }
 
@@ -19,23 +22,26 @@ interface History {
   readonly current: Mutable<Incarnation>;
   readonly previousId: string | undefined;
   wasMissing: boolean;
-  /** Consecutive responses with the previous ID. */
+  /** How many metadata responses in a row have reported `previousId` instead of the current topic ID. */
   staleCount: number;
 }
 
-/** After so many responses with the previous ID, it was the current one that came from a lagging broker. */
+/**
+ * Metadata with a topic's previous ID normally comes from a lagging broker, and is ignored. After this many such responses in a row, that
+ * ID is accepted: it must have been the other ID that came from a lagging broker.
+ */
 const staleResponsesMax = 10;
 
-/** Follows which topic each name stands for. */
+/** Tracks the current incarnation of each topic name, to notice when a topic is deleted and created again. */
 export class Incarnations {
   readonly #histories = new Map<string, History>();
 
-  /** The latest, also while the topic is missing. */
+  /** Returns the topic's latest known incarnation, even while the topic is missing from the cluster. */
   of(topic: string): Incarnation | undefined {
     return this.#histories.get(topic)?.current;
   }
 
-  /** Returns false for metadata of the previous incarnation, from a broker that lags behind. */
+  /** Applies a topic's metadata. Returns false if the metadata describes the previous incarnation, and so comes from a lagging broker. */
   learn(clusterId: string | undefined, { topic, topicId, errorCode, partitions }: TopicMetadata): boolean {
     const history = this.#histories.get(topic);
     if (history !== undefined && errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION) history.wasMissing = true;
@@ -57,14 +63,14 @@ export class Incarnations {
     return true;
   }
 
-  /** Records that stored state has shown an earlier topic of this name. */
+  /** Marks the topic as recreated, because a committed or stored offset belongs to an earlier topic of this name. */
   noteRecreated(topic: string, partitionCount: number): void {
     const current = this.#histories.get(topic)?.current;
     if (current !== undefined) current.recreatedCount ||= partitionCount;
   }
 }
 
-/** Without topic IDs, a recreation shows only if the topic was seen missing. */
+/** Whether the metadata describes another incarnation. Without topic IDs, that shows only if the topic was seen missing in between. */
 function isReplaced({ current, wasMissing }: History, clusterId: string | undefined, topicId: string | undefined) {
   if (current.clusterId !== undefined && current.clusterId !== clusterId) return true;
   return topicId === undefined || current.topicId === undefined ? wasMissing : topicId !== current.topicId;

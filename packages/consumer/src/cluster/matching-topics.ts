@@ -25,7 +25,7 @@ export async function matchingTopics(transport: ProtocolTransport, patterns: rea
     const what = "Cannot list the cluster's topics: the broker knows no controller yet, as just after its start.";
     throw new SendonceError(what, { code: 'TOPIC_UNKNOWN', retriable: true });
   }
-  // Unlike test(), search() ignores the position that the flags g and y keep.
+  // Unlike test(), search() ignores `lastIndex`, which a pattern with the flag g or y keeps between calls.
   const isMatch = (name: string): boolean => !name.startsWith('__') && patterns.some((each) => name.search(each) >= 0);
   return body.topics.flatMap(({ name, isInternal }) => (name && !isInternal && isMatch(name) ? [name] : [])).sort();
 }

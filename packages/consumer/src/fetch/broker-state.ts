@@ -6,23 +6,23 @@ import { ResponseSize } from './response-size.ts';
 type Use = Pick<PlannedFetch<unknown>, 'kind' | 'maxWaitMs'>;
 
 const sessionConnection = 'fetch 0';
-/** Two, so that one response is in transit while the other is handled. */
+/** The connections for partitions with a backlog. There are two, so that one response can be in transit while the other is handled. */
 const backlogConnections = ['fetch 1', 'fetch 2'];
-/** Far above what a quota causes. If the broker still throttles after that, it says so again. */
+/** The longest throttle time that is honoured, far above what a quota causes. A broker that still throttles afterwards reports it again. */
 const longestThrottleMs = 300_000;
 const reportThrottleEveryMs = 60_000;
 
-/** What the fetcher knows about one broker. */
+/** The fetcher's state for one broker: its connections, fetch session, response size, timeout and throttling. */
 export class BrokerState {
   readonly brokerId: number;
-  /** When bytes of a late response last arrived: a slow link is not a stall. */
+  /** When bytes of a late response last arrived. This distinguishes a slow link from a stalled broker. */
   receivingAtMs = Number.NEGATIVE_INFINITY;
-  /** When a response was last found to be late, which is checked every second. */
+  /** When a response from this broker was last found to be late. A late response updates this every second. */
   overdueAtMs = Number.NEGATIVE_INFINITY;
   readonly session = new FetchSession();
   readonly size = new ResponseSize();
   readonly timeout = new AdaptiveTimeout();
-  /** Until then, requests name no rack: a follower that this leader recommended has failed. */
+  /** Until this time, requests to this leader omit the consumer's rack, because a follower that it recommended has failed. */
   withoutRackUntilMs = Number.NEGATIVE_INFINITY;
   readonly #busy = new Map<string, { readonly kind: Use['kind']; readonly waitsUntilMs: number }>();
   #throttledUntilMs = Number.NEGATIVE_INFINITY;
@@ -46,7 +46,7 @@ export class BrokerState {
     };
   }
 
-  /** The name of a free connection of that kind, which is busy until {@link release}. */
+  /** Reserves a free connection for this kind of request until {@link release}. Returns its name, or `undefined` if none is free. */
   acquire({ kind, maxWaitMs }: Use, nowMs: number): string | undefined {
     const name = (kind === 'session' ? [sessionConnection] : backlogConnections).find((each) => !this.#busy.has(each));
     if (name !== undefined) this.#busy.set(name, { kind, waitsUntilMs: nowMs + maxWaitMs });
@@ -57,7 +57,10 @@ export class BrokerState {
     this.#busy.delete(connection);
   }
 
-  /** The broker asks for no requests for so long (KIP-219). Returns whether that is worth reporting again. */
+  /**
+   * Records that the broker wants no requests for `throttleMs` (KIP-219). Returns true, at most once a minute, if that should be
+   * reported.
+   */
   throttle(throttleMs: number, nowMs: number): boolean {
     if (nowMs >= this.#throttledUntilMs) this.size.throttled(throttleMs, nowMs);
     this.#throttledUntilMs = Math.max(this.#throttledUntilMs, nowMs + Math.min(throttleMs, longestThrottleMs));

@@ -40,14 +40,16 @@ interface Requested extends FetchTarget {
 
 const { NONE, OFFSET_OUT_OF_RANGE } = protocolErrorCodes;
 
-/** After a follower fails, its leader serves the partitions for this long, instead of recommending it again at once. */
+/**
+ * After a follower fails, its leader serves the partitions for this long, so that it does not recommend the same follower again at once.
+ */
 const withoutRackMs = 30_000;
 
-/** Sends the fetcher's requests, and applies their responses to the partitions. */
+/** Sends the fetcher's requests, and applies their responses to the partitions. An exchange is one request with its response. */
 export class Exchanges {
   readonly #deps: Dependencies;
   readonly #brokers = new Map<number, BrokerState>();
-  /** Counts the times that a partition got records. */
+  /** A counter that rises whenever a partition receives records. It provides `servedAt`, by which partitions take turns. */
   #served = 0;
   readonly #filled: Partition[] = [];
 
@@ -63,12 +65,12 @@ export class Exchanges {
     return broker;
   }
 
-  /** The partitions that have got records since the last call. */
+  /** Returns the partitions that have received records since the last call. */
   takeFilled(): readonly Partition[] {
     return this.#filled.splice(0);
   }
 
-  /** Asks a new leader whether it has the partitions' positions (KIP-320). Does nothing if no connection is free. */
+  /** Asks a new leader whether its log contains the partitions' fetch positions (KIP-320). Does nothing if no connection is free. */
   validate(brokerId: number, states: readonly FetchState[]): void {
     const { recovery, supervisor, transport } = this.#deps;
     const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
@@ -183,7 +185,7 @@ export class Exchanges {
       return;
     }
     unreserve(targets);
-    // A session that the broker has evicted or lost is replaced at once.
+    // A fetch session that the broker has evicted or lost is no failure of the partitions. The next request opens a new session at once.
     if (errorCode !== NONE && !(isIncremental(request) && sessionErrors.includes(errorCode)))
       this.#failAll(attempts, ({ partition }) => recovery.refused(partition, errorCode));
   }
@@ -199,7 +201,7 @@ export class Exchanges {
       const { partition } = state;
       const found = response.of(target);
       partition.buffer.budget.change(state.account, -reservedBytes);
-      // A session reports these only once, so they count even if the position has changed.
+      // A fetch session reports changed end offsets only once, so they are recorded even if the partition has moved since the request.
       if (found?.errorCode === NONE) this.#noteOffsets(state, found, nowMs);
       if (!state.awaits(attempt)) hadBatches ||= hasBytes(found);
       else if (found === undefined && isIncremental) this.#succeeded(state, nowMs);
@@ -221,14 +223,15 @@ export class Exchanges {
     }
     for (const [{ attempt, maxBytes, reservedBytes }, found] of withoutBatches) {
       const { state } = attempt;
-      // The first partition with records gets a whole batch, whatever the limits.
+      // A broker returns at least one whole batch, whatever the size limits. A response with nothing but partial batches is invalid.
       if (!hadBatches && hasBytes(found)) {
         this.#fail(attempt, () => recovery.invalid(state.partition, 'The Fetch response has no complete batch.'));
         continue;
       }
       this.#succeeded(state, nowMs);
       if (state.brokerId !== attempt.brokerId) continue;
-      // After a shorter wait, the broker may have interrupted a read from tiered storage.
+      // An empty response is trusted only after a long wait. With a shorter one, the broker may have interrupted a read from tiered
+      // storage.
       if (!hadBatches && maxWaitMs >= backlogWaitMs) state.foundEmpty();
       else if (hadBatches && reservedBytes > 0) state.passedOver(maxBytes);
     }
@@ -243,12 +246,15 @@ export class Exchanges {
 
   #succeeded({ partition }: FetchState, nowMs: number): void {
     partition.confirmTopic(nowMs);
-    // The position is in this leader's log, so the next leader can validate it even if no record comes.
+    // A start position without an epoch takes this leader's, so that the next leader can validate it even if no record arrives.
     partition.fetching.epochs.assume(partition.fetching.validatedBy?.epoch ?? -1);
     this.#deps.recovery.succeeded(partition);
   }
 
-  /** The leader is asked again after `metadataMaxAgeMs`, since the follower may fall behind. */
+  /**
+   * Switches to the follower that the leader recommends (KIP-392). That follower may fall behind, so the leader is asked again after
+   * `metadataMaxAgeMs`.
+   */
   #followRedirect({ state, brokerId }: Attempt, preferred: number): void {
     if (preferred < 0 || preferred === brokerId || brokerId !== state.leader.brokerId) return;
     state.replica = { brokerId: preferred, untilMs: this.#deps.runtime.monotonicMs() + this.#deps.metadataMaxAgeMs };
@@ -258,7 +264,10 @@ export class Exchanges {
     for (const attempt of attempts) if (attempt.state.awaits(attempt)) this.#fail(attempt, atLeader);
   }
 
-  /** A follower's error only sends the partition back to its leader, which alone decides that an offset is out of range. */
+  /**
+   * Handles a partition's failed fetch, by calling `atLeader` if it went to the leader. A follower's error only sends the partition back
+   * to its leader, because only the leader can decide that an offset is out of range.
+   */
   #fail({ state, brokerId }: Attempt, atLeader: (state: FetchState) => void): void {
     if (state.replica?.brokerId !== brokerId) {
       atLeader(state);

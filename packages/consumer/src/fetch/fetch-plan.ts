@@ -1,26 +1,36 @@
 import type { MemoryAccount, MemoryBudget } from '../partition/memory-budget.ts';
 
 /**
- * The scheduler: decides which partitions are fetched now, in which request and with how many bytes.
+ * The fetch scheduler decides which partitions are fetched next, in which request, and with how many bytes.
  *
- * Each broker has a session connection, on which the partitions that are caught up wait together in a long poll, and two
- * backlog connections for those known to have records. Requests on these return at once, so neither kind waits for the other.
+ * A broker serves one request at a time on a connection, so a long poll would delay partitions that have records waiting. Each broker
+ * therefore has three connections, and there are three kinds of request:
+ *
+ * - `session`: the partitions that are caught up wait together in one long poll, in a fetch session on the first connection.
+ * - `backlog`: partitions that are known to have records use the other two connections. These requests return at once.
+ * - `handover`: a partition that catches up during the long poll cannot join it. Until that poll ends, the partition is polled briefly on
+ *   a backlog connection, so that its new records are not delayed.
  */
 
 /** A partition that could be fetched. */
 export interface Candidate {
   readonly brokerId: number;
   readonly isInFlight: boolean;
-  /** The broker is known to have records at its position. */
+  /** Whether the broker is known to have records at the partition's fetch offset. */
   readonly hasBacklog: boolean;
-  /** Orders partitions by when they last received records. */
+  /** A sequence number that orders partitions by when they last received records. */
   readonly servedAt: number;
   readonly unreadBytes: number;
-  /** An estimate from the size of its last records, or else its topic's; `null` if none has arrived. */
+  /**
+   * The estimated size of the records left to fetch, based on the partition's or else the topic's last records. `null` if none has
+   * arrived.
+   */
   readonly backlogBytes: number | null;
-  /** The likely size of its next batch; 0 if unknown. */
+  /** The likely size of the partition's next batch, or 0 if it is unknown. */
   readonly batchBytes: number;
-  /** Whether to try a small fetch if there is no memory for `batchBytes`. A large batch then arrives in vain. */
+  /**
+   * Whether to try a small fetch when there is no memory for `batchBytes`. If the batch is indeed too large, it is fetched and discarded.
+   */
   readonly mayProbe: boolean;
   readonly account: MemoryAccount;
 }
@@ -28,10 +38,10 @@ export interface Candidate {
 /** The state of one broker's connections. */
 export interface Connections {
   readonly responseBytes: number;
-  /** The time for which the broker may still hold the session's request; `null` if none is in flight. */
+  /** How much longer the broker may hold the session's long poll, or `null` if no such request is in flight. */
   readonly sessionWaitMs: number | null;
   readonly freeBacklogConnections: number;
-  /** A backlog connection polls for partitions that are caught up. They join the session's next request. */
+  /** Whether a backlog connection is polling for caught-up partitions that are waiting to join the session's next request. */
   readonly isHandingOver: boolean;
 }
 
@@ -43,13 +53,13 @@ export interface PlanOptions {
 export interface PlannedPartition<C> {
   readonly candidate: C;
   readonly maxBytes: number;
-  /** Taken from the budget. Whoever sends the request gives it back. */
+  /** The bytes reserved in the memory budget for the response. The code that sends the request must release them. */
   readonly reservedBytes: number;
 }
 
 export interface PlannedFetch<C> {
   readonly brokerId: number;
-  /** `handover` uses a backlog connection. */
+  /** A `session` request uses the broker's long-poll connection. `backlog` and `handover` requests use one of its backlog connections. */
   readonly kind: 'session' | 'backlog' | 'handover';
   readonly maxWaitMs: number;
   readonly minBytes: number;
@@ -59,25 +69,25 @@ export interface PlannedFetch<C> {
 
 export interface FetchPlan<C> {
   readonly fetches: readonly PlannedFetch<C>[];
-  /** Partitions with nothing to work on, for whose next batch the budget has no room. */
+  /** Partitions that have no records to work on, and for whose next batch the memory budget has no room. */
   readonly waitingForMemory: readonly C[];
 }
 
-/** Used while other partitions may need the same connection. */
+/** The maximum wait of a poll while other partitions may need the same connection, or are waiting to join the session. */
 export const shortWaitMs = 50;
 /**
- * The least wait of a request for records that are known to exist. It ends as soon as they are read, but before Kafka 3.8 it also limits a read
- * from tiered storage, which is then discarded. Java's default.
+ * The minimum `maxWaitMs` of a request for records that are known to exist, and the Java client's default. The broker responds as soon as
+ * it has read them. But before Kafka 3.8 the wait also limits a read from tiered storage, which is discarded if it takes longer.
  */
 export const backlogWaitMs = 500;
 /** The prefetch limit per partition. More does not raise throughput. */
 const aheadBytesMax = 8 * 1024 * 1024;
 /** Kafka's default `max.partition.fetch.bytes`. */
 const partitionBytes = 1024 * 1024;
-/** For records that were written since the backlog was measured. */
+/** Extra bytes to request, for records that were written since the backlog was measured. */
 const backlogSlackBytes = 1024;
 
-/** Reserves the memory for its backlog requests in `budget`, and has no other effect. */
+/** Plans the next fetch requests. Its only side effect is to reserve memory in `budget` for the backlog requests. */
 export function planFetches<C extends Candidate>(
   candidates: readonly C[],
   connectionsOf: (brokerId: number) => Connections,
@@ -109,7 +119,7 @@ export function planFetches<C extends Candidate>(
     const isBacklogFree = connections.freeBacklogConnections > (requests.get(brokerId)?.length ?? 0);
     const kind = pollKind(connections, isBacklogFree, options);
     if (kind === null) continue;
-    // Polls are not reserved for, since most return nothing. What does not fit on arrival is fetched again.
+    // Polls reserve no memory, since most return nothing. Records that do not fit in the budget when they arrive are fetched again later.
     const maxBytes = Math.ceil((1 + budget.prefetchBytes) / (3 * caughtUp.size));
     const polledBytes = Math.min(partitionBytes, Math.ceil((1 + budget.prefetchBytes) / 6));
     const isShort = kind === 'handover' || connections.isHandingOver;
@@ -125,7 +135,10 @@ export function planFetches<C extends Candidate>(
   return { fetches, waitingForMemory };
 }
 
-/** Partitions that missed the session's long poll are polled separately, unless it ends soon or latency is not wanted. */
+/**
+ * Chooses how to poll a broker's caught-up partitions, or returns `null` if they must wait. While the session's long poll is in flight
+ * they get a separate `handover` poll, unless the long poll ends soon or `fetchMinBytes` shows that low latency is not wanted.
+ */
 function pollKind(
   { sessionWaitMs, isHandingOver }: Connections,
   isBacklogFree: boolean,
@@ -141,8 +154,8 @@ interface BacklogFetch<C> extends PlannedFetch<C> {
 }
 
 /**
- * Serves partitions in the order in which they last got records, whatever their topic. A request lists only as many as its
- * response has room for, and the first gets a batch of any size.
+ * Plans the requests for partitions with a backlog, starting with the one that has waited longest for records, whatever its topic. A
+ * request lists only as many partitions as its response has room for. The broker returns the first partition's batch whatever its size.
  */
 function planBacklog<C extends Candidate>(
   backlog: C[],
@@ -160,7 +173,7 @@ function planBacklog<C extends Candidate>(
     const { brokerId, account } = candidate;
     if (full.has(brokerId)) continue;
     const { responseBytes, freeBacklogConnections } = connectionsOf(brokerId);
-    // A partition is in one request at a time, so the only one with a backlog gets the bytes of both connections.
+    // A partition is in only one request at a time. If no other has a backlog, it may therefore use the bytes of both connections.
     const mostBytes = isAlone ? 2 * responseBytes : responseBytes;
     const bytes = bytesFor(candidate, Math.min(mostBytes, wantedBytes(candidate, aheadBytes, budget)), budget);
     if (bytes === 0) {
@@ -191,12 +204,15 @@ function wantedBytes(
 ): number {
   const fairBytes = aheadBytes - unreadBytes;
   if (backlogBytes === null) return Math.min(fairBytes, partitionBytes);
-  // While memory is plentiful, a partition may fill a whole response, which then need not be copied.
+  // While memory is plentiful, one partition may fill a whole response. Its batches then need not be copied out of the response.
   const plentyBytes = budget.prefetchRoomOf(account) - budget.prefetchBytes / 2;
   return Math.min(Math.max(fairBytes, plentyBytes), 2 * backlogBytes + backlogSlackBytes);
 }
 
-/** A multiple of the batch size, since the broker fills the rest with a partial batch, which is wasted. */
+/**
+ * Returns how many bytes to request for a partition, within the memory budget. The result is normally a multiple of the batch size,
+ * because the broker would fill any remainder with a partial batch, which is discarded.
+ */
 function bytesFor({ account, batchBytes, mayProbe }: Candidate, bytes: number, budget: MemoryBudget): number {
   const unitBytes = Math.max(1, batchBytes);
   const roomBytes = budget.prefetchRoomOf(account);
@@ -206,7 +222,10 @@ function bytesFor({ account, batchBytes, mayProbe }: Candidate, bytes: number, b
   return mayProbe ? roomBytes : 0;
 }
 
-/** How many of the batches that arrived, by size, the partition may keep. Its reservation must have been given back. */
+/**
+ * Returns how many of the received batches, whose `sizes` are given, fit in the partition's memory. The caller must have released the
+ * request's reservation first.
+ */
 export function admittedCount(
   sizes: readonly number[],
   account: MemoryAccount,

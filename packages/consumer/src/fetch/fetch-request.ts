@@ -24,7 +24,7 @@ export interface FetchResponse extends Pick<FetchBody, 'errorCode' | 'sessionId'
   readonly of: (target: FetchTarget) => PartitionResponse | undefined;
 }
 
-/** Later versions name topics by ID, so that a recreated topic is not mistaken for the old one. */
+/** The last Fetch version that identifies topics by name. Later ones use IDs, so that a recreated topic is not mistaken for the old one. */
 const lastVersionWithNames = 12;
 const newestVersion = 18;
 
@@ -86,15 +86,20 @@ interface EpochQuery extends TopicPartition {
   readonly leaderEpoch: number;
 }
 
-/** The end of the leader's latest epoch that is not after the requested one. Offset and epoch are -1 where it cannot tell. */
+/**
+ * A leader's OffsetForLeaderEpoch result: the end of its latest epoch that is not after the requested one. The offset and the epoch are
+ * -1 if the leader cannot tell.
+ */
 export interface EpochEnd extends Position {
   readonly errorCode: number;
 }
 
-/** Earlier versions need permissions on the cluster, which a consumer does not have. */
+/** Earlier versions of OffsetForLeaderEpoch need a permission on the cluster, which a consumer does not have. */
 const epochVersions = { min: 3, max: 4 };
 
-/** Requests where leader epochs end, by partition name. A broker that does not support the request cannot tell. */
+/**
+ * Asks a leader where the given epochs end, by partition name. If the broker does not support the request, every result is -1 (unknown).
+ */
 export async function epochEnds(
   transport: ProtocolTransport,
   brokerId: number,

@@ -1,9 +1,12 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { TopicPartition } from '../model/topic-partition.ts';
 
-/** What a request says about a partition. */
+/** A partition's parameters in a Fetch request. */
 export interface FetchTarget extends TopicPartition {
-  /** The assignment that it belongs to. The broker's cached offsets mean nothing to a later one. */
+  /**
+   * The `Partition` object, which is new for each assignment. What the broker's session cached for an earlier assignment must not be
+   * reused.
+   */
   readonly owner: { readonly name: string };
   readonly topicId: string | undefined;
   readonly fetchOffset: number;
@@ -14,7 +17,7 @@ export interface FetchTarget extends TopicPartition {
 export interface SessionRequest {
   readonly sessionId: number;
   readonly sessionEpoch: number;
-  /** All partitions of a full request; of an incremental one, those that are new or have changed. */
+  /** The partitions to list in the request: all in a full request, and only the new or changed ones in an incremental request. */
   readonly sent: readonly FetchTarget[];
   readonly forgotten: readonly FetchTarget[];
 }
@@ -28,7 +31,7 @@ export const sessionErrors: readonly number[] = [
   FETCH_SESSION_TOPIC_ID_ERROR,
 ];
 
-/** A full request that closes the named session, if any, and asks for a new one. */
+/** The session epoch of a full request, which closes the session with the given ID, if any, and asks for a new one. */
 const initialEpoch = 0;
 const int32Max = 0x7fffffff;
 
@@ -45,10 +48,10 @@ export class FetchSession {
   #id = 0;
   #epoch = initialEpoch;
   #usesTopicIds = false;
-  /** What the broker has, by partition name. */
+  /** The fetch parameters that the broker has cached for this session, by partition name. */
   readonly #cached = new Map<string, FetchTarget>();
 
-  /** The request after which the broker reads exactly these partitions. */
+  /** Builds the next request, which adds, updates and removes partitions so that the broker's session contains exactly `targets`. */
   next(targets: readonly FetchTarget[], usesTopicIds: boolean): SessionRequest {
     const cached = this.#cached;
     const sent: FetchTarget[] = [];
@@ -78,12 +81,12 @@ export class FetchSession {
       this.failed();
       return;
     }
-    // Without an ID, the broker has granted no session or has closed it.
+    // A session ID of 0 means that the broker has granted no session, or has closed it.
     this.#id = sessionId;
     this.#epoch = sessionId === 0 ? initialEpoch : (this.#epoch % int32Max) + 1;
   }
 
-  /** The broker may or may not have applied the request, so the next one replaces the session. */
+  /** Records a failed request. The broker may or may not have applied it, so the next request replaces the session. */
   failed(): void {
     this.#epoch = initialEpoch;
   }

@@ -7,38 +7,41 @@ import { admittedCount, type Candidate } from './fetch-plan.ts';
 import type { PartitionResponse } from './fetch-request.ts';
 import { splitBatches, withoutResponse } from './split-batches.ts';
 
-/** A batch that is larger still arrives when its partition is first in a request. */
+/** The limit of the guessed batch size. A larger batch arrives anyway once its partition is the first in a request. */
 const largestGuessBytes = 1024 * 1024 + 1024;
 const guessDecay = 0.9;
-/** Under a steady quota, requests succeed between throttle times. The partitions count as throttled throughout. */
+/** A partition counts as throttled for this long after a throttle time, so that it does so continuously under a steady quota. */
 const throttleLingersMs = 5_000;
-/** A response counts as arriving for so long after its latest bytes. */
+/** A late response counts as still arriving for this long after its most recent bytes. */
 const receivingMs = 5_000;
-/** A response that is still late is noted every second. */
+/** A broker counts as overdue for this long after a response was found to be late. That check repeats every second while it stays late. */
 const overdueMs = 2_000;
 
-/** What the fetcher knows about a partition at one moment. */
+/** A snapshot of a partition's fetch status, used to explain why the partition does not advance. */
 export interface FetchFacts {
-  /** The memory budget has no room for its next batch. */
+  /** Whether the partition cannot be fetched because the memory budget has no room for its next batch. */
   readonly isWaitingToFetch: boolean;
   readonly isThrottled: boolean;
   readonly isReceiving: boolean;
-  /** Its broker, if a fetch response from it is late. */
+  /** The ID of the partition's broker if a fetch response from it is late, and otherwise `null`. */
   readonly overdueBroker: number | null;
-  /** The broker to which a fetch is in flight. */
+  /** The ID of the broker to which a fetch for the partition is in flight, or `null` if there is none. */
   readonly inFlightBroker: number | null;
 }
 
-/** A partition's part in a request. */
+/** One partition's entry in a Fetch or OffsetForLeaderEpoch request, with the broker and position at the time that it was sent. */
 export interface Attempt {
   readonly state: FetchState;
   readonly brokerId: number;
-  /** Identifies the position: after a restart the same offset may be another one, which has to be validated first. */
+  /**
+   * Each seek or restart creates a new `LeaderEpochs`, so comparing this reference shows whether the entry is outdated. The offset alone
+   * does not: after a restart, the same offset may be a different position that has to be validated first.
+   */
   readonly epochs: LeaderEpochs;
   readonly fetchOffset: number;
 }
 
-/** What the fetcher knows about one assigned partition. */
+/** The fetcher's state for one assigned partition: which broker serves it, its request in flight, and estimates of its batch sizes. */
 export class FetchState implements Candidate {
   readonly partition: Partition;
   readonly account: MemoryAccount;
@@ -47,20 +50,22 @@ export class FetchState implements Candidate {
   replica: { readonly brokerId: number; readonly untilMs: number } | null = null;
   servedAt = 0;
   batchBytes = 0;
-  /** The memory pool has been exhausted for a while, so waiting for it may not help. */
+  /** Whether the memory pool has been exhausted for so long that waiting for free memory may not help. */
   isPoolStuck = false;
   readonly #topicSizes: Map<string, number>;
-  /** The broker that it was last routed to. A late response there also holds up partitions that wait for its connection. */
+  /**
+   * The broker that was last chosen for the partition. A late response from it also delays partitions that only wait for its connection.
+   */
   #source: BrokerState | null = null;
   #throttledUntilMs = Number.NEGATIVE_INFINITY;
   #bytesPerOffset: number | undefined;
   #attempt: Attempt | null = null;
   /** The offset of a batch of `batchBytes` that arrived when there was no memory for it. */
   #refusedAt = -1;
-  /** The readable end up to which the broker had nothing to return, as after compaction. */
+  /** The readable end offset at the last fetch that returned nothing, as after compaction. No backlog is assumed until that end changes. */
   #emptyTo = -1;
 
-  /** `topicSizes`, shared by all partitions, has the last bytes per offset of each topic. */
+  /** `topicSizes` is shared by all partitions, and has each topic's most recent average of bytes per offset. */
   constructor(partition: Partition, topicSizes: Map<string, number>) {
     this.#topicSizes = topicSizes;
     this.partition = partition;
@@ -71,7 +76,7 @@ export class FetchState implements Candidate {
     return this.replica?.brokerId ?? this.leader.brokerId;
   }
 
-  /** A pending fetch from a former leader, or for a former position, is not waited for. */
+  /** Whether a request for the partition is in flight. A request to a former leader, or for the position before a seek, does not count. */
   get isInFlight(): boolean {
     const attempt = this.#attempt;
     if (attempt === null || attempt.epochs !== this.partition.fetching.epochs) return false;
@@ -101,7 +106,10 @@ export class FetchState implements Candidate {
     return this.#refusedAt === this.partition.fetching.offset;
   }
 
-  /** Only another leader can have truncated the log, and only known epochs can show it (KIP-320). */
+  /**
+   * Whether the position must be checked for log truncation before the next fetch (KIP-320). Only a new leader can have truncated the
+   * log, and the check needs the epochs of both the leader and the position.
+   */
   get needsValidation(): boolean {
     const { epoch } = this.leader;
     const { epochs, validatedBy } = this.partition.fetching;
@@ -140,7 +148,10 @@ export class FetchState implements Candidate {
     return this.#attempt;
   }
 
-  /** False if it was revoked, moved by a seek or sent to another broker meanwhile. */
+  /**
+   * Whether the response for `entry` still applies. It does not if the partition was revoked, moved or requested from another broker
+   * since.
+   */
   awaits(attempt: Attempt): boolean {
     const { state, fetching } = this.partition;
     return (
@@ -155,7 +166,7 @@ export class FetchState implements Candidate {
     if (this.#attempt === attempt) this.#attempt = null;
   }
 
-  /** Buffers as many of the response's batches as the budget allows. Returns whether it had any. */
+  /** Buffers as many of the response's batches as the memory budget allows. Returns whether the response had any complete batch. */
   take({ records, abortedTransactions }: PartitionResponse, reservedBytes: number): boolean {
     const { partition } = this;
     const batches = (records ?? []).flatMap((piece) => splitBatches(piece, abortedTransactions ?? []));
@@ -175,12 +186,15 @@ export class FetchState implements Candidate {
     return true;
   }
 
-  /** Other partitions got records and this one none, although it has some: its next batch is larger than `maxBytes`. */
+  /**
+   * Raises the guessed batch size after a response had records for other partitions but none for this one, although it has a backlog.
+   * That suggests that its next batch is larger than `maxBytes`.
+   */
   passedOver(maxBytes: number): void {
     if (!this.#isBatchSizeExact) this.batchBytes = Math.max(this.batchBytes, Math.min(largestGuessBytes, 2 * maxBytes));
   }
 
-  /** No partition of the request got records. */
+  /** Records that the broker returned no records for any partition of the request, so this partition has no backlog after all. */
   foundEmpty(): void {
     this.#emptyTo = this.partition.fetching.ends.readableTo;
   }

@@ -51,7 +51,9 @@ export class Fetcher {
     supervisor.onClose(() => this.#wakeIn(Number.POSITIVE_INFINITY));
   }
 
-  /** Call when partitions, their buffers or their leaders change. Calls in one event-loop turn are coalesced. */
+  /**
+   * Schedules a round of fetch planning. Call it when partitions, their buffers or their leaders change. Calls in one turn are coalesced.
+   */
   wake(): void {
     if (this.#isScheduled || this.#deps.supervisor.isClosed) return;
     this.#isScheduled = true;
@@ -72,7 +74,10 @@ export class Fetcher {
     return fetchMinBytes > 1 ? fetchMaxWaitMs : 0;
   }
 
-  /** The leader has responded to another request. No fetch will show that while the partition takes no records. */
+  /**
+   * Ends the partition's fetch error after its leader has responded to another kind of request. This applies only while the partition is
+   * not being fetched, since no successful fetch can end the error then.
+   */
   noteLeaderResponded(partition: Partition, nowMs: number): void {
     const { isPaused, fetching } = partition;
     if (
@@ -100,14 +105,18 @@ export class Fetcher {
     this.#waitingForMemory = new Set(waitingForMemory);
     const isMemoryShort = waitingForMemory.length > 0 || this.budget.isAnyWaitingToDecompress;
     if (isMemoryShort) for (const partition of this.#deps.partitions.values()) partition.evictIfIdle(nowMs);
-    // Nothing wakes the fetcher when a partition stalls or a paused one's handler returns, after which it can be evicted.
+    // While memory is short, the fetcher polls for partitions to evict: nothing wakes it when one stalls or a paused one's handler
+    // returns.
     this.#wakeIn(isMemoryShort ? Math.min(nextInMs, evictEveryMs) : nextInMs);
     this.#recovery.proceed();
-    // Only now, so that the brokers work on the next requests while the handlers run.
+    // Workers are woken after the next requests are sent, so that the brokers work on those while the handlers run.
     for (const partition of this.#exchanges.takeFilled()) partition.wake();
   }
 
-  /** Routes each partition. `nextInMs` is for those that only time holds back. */
+  /**
+   * Chooses a broker for each fetchable partition, and separates those whose position must be validated first. `nextInMs` is the time
+   * until the next timed wait, such as a throttle time, ends.
+   */
   #survey(nowMs: number): { candidates: FetchState[]; unvalidated: FetchState[]; nextInMs: number } {
     const candidates: FetchState[] = [];
     const unvalidated: FetchState[] = [];

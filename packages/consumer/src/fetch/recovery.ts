@@ -20,16 +20,19 @@ interface Dependencies {
 }
 
 const longestPauseMs = 1_000;
-/** Errors that end sooner, as in a leader change, are not reported. */
+/** Fetch errors are reported only if they last this long, so that brief ones, as in a leader change, are not. */
 const graceMs = 5_000;
 /** If a response is this late, metadata is refreshed: the broker may be frozen and no longer the leader. */
 export const lateAfterMs = 1_000;
-/** A leader in an earlier epoch than the position is taken to be stale for so many tries. After that, the epoch is taken to be another log's. */
+/**
+ * If the leader's epoch is lower than the position's, the leader is assumed to be outdated, and validation is retried this many times.
+ * After that, the position's epoch is assumed to come from another log, and is discarded.
+ */
 const staleLeaderTries = 30;
 
 /**
- * What happens to a partition whose fetch fails or whose position is not in the log. It waits for a backoff and a metadata
- * refresh, and does not block the others.
+ * Handles partitions whose fetch failed or whose position is not in the log. Such a partition is *postponed*: it is not fetched until a
+ * backoff and a metadata refresh have passed, and it does not block the other partitions.
  */
 export class Recovery {
   readonly #deps: Dependencies;
@@ -50,7 +53,7 @@ export class Recovery {
     this.#needsMetadata.add(partition);
   }
 
-  /** Starts the wait of postponed partitions. A revoked partition's errors are left to its next owner. */
+  /** Starts the backoff and metadata refresh for postponed partitions. Also forgets the errors of partitions that have been revoked. */
   proceed(): void {
     for (const partition of this.#failures.keys()) {
       if (partition.state !== 'gone') continue;
@@ -96,7 +99,10 @@ export class Recovery {
     } else partition.fetching.forgetEpochs();
   }
 
-  /** The fetch position is not in the leader's log. What was fetched is handled first: it may be gone from there. */
+  /**
+   * Restarts a partition whose fetch position is not in the leader's log, so that it gets a new position. The records that were already
+   * fetched are handled first, because the log may no longer have them.
+   */
   leavePosition(partition: Partition, truncatedAt: Position | null): void {
     if (partition.handling.passedTo < partition.fetching.offset) {
       this.#postpone(partition);
@@ -107,7 +113,10 @@ export class Recovery {
     partition.restart();
   }
 
-  /** For a fetch that named topics instead of their IDs, as before Kafka 3.1: after a gap, its response may come from a recreated topic. */
+  /**
+   * Refreshes metadata if a topic was not confirmed shortly before the fetch was sent. Needed for fetches that identify topics by name,
+   * as before Kafka 3.1, whose response could otherwise come from a recreated topic unnoticed.
+   */
   async confirmAfterGap(partitions: readonly Partition[], sentAtMs: number): Promise<void> {
     if (partitions.some((partition) => partition.topicId !== undefined && partition.isTopicUnconfirmed(sentAtMs)))
       await confirmTopics(this.#deps, partitions);
@@ -138,7 +147,7 @@ export class Recovery {
       let failures = 0;
       for (const partition of this.#needsMetadata) failures = Math.max(failures, this.#failures.get(partition) ?? 0);
       await supervisor.sleep(backoffMs(failures, longestPauseMs, runtime));
-      // The broker that serves metadata may be frozen too. Meanwhile the known leaders are retried.
+      // The wait is limited because the broker that serves metadata may be frozen too. The known leaders are then tried again.
       if (!supervisor.isClosed) await within(lateAfterMs, this.refreshMetadata(), runtime);
       for (const partition of this.#needsMetadata) {
         if (cluster.leaderOf(partition) >= 0 || partition.state === 'gone') this.#needsMetadata.delete(partition);

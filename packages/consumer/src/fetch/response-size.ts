@@ -1,15 +1,15 @@
 const smallestBytes = 64 * 1024;
 const initialBytes = 1024 * 1024;
-/** A larger response has left the CPU cache by the time it is decoded. */
+/** The largest response size to request. A larger response would have left the CPU cache by the time it is decoded. */
 const largestBytes = 2 * 1024 * 1024;
-/** A response should take about this long to arrive: records wait for its end, and heartbeats may share the link. */
+/** The target time for a response to arrive. No record is handled before its response is complete, and heartbeats may share the link. */
 const transferMs = 1_000;
-/** A longer throttle time means that responses are large for the quota, so that records would come in rare bursts. */
+/** A throttle time above this shrinks the responses. They are too large for the quota, so records would arrive in rare bursts. */
 const longThrottleMs = 1_000;
 /** The window over which Kafka measures a client's rate. */
 const quotaWindowMs = 10_000;
 
-/** The size of fetch responses from one broker, adapted to the link and to quotas. */
+/** Adapts the size of one broker's fetch responses to the speed of the link and to quotas. */
 export class ResponseSize {
   #bytes = initialBytes;
   #growsFromMs = Number.NEGATIVE_INFINITY;
@@ -18,7 +18,9 @@ export class ResponseSize {
     return this.#bytes;
   }
 
-  /** `tookMs` counts from the response's first byte, so that latency and the broker's wait do not look like a slow link. */
+  /**
+   * Adapts the size after a response. `tookMs` counts from its first byte, so that latency and long polling do not look like a slow link.
+   */
   received(bytes: number, tookMs: number, nowMs: number): void {
     if (tookMs > transferMs) this.#set(Math.min(this.#bytes, (bytes * transferMs) / tookMs));
     else if (bytes >= this.#bytes / 4 && 2 * tookMs <= transferMs && nowMs >= this.#growsFromMs)
@@ -31,7 +33,7 @@ export class ResponseSize {
     this.#growsFromMs = nowMs + throttleMs + quotaWindowMs;
   }
 
-  /** A transport that reports no progress shows a slow link only by timeouts. */
+  /** Shrinks the size after a timeout, which is the only sign of a slow link if the transport does not report progress. */
   timedOut(nowMs: number): void {
     this.#set(this.#bytes / 4);
     this.#growsFromMs = nowMs + quotaWindowMs;

@@ -12,15 +12,15 @@ export interface AbortedTransaction {
   readonly firstOffset: bigint;
 }
 
-/** In a control record's key: version, then type. */
+/** The type of an abort marker. A control record's key consists of a 16-bit version and a 16-bit type. */
 const abortMarker = 0;
 /**
- * After the record's length, attributes, two deltas and key length, which take one byte each in a
- * marker.
+ * The byte position of the type in a marker's batch. It follows the header, five one-byte fields (the record's length, attributes, two
+ * deltas and key length) and the key's two-byte version.
  */
 const markerTypeAt = batchHeaderBytes + 5 + 2;
 
-/** Compaction may have left a marker's batch without its record. */
+/** Whether the control batch at `at` is an abort marker. Compaction may have removed its record, in which case the result is false. */
 function endsInAbort(records: Buffer, at: number, { recordCount }: RecordBatchHeader): boolean {
   return (
     recordCount > 0 && records.length >= at + markerTypeAt + 2 && records.readInt16BE(at + markerTypeAt) === abortMarker
@@ -36,7 +36,7 @@ function endsInAbort(records: Buffer, at: number, { recordCount }: RecordBatchHe
  */
 export function splitBatches(piece: Uint8Array, named: readonly AbortedTransaction[]): FetchedBatch[] {
   const records = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
-  // Kafka sorts them by first offset, but not every compatible broker does.
+  // Kafka sorts the aborted transactions by first offset, but not every compatible broker does.
   const aborted = named.toSorted((one, other) => Number(one.firstOffset - other.firstOffset));
   const batches: FetchedBatch[] = [];
   const open = new Set<bigint>();
@@ -46,7 +46,7 @@ export function splitBatches(piece: Uint8Array, named: readonly AbortedTransacti
     const end = at + header.batchLength + batchLengthOverheadBytes;
     if (end > records.length || end <= at) break;
     const baseOffset = Number(header.baseOffset);
-    // Message formats 0 and 1 have other fields there. The batch reader reports them.
+    // Message formats 0 and 1 have no `lastOffsetDelta`. Such a batch is passed on, and the batch reader reports it as an error.
     const nextOffset = baseOffset + (header.magic === recordBatchMagic ? header.lastOffsetDelta : 0) + 1;
     for (; nextAborted < aborted.length && aborted[nextAborted]!.firstOffset < nextOffset; nextAborted++)
       open.add(aborted[nextAborted]!.producerId);
@@ -61,7 +61,7 @@ export function splitBatches(piece: Uint8Array, named: readonly AbortedTransacti
   return batches;
 }
 
-/** Moves a partition's batches out of the response, so that they do not keep other partitions' records alive. */
+/** Copies a partition's batches out of a much larger response, so that they do not keep other partitions' records in memory. */
 export function withoutResponse(batches: readonly FetchedBatch[]): readonly FetchedBatch[] {
   const first = batches[0]?.bytes;
   if (first === undefined) return batches;

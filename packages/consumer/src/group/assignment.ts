@@ -6,9 +6,9 @@ import { balance, type Owners } from './balance.ts';
 export interface Subscriber {
   readonly memberId: string;
   readonly topics: readonly string[];
-  /** Its current partitions, which a sticky assignment preserves. */
+  /** The member's current partitions, which a sticky assignment preserves. */
   readonly owned: readonly TopicPartition[];
-  /** The generation in which it got them; -1 if unknown. */
+  /** The generation in which the member got its current partitions, or -1 if that is unknown. */
   readonly generation: number;
 }
 
@@ -26,15 +26,15 @@ export function isCooperative(protocol: string | null): boolean {
   return protocol === 'cooperative-sticky';
 }
 
-/** Limit on members × partitions: larger than any real group, and assigned within a second. */
+/** The limit on members × partitions. It is larger than any real group, and a group of this size is assigned within a second. */
 const largestGroup = 20_000_000;
-/** The fixed cost of a member, in partitions. */
+/** The fixed work of assigning to one member, expressed as a number of partitions for the `largestGroup` limit. */
 const memberCost = 1_000;
-/** Bounds the rehearsals of a second rebalance. Nearly every group needs one at most. */
+/** The most times that `cooperative` simulates the follow-up rebalance. Nearly every group needs at most one simulation. */
 const rehearsalsMax = 8;
 
 /**
- * Assignment blocks the event loop, and its input comes from the broker, so its size is bounded.
+ * Rejects a group that is too large to assign. Computing an assignment blocks the event loop, and its input comes from the broker.
  * @throws {SendonceError} `GROUP_TOO_LARGE`
  */
 export function checkGroupSize(members: number, partitions: number): void {
@@ -86,8 +86,9 @@ function ranges(subscribers: readonly Subscriber[], owners: Owners<Subscriber>):
 }
 
 /**
- * A partition that changes owner stays unassigned until its owner has revoked it and a second rebalance follows. That one is rehearsed: what it
- * would move is revoked now, so that no third is needed.
+ * Computes a cooperative assignment. A partition that changes owner stays unassigned until its owner has revoked it and a second
+ * rebalance follows. That second rebalance is simulated here, and any further partition that it would move is revoked at once, so that no
+ * third rebalance is needed.
  */
 function cooperative(subscribers: readonly Subscriber[], current: Owners<Subscriber>): Owners<Subscriber> {
   let granted = current;
@@ -119,8 +120,8 @@ function byMember(subscribers: readonly Subscriber[], owners: Owners<Subscriber>
 }
 
 /**
- * Assigns the group's partitions to its members, deterministically. Only the leader computes an assignment, so `roundrobin` need not be
- * literal: it is balanced like `cooperative-sticky`.
+ * Assigns the group's partitions to its members, deterministically. Only the leader computes an assignment, so `roundrobin` need not
+ * match other clients' algorithm: it is balanced like `cooperative-sticky`.
  * @throws {SendonceError} `GROUP_TOO_LARGE`
  */
 export function assignPartitions(
@@ -134,7 +135,7 @@ export function assignPartitions(
 }
 
 /**
- * Leaves every member with what it owns.
+ * Returns an assignment in which every member keeps exactly the partitions that it owns.
  * @throws {SendonceError} `GROUP_TOO_LARGE`
  */
 export function keepOwners(

@@ -1,4 +1,4 @@
-/** A group member, as far as balancing is concerned. */
+/** The part of a group member that balancing needs: its subscribed topics. */
 export interface Subscribing {
   readonly topics: readonly string[];
 }
@@ -6,18 +6,25 @@ export interface Subscribing {
 /** For each topic, the owner of each partition. */
 export type Owners<Member> = ReadonlyMap<string, readonly (Member | undefined)[]>;
 
-/** Bounds the search for moves. A step examines one member or one topic. Identical subscriptions of any real size need far fewer. */
+/**
+ * The most steps that `evenOut` may take. A step examines one member or one topic. Real groups with identical subscriptions need far
+ * fewer.
+ */
 const evenOutSteps = 10_000_000;
 
-/** Each subscriber of a topic gets `count / subscribers` of its partitions, rounded down. Some get an extra one from the remainder. */
+/**
+ * One member's share of the partitions. Each subscriber of a topic gets `count / subscribers` of its partitions, rounded down. The
+ * remaining partitions are *extras*, of which a member gets at most one per topic.
+ */
 class Share<Member> {
   readonly member: Member;
-  /** The number of its partitions of each subscribed topic that it owns already. */
+  /** For each subscribed topic, how many partitions the member owns before this rebalance. */
   readonly owned = new Map<string, number>();
-  /** The topics of which it owns an extra partition already, so that keeping it moves nothing. */
+  /** The topics of which the member already owns an extra partition. Giving it that topic's extra moves no partition. */
   readonly ownedExtras = new Set<string>();
-  /** The topics of which it gets an extra partition that it owns, and one that it does not. */
+  /** The topics of which the member gets an extra partition that it already owns. */
   readonly keptExtras = new Set<string>();
+  /** The topics of which the member gets an extra partition that it does not own yet. */
   readonly newExtras = new Set<string>();
   size = 0;
 
@@ -44,8 +51,9 @@ class Share<Member> {
 const bySize = <Member>(one: Share<Member>, other: Share<Member>): number => one.size - other.size;
 
 /**
- * New owners for all partitions. The subscribers of each topic get equally many of its partitions, give or take one: a total that counts an
- * idle retry topic says nothing about the work. Within that, totals are as even as possible, and partitions stay where they are.
+ * Chooses an owner for every partition. Each topic is balanced by itself, to within one partition, because a total that counts an idle
+ * retry topic says nothing about a member's work. Within that rule, the totals are as even as possible, and partitions stay with their
+ * owners.
  */
 export function balance<Member extends Subscribing>(
   members: readonly Member[],
@@ -72,7 +80,7 @@ export function balance<Member extends Subscribing>(
     }
     return { topic, ofTopic, subscribed, least, extras: ofTopic.length % subscribed.length };
   });
-  // Where there is no choice first, so that the choices can make up for it.
+  // Extras that involve no choice are handed out first, so that the topics with more candidates can then even out the totals.
   const open = topics.map(({ topic, subscribed, extras }) => {
     const owning = subscribed.filter(({ ownedExtras }) => ownedExtras.has(topic));
     if (owning.length > extras) return { topic, candidates: owning, count: extras };
@@ -94,7 +102,8 @@ export function balance<Member extends Subscribing>(
 function evenOut<Member>(shares: Share<Member>[]): void {
   let steps = 0;
   const moveBetween = (donor: Share<Member>, receiver: Share<Member>): boolean => {
-    // The first two kinds take no partition from its owner.
+    // Prefer an extra that the receiver already owns, then one that is new to the donor. Neither takes a partition from its current
+    // owner.
     for (const topics of [receiver.ownedExtras, donor.newExtras, donor.keptExtras]) {
       for (const topic of topics) {
         steps++;
@@ -119,7 +128,7 @@ function evenOut<Member>(shares: Share<Member>[]): void {
   while (moveOne());
 }
 
-/** Owners keep partitions up to their quota, and the rest go to those below theirs. */
+/** Assigns one topic's partitions. Each owner keeps its partitions up to its quota, and the rest go to members that are below theirs. */
 function fill<Member>(owners: readonly (Member | undefined)[], quotas: Map<Member, number>): (Member | undefined)[] {
   const kept = owners.map((owner) => {
     if (owner === undefined || !quotas.get(owner)) return undefined;

@@ -26,11 +26,11 @@ import {
 } from './member-messages.ts';
 
 /**
- * The coordinator responds once all members have joined. A repeated request keeps the member's
- * registration, and recovers a lost response at once, so this can be short.
+ * The timeout of JoinGroup and SyncGroup. The coordinator responds only once all members have joined, but this can still be short:
+ * repeating a request keeps the member's registration, and recovers a lost response at once.
  */
 const joinTimeoutMs = 10_000;
-/** A JoinGroup that timed out is expected to arrive, if at all, within so many heartbeats of the one that succeeded. */
+/** After this many heartbeats since the last join, a JoinGroup request that timed out earlier is no longer expected to reach the broker. */
 const strayJoinHeartbeats = 5;
 
 interface JoinedMember {
@@ -39,7 +39,7 @@ interface JoinedMember {
   readonly metadata: Uint8Array;
 }
 
-/** Whether an inherited assignment is known to be final, and computed for this subscription. */
+/** Whether an assignment that a restarted static member inherited is known to be final, and to be computed for the same topics. */
 function isComputedFor(topics: readonly string[], { basis }: Assignment): boolean {
   return basis !== null && areSameTopics(basis.topics, topics);
 }
@@ -60,23 +60,27 @@ export class ClassicMember implements GroupMember {
   #generation = -1;
   #protocol: string | null = null;
   #assignedCounts: ReadonlyMap<string, number> = new Map();
-  /** It joined as a static member without a member ID, so its next assignment may be its predecessor's. */
+  /** Whether this static member joined without a member ID. The coordinator may then give it the assignment of the process it replaces. */
   #mayInherit = false;
   /**
-   * Such JoinGroup requests without a response, that may still arrive. The coordinator takes one that arrives late for a
-   * successor's, and fences this member. Each excuses one fencing, so two processes with the same ID do not displace each other for ever.
+   * How many JoinGroup requests of this static member, sent without a member ID, got no response and may still arrive. The coordinator
+   * takes a late one for a new process with the same instance ID, and fences this member. The member therefore rejoins after one fencing
+   * per such request, but no more, so that two real processes with the same ID do not displace each other for ever.
    */
   #strayJoins = 0;
   #heartbeatsSinceJoin = 0;
-  /** Until SyncGroup succeeds, a coordinator that restarts may forget the new member ID and fence it. That is excused once, too. */
+  /**
+   * Whether this static member may rejoin once if it is fenced before SyncGroup succeeds. A coordinator that restarts at that point may
+   * forget the new member ID, and fence the member although no other process has joined.
+   */
   #mayReclaim = true;
-  /** As the leader, it has left all partitions with their owners, and owes the group another rebalance. */
+  /** Whether this member, as the leader, left all partitions with their owners (see `#assign`), and so must start another rebalance. */
   #hasDeferred = false;
-  /** See {@link Assignment.isMixed}. */
+  /** Whether the group may contain another client that prefers an eager protocol. See {@link Assignment.isMixed}. */
   #isMixed = false;
-  /** When the group was last described, all its members were cooperative. */
+  /** Whether the last DescribeGroups response showed only members that use a cooperative protocol. */
   #areAllCooperative = false;
-  /** The topics of its last JoinGroup. */
+  /** The topics that this member subscribed to in its last JoinGroup request. */
   #subscribed: readonly string[] = [];
 
   constructor(deps: MemberDependencies) {
@@ -96,8 +100,9 @@ export class ClassicMember implements GroupMember {
   }
 
   /**
-   * Whether partitions are kept during a rebalance. Among clients that prefer an eager protocol, any rebalance can change the vote to it, and
-   * its leader reassigns them at once. So there they are revoked first, as Java does if it offers both kinds.
+   * Whether this member keeps its partitions during a rebalance. If some members prefer an eager protocol, any rebalance may select it,
+   * and the leader then reassigns partitions without waiting for their owners. In such a group the partitions are revoked first, as the
+   * Java client does if it offers both kinds of protocol.
    */
   get keepsPartitions(): boolean {
     return isCooperative(this.#protocol) && (!this.#isMixed || this.#areAllCooperative);
@@ -147,7 +152,8 @@ export class ClassicMember implements GroupMember {
       loseAll('the group switched to an eager rebalance protocol, led by another client.');
     const isOutdated = this.#mayInherit && !isComputedFor(topics, assignment);
     this.#mayInherit = false;
-    // The next JoinGroup has a new generation in its metadata, and changed metadata starts a rebalance.
+    // Joining again replaces the outdated assignment: the request's metadata has a new generation, and changed metadata starts a
+    // rebalance.
     if (isOutdated) return this.join(owned, loseAll);
     if (assignment.basis !== null) this.#assignedCounts = assignment.basis.partitionCounts;
     const { partitions } = assignment;
@@ -189,7 +195,7 @@ export class ClassicMember implements GroupMember {
     );
   }
 
-  /** The member has been removed from the group. */
+  /** Resets the member's state after it has left the group or was removed from it. */
   #lose(): void {
     if (this.#state !== 'outside') this.#become('outside');
     this.#generation = -1;
@@ -235,7 +241,10 @@ export class ClassicMember implements GroupMember {
     return joined;
   }
 
-  /** Only the leader is sent the subscriptions. During a rebalance the coordinator shows none, and the last result stands. */
+  /**
+   * Finds out with DescribeGroups whether all members are cooperative, since JoinGroup sends the subscriptions only to the leader. During
+   * a rebalance the coordinator shows no subscriptions, so the previous result is kept.
+   */
   async #describeMembers(): Promise<void> {
     try {
       const { body } = await this.#deps.coordinator.request(describeGroups, { groups: [this.#deps.groupId] });
@@ -258,17 +267,18 @@ export class ClassicMember implements GroupMember {
     this.#assignedCounts = await this.#deps.cluster.countPartitions([
       ...new Set(subscribers.flatMap(({ topics }) => topics)),
     ]);
-    // Cooperative members joined without revoking, and the coordinator accepts no commit before this assignment is out. They keep their
-    // partitions for one more generation, in which they finish and commit.
+    // When the group switches to an eager protocol, cooperative members have joined without revoking their partitions, and cannot commit
+    // until this assignment is out. So they keep their partitions for one more generation, in which they finish and commit.
     this.#hasDeferred = turnsEager && subscribers.some(({ owned }) => owned.length > 0);
     const assigned = this.#hasDeferred
       ? keepOwners(subscribers, this.#assignedCounts)
       : assignPartitions(protocol, subscribers, this.#assignedCounts);
-    // If such a client is left when this leader goes, it may lead an eager rebalance.
+    // The members are told if any client may prefer an eager protocol, because it may lead an eager rebalance after this leader has left.
     const isMixed = isCooperative(protocol) && members.some(({ metadata }) => mayBeEager(metadata));
     return subscribers.map(({ memberId, topics, owned }, index) => {
       const partitions = assigned.get(memberId)!;
-      // What it revokes is assigned only when it rejoins. If it stops before that, its successor has to.
+      // An assignment that takes partitions from a member is not final: they are reassigned only when the member rejoins. If a static
+      // member stops before that, the process that replaces it must start that rebalance.
       const isFinal = !this.#hasDeferred && includesAll(partitions, owned);
       const partitionCounts = memberId === this.#memberId ? this.#assignedCounts : new Map<string, number>();
       const basis = members[index]!.groupInstanceId !== null && isFinal ? { topics, partitionCounts } : null;
@@ -288,7 +298,10 @@ export class ClassicMember implements GroupMember {
     throw new GroupError(errorCode, request);
   }
 
-  /** Whether this member may have been fenced without a successor. Uses up the reason. */
+  /**
+   * Whether this member may have been fenced although no other process has its instance ID, so that it should rejoin. Each possible cause
+   * is accepted only once.
+   */
   #excusesFencing(): boolean {
     if (this.#strayJoins > 0) this.#strayJoins--;
     else if (this.#mayInherit && this.#mayReclaim) this.#mayReclaim = false;

@@ -35,14 +35,16 @@ export class ConsumerMember implements GroupMember {
   #subscribed: readonly string[] = [];
   /** The target assignment. The coordinator sends each one only once. */
   #target: Assignment = { topicPartitions: [] };
-  /** A lost response may have carried an assignment, so the next join requests it in full. */
+  /** Whether a heartbeat failed whose response may have carried an assignment. If so, the member joins again to get its full assignment. */
   #mayHaveMissed = false;
   /**
-   * The coordinator has another epoch for this member. It keeps its partitions and rejects it until
-   * it leaves or its session expires.
+   * Whether the coordinator has fenced this member's epoch. The coordinator then keeps the member's partitions and rejects its requests
+   * until the member leaves or its session expires, so the next join leaves first.
    */
   #isEpochRefused = false;
-  /** Whether it has asked for the `range` assignor of its own accord, or the broker has none. */
+  /**
+   * Whether this member has chosen the `range` assignor without a `serverAssignor` option, and whether the broker turned out to lack it.
+   */
   #range: 'unasked' | 'asked' | 'unsupported' = 'unasked';
 
   constructor(deps: MemberDependencies) {
@@ -70,7 +72,7 @@ export class ConsumerMember implements GroupMember {
       this.#isEpochRefused = false;
     }
     const serverAssignor = this.#deps.serverAssignor ?? (await this.#chooseAssignor());
-    // It was closed meanwhile.
+    // The member may have left the group during the waits above.
     if (this.#state === 'outside') return [];
     this.#subscribed = this.#allowedTopics;
     this.#mayHaveMissed = false;
@@ -101,15 +103,15 @@ export class ConsumerMember implements GroupMember {
   }
 
   async leave(timeoutMs: number): Promise<void> {
-    // The coordinator may have admitted it, with partitions, although no response has arrived.
+    // Even if no response has arrived yet, the coordinator may have admitted this member and assigned partitions to it.
     const mayBeMember = this.#state !== 'outside' || this.#isEpochRefused;
     this.#lose();
     if (mayBeMember) await this.#sendLeave(timeoutMs);
   }
 
   /**
-   * One unauthorized topic fails the whole request. If all are unauthorized, that error should be
-   * reported.
+   * The subscribed topics that the user may read, since one unauthorized topic fails the whole heartbeat. If none is authorized, all are
+   * returned, so that the request fails and the error is reported.
    */
   get #allowedTopics(): readonly string[] {
     const { topics } = this.#deps.subscription;
@@ -118,8 +120,9 @@ export class ConsumerMember implements GroupMember {
   }
 
   /**
-   * The broker's default, `uniform`, balances totals only: one member may get a topic and another its idle retry topic. `range` balances each
-   * topic, but gives all topics with a single partition to the same member. `null` leaves the choice as it is.
+   * Chooses the server-side assignor, or returns `null` to leave the choice as it is. The broker's default, `uniform`, balances only
+   * totals, so one member may get a topic and another its idle retry topic. `range` balances each topic, but gives all topics with a
+   * single partition to the same member.
    */
   async #chooseAssignor(): Promise<string | null> {
     if (this.#range === 'unsupported') return null;
@@ -142,7 +145,7 @@ export class ConsumerMember implements GroupMember {
     );
   }
 
-  /** Resolves with whether the response changed the target assignment. */
+  /** Sends a heartbeat, and resolves with whether the response changed the target assignment. */
   async #send(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
     const { coordinator, groupId, groupInstanceId: instanceId } = this.#deps;
     const { memberId } = this;
@@ -154,7 +157,7 @@ export class ConsumerMember implements GroupMember {
         if (!isUnsupportedApi(error)) throw error;
         throw new GroupError(protocolErrorCodes.UNSUPPORTED_VERSION, 'ConsumerGroupHeartbeat');
       });
-    // The response does not name the topic.
+    // The response does not say which topic is unauthorized. Fresh metadata does, so that the next join can leave it out.
     if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#deps.cluster.refresh();
     this.#check(body);
     this.#epoch = body.memberEpoch;
@@ -187,7 +190,7 @@ export class ConsumerMember implements GroupMember {
     }));
   }
 
-  /** Assignments name topics by ID, and a new topic may not be in the metadata yet. */
+  /** Translates an assignment's topic IDs into names. Refreshes metadata first if an ID is unknown, as a new topic's may be. */
   async #named({ topicPartitions }: Assignment): Promise<readonly TopicPartition[]> {
     if (topicPartitions.some(({ topicId }) => this.#deps.cluster.topicNameOf(topicId) === undefined))
       await this.#deps.cluster.refresh();

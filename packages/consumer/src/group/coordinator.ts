@@ -10,19 +10,19 @@ import {
 import { Condition } from '../time/condition.ts';
 import { type GroupAction, GroupError, groupActionFor, groupErrorText } from './group-errors.ts';
 
-/** Longer than a broker waits for the replicas of a commit. */
+/** The default timeout of coordinator requests. It is longer than a broker waits for a commit to be replicated. */
 const requestTimeoutMs = 7_000;
-/** Any broker can respond at once. One that does not is frozen, and another is tried. */
+/** The timeout of FindCoordinator. Any broker can respond at once, so a slow one is assumed to be frozen, and another is tried. */
 const findTimeoutMs = 3_000;
 /** If a response is this late, the consumer checks whether the coordinator has moved. */
 const lateAfterMs = 2_000;
 const finalAttempts = 5;
-/** How long an attempt of a final request may go without a response before the next starts. */
+/** How long `deliver` waits for the response to one attempt before it starts the next. */
 const finalAttemptMs = 500;
-/** Added to the backoff with each of its failures. */
+/** The backoff between the attempts of `deliver` grows by this much with each failure. */
 const finalBackoffMs = 100;
 
-/** The group coordinator: looked up on demand, and again when it does not respond or has moved. */
+/** Sends requests to a group's coordinator. The coordinator is looked up on demand, and again when it does not respond or has moved. */
 export class Coordinator {
   readonly #transport: ProtocolTransport;
   readonly #groupId: string;
@@ -46,7 +46,7 @@ export class Coordinator {
   }
 
   /**
-   * Requests that wait for other members pass their own `connection`, so that they do not block the
+   * Sends a request to the coordinator. A request that waits for other members must pass its own `connection`, so as not to block the
    * rest.
    */
   async request<Q extends Fields, R extends Fields>(
@@ -65,15 +65,15 @@ export class Coordinator {
     }
   }
 
-  /** Leaves time to retry a lost heartbeat before the session expires, however long other requests may take. */
+  /** Returns a heartbeat timeout that leaves time for a retry before the session expires, even if other requests have a longer timeout. */
   heartbeatTimeoutMs(sessionTimeoutMs: number): number {
     return Math.min(this.#timeoutMs, Math.max(requestTimeoutMs, sessionTimeoutMs / 2));
   }
 
   /**
-   * For a final request, which nothing later would repeat. An attempt without a response may only be slow, so the next one runs beside it, on a
-   * connection of its own.
-   * @throws if none is confirmed within `timeoutMs`.
+   * Sends a request that nothing later would repeat, such as LeaveGroup, and retries it until the coordinator confirms it. An attempt
+   * without a response may only be slow, so it keeps running while the next one starts on a connection of its own.
+   * @throws if no attempt is confirmed within `timeoutMs`.
    */
   async deliver(
     timeoutMs: number,
@@ -109,7 +109,7 @@ export class Coordinator {
     throw failure ?? new SendonceError('The group coordinator did not respond.', { code: 'GROUP', retriable: true });
   }
 
-  /** The action for an error code in one of its responses. If it has moved, it is looked up again. */
+  /** Returns the action for an error code in a coordinator response. If the coordinator has moved, the next request looks it up again. */
   actionFor(errorCode: number): GroupAction {
     const action = groupActionFor(errorCode);
     if (action === 'rediscover') this.forget();
@@ -131,8 +131,8 @@ export class Coordinator {
   }
 
   /**
-   * Otherwise a frozen broker would block the group until the request times out, long after it was
-   * replaced.
+   * Waits for `response`, but rejects early if the response is late and the coordinator has moved. Otherwise a frozen broker would block
+   * the group until the request times out, long after it was replaced.
    */
   #unlessMoved<T>(brokerId: number, response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
@@ -168,8 +168,8 @@ export class Coordinator {
     const found = await lookUpCoordinator(
       this.#transport,
       { key: groupId, keyType: 0 },
-      // A separate connection: if it shared one and broke it, later requests could overtake those
-      // in flight to the coordinator.
+      // The lookup uses its own connection. If it broke a shared one, later requests could overtake those still in flight to the
+      // coordinator.
       { timeoutMs: findTimeoutMs, connection: 'find' },
     );
     if (found.errorCode === protocolErrorCodes.NONE) return found.nodeId;

@@ -8,19 +8,19 @@ function countOf(assignment: {
 
 type DescribedGroup = ReturnType<typeof consumerGroupDescribe.decodeResponse>['body']['groups'][number];
 
-/** What a description of the group showed. */
+/** What a ConsumerGroupDescribe response (KIP-848) showed about the progress of the group's assignment. */
 export interface Description {
-  /** This member's epoch at the time. */
+  /** This member's epoch when the group was described. */
   readonly generation: number;
-  /** A member lacks partitions that it is meant to have, or may have to give up some. */
+  /** Whether the assignment is still changing: some member lacks partitions of its target assignment, or may have to give some up. */
   readonly isUnsettled: boolean;
-  /** How many partitions this member is meant to have. */
+  /** The number of partitions in this member's target assignment. */
   readonly targetCount: number;
 }
 
 export function descriptionOf(group: DescribedGroup, memberId: string, generation: number): Description {
-  // A description omits the partitions that a member is still revoking. They show as missing from their next owner.
-  // The targets are recomputed only with the next heartbeat.
+  // The response omits partitions that a member is still revoking, so those show only as missing from their next owner. The coordinator
+  // recomputes the targets only at the next heartbeat, so an assignment epoch behind the group epoch also counts as unsettled.
   const isUnsettled =
     group.assignmentEpoch < group.groupEpoch ||
     group.members.some(({ memberEpoch, assignment, targetAssignment }) =>
@@ -30,7 +30,8 @@ export function descriptionOf(group: DescribedGroup, memberId: string, generatio
     );
   const own = group.members.find((each) => each.memberId === memberId);
   if (own === undefined) return { generation, isUnsettled, targetCount: 0 };
-  // The response with its new epoch, and perhaps more partitions, may have been lost.
+  // If the coordinator has a newer epoch for this member, the heartbeat response with that epoch, and perhaps more partitions, may be
+  // lost.
   const isBehind = own.memberEpoch > generation;
   return { generation, isUnsettled: isUnsettled || isBehind, targetCount: countOf(own.targetAssignment) };
 }

@@ -39,7 +39,7 @@ const groupActions: ReadonlyMap<number, GroupAction> = new Map<number, GroupActi
   [REQUEST_TIMED_OUT, 'retry'],
   [NOT_ENOUGH_REPLICAS, 'retry'],
   [UNKNOWN_TOPIC_OR_PARTITION, 'retry'],
-  // An open transaction is about to commit offsets of that partition.
+  // An open transaction is about to commit an offset for the requested partition.
   [UNSTABLE_OFFSET_COMMIT, 'retry'],
   [COORDINATOR_NOT_AVAILABLE, 'rediscover'],
   [NOT_COORDINATOR, 'rediscover'],
@@ -85,7 +85,7 @@ const advice: ReadonlyMap<number, string> = new Map([
   [protocolErrorCodes.GROUP_MAX_SIZE_REACHED, 'The group has reached the broker’s member limit (group.max.size).'],
 ]);
 
-/** The error's name, with advice if there is any. */
+/** Describes a coordinator's error code by its name, followed by advice if there is any. */
 export function groupErrorText(errorCode: number): string {
   const name = protocolErrorName(errorCode);
   const known = advice.get(errorCode);

@@ -27,10 +27,10 @@ export function nextState(state: MemberState, next: MemberState): MemberState {
 /** Who assigns partitions: the group leader (`'classic'`) or the broker (`'consumer'`, KIP-848). */
 export type GroupProtocol = 'classic' | 'consumer';
 
-/** With patterns, the topics change over time. */
+/** The topics that the consumer subscribes to. With patterns, they change over time. */
 export interface SubscribedTopics {
   readonly topics: readonly string[];
-  /** Without the retry topics. */
+  /** The subscribed topics except the retry topics. */
   readonly mainTopics: readonly string[];
   readonly hasPatterns: boolean;
 }
@@ -45,18 +45,18 @@ export interface JoinedGeneration {
   readonly generationId: number;
   readonly leaderId: string;
   readonly protocol: string;
-  /** As the leader assigned them, whether or not this member subscribes to their topics. */
+  /** The partitions that the leader assigned to this member, even those of topics that it does not subscribe to. */
   readonly partitions: readonly TopicPartition[];
 }
 
-/** Follows a classic member. Its methods must not throw. */
+/** Receives the joins and heartbeats of a member that uses the classic protocol. Its methods must not throw. */
 export interface MemberListener {
   onJoined(generation: JoinedGeneration): void;
-  /** Called when a heartbeat response shows that it is still a member. */
+  /** Called when a heartbeat response shows that the consumer is still a member of the group. */
   onHeartbeat(isGroupRebalancing: boolean): void;
 }
 
-/** The same for both protocols, since one member can replace the other. */
+/** The dependencies of a group member. They are the same for both protocols, since a classic member can replace a KIP-848 member. */
 export interface MemberDependencies {
   readonly coordinator: Coordinator;
   readonly cluster: ClusterView;
@@ -79,9 +79,9 @@ export interface GroupMember {
   readonly state: MemberState;
   /** Whether partitions are kept during a rebalance. */
   readonly keepsPartitions: boolean;
-  /** Whether it has a reason of its own for another `join`, such as a changed subscription. */
+  /** Whether the member itself needs another `join`, for example because its subscription has changed. */
   readonly mustRejoin: boolean;
-  /** The partition counts behind the current assignment; empty unless this member is the leader. */
+  /** The partition counts from which the current assignment was computed. The map is empty unless this member is the group leader. */
   readonly assignedCounts: ReadonlyMap<string, number>;
   /**
    * Joins or rejoins, and resolves with the member's full assignment. Calls `loseAll` if its partitions
@@ -92,8 +92,8 @@ export interface GroupMember {
   /** Resolves with whether the member must rejoin. */
   heartbeat(owned: readonly TopicPartition[]): Promise<boolean>;
   /**
-   * A static member's partitions stay reserved for its successor until the session times out.
-   * @throws if the coordinator has not confirmed it within `timeoutMs`.
+   * Leaves the group. A static member's partitions stay reserved for its replacement until the session times out.
+   * @throws if the coordinator has not confirmed the request within `timeoutMs`.
    */
   leave(timeoutMs: number): Promise<void>;
 }

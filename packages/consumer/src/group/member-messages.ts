@@ -2,11 +2,11 @@ import { consumerAssignment, consumerSubscription } from '@sendonce/kafka-protoc
 import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import type { Subscriber } from './assignment.ts';
 
-/** The first version with a generation. All current clients can read it. */
+/** The first version of the subscription format that includes the generation. All current clients can read it. */
 const subscriptionVersion = 2;
-/** Cooperative Java clients write a later one. */
+/** The assignment version that this client normally writes. Cooperative Java clients write a later one, which reveals such a leader. */
 const assignmentVersion = 0;
-/** The same format, under the version that Java writes. */
+/** The assignment version that tells a member that the group is mixed (see {@link Assignment.isMixed}). The format is the same. */
 const mixedAssignmentVersion = 1;
 
 const generationBytes = 4;
@@ -18,9 +18,9 @@ function toTopics(partitions: readonly TopicPartition[]) {
   }));
 }
 
-/** This member's subscription, for the group leader. */
+/** Encodes this member's subscription for JoinGroup, from where the coordinator passes it to the group leader. */
 export function encodeSubscription({ topics, owned, generation }: Omit<Subscriber, 'memberId'>): Buffer {
-  // Java's clients before 3.5 look for the generation here.
+  // Java clients before 3.5 read the generation from the user data.
   const userData = Buffer.alloc(generationBytes);
   userData.writeInt32BE(generation);
   return consumerSubscription.encode(subscriptionVersion, {
@@ -31,16 +31,19 @@ export function encodeSubscription({ topics, owned, generation }: Omit<Subscribe
   });
 }
 
-/** @throws {MalformedMessageError} if it is not a consumer subscription. */
+/** @throws {MalformedMessageError} if the bytes are not a consumer subscription. */
 export function decodeSubscription(memberId: string, bytes: Uint8Array): Subscriber {
   const { topics, ownedPartitions, generationId } = consumerSubscription.decode(bytes);
   return { memberId, topics, owned: sanitizedPartitions(ownedPartitions), generation: generationId };
 }
 
-/** Whether it is from another client that may prefer an eager protocol. One that reports owned partitions is cooperative. */
+/**
+ * Whether a subscription comes from another client that may prefer an eager protocol. A client that lists owned partitions is
+ * cooperative.
+ */
 export function mayBeEager(subscription: Uint8Array): boolean {
   const { userData, ownedPartitions } = consumerSubscription.decode(subscription);
-  // The form that `encodeSubscription` gives it in every release.
+  // Every release of `encodeSubscription` writes this version and this length of user data, which identifies our own members.
   const isOwn = versionOf(subscription) === subscriptionVersion && userData?.length === generationBytes;
   return !isOwn && ownedPartitions.every(({ partitions }) => partitions.length === 0);
 }
@@ -50,21 +53,25 @@ function versionOf(bytes: Uint8Array): number {
 }
 
 /**
- * What an assignment was computed from. The coordinator gives a restarted static member its predecessor's assignment without a rebalance,
- * whatever has changed since, so the leader stores this in the assignment's user data.
+ * The inputs from which an assignment was computed, which the leader stores in the assignment's user data. The coordinator gives a
+ * restarted static member its previous assignment without a rebalance, whatever has changed. These inputs let the member see if it is
+ * outdated.
  */
 export interface AssignmentBasis {
-  /** The member's subscription. */
+  /** The topics that the member subscribed to. */
   readonly topics: readonly string[];
-  /** Of all the group's topics. Only the leader's own assignment has them. */
+  /** The partition counts of all the group's topics. The map is empty except in the leader's own assignment. */
   readonly partitionCounts: ReadonlyMap<string, number>;
 }
 
 export interface Assignment {
   readonly partitions: readonly TopicPartition[];
-  /** `null` for a dynamic member, for one that has partitions to revoke, and where the leader is another client or an earlier release. */
+  /**
+   * The inputs of the assignment. They are `null` for a dynamic member, for a member that has partitions to revoke, and if the leader is
+   * another client or an earlier release.
+   */
   readonly basis: AssignmentBasis | null;
-  /** Another client leads the group, or the leader has seen one that may prefer an eager protocol. */
+  /** Whether another kind of client leads the group, or the leader has seen a member that may prefer an eager protocol. */
   readonly isMixed: boolean;
 }
 
@@ -80,7 +87,7 @@ export function encodeAssignment(
   });
 }
 
-/** Empty bytes: nothing is assigned. */
+/** Decodes the assignment in a SyncGroup response. Empty bytes mean that no partition is assigned. */
 export function decodeAssignment(bytes: Uint8Array): Assignment {
   if (bytes.length === 0) return { partitions: [], basis: null, isMixed: false };
   const { assignedPartitions, userData } = consumerAssignment.decode(bytes);
@@ -96,7 +103,7 @@ function decodeBasis(userData: Uint8Array): AssignmentBasis | null {
     const { topics, counts } = JSON.parse(Buffer.from(userData).toString());
     return topics.every(isName) && counts.every(isCount) ? { topics, partitionCounts: new Map(counts) } : null;
   } catch {
-    // Another client's user data.
+    // The user data is in another client's format.
     return null;
   }
 }

@@ -22,13 +22,12 @@ interface MembershipOptions extends Omit<MemberDependencies, 'groupInstanceId' |
 const rebalanceGraceMs = 30_000;
 
 /**
- * Membership by the protocol of the `groupProtocol` option.
+ * Holds the consumer's group member, and chooses its protocol according to the `groupProtocol` option.
  *
- * `'auto'` uses KIP-848 where the broker supports it, and otherwise the classic protocol (rule H5). A group
- * with classic members is joined as classic, since the first KIP-848 member would convert the whole
- * group. It never switches back from classic.
- *
- * With several topics it starts an empty group as classic: none of the broker's assignors balances both each topic and the totals.
+ * `'auto'` uses KIP-848 where the broker supports it, and otherwise the classic protocol (rule H5). A group with classic members is
+ * joined as classic, since the first KIP-848 member would convert the whole group. An empty group on several topics or a pattern is also
+ * started as classic, because none of the broker's assignors balances both each topic and the totals. A member never switches back from
+ * classic.
  */
 export class Membership {
   readonly #deps: MemberDependencies;
@@ -37,19 +36,19 @@ export class Membership {
   #hasLeft = false;
 
   constructor({ groupProtocol, groupInstanceId, drainTimeoutMs, ...deps }: MembershipOptions) {
-    // A driver's handlers are waited for until the coordinator removes the member.
+    // A driver gets no extra time: the consumer waits for its handlers without a limit, until the coordinator removes the member.
     const rebalanceTimeoutMs = drainTimeoutMs + (deps.driver === undefined ? rebalanceGraceMs : 0);
     this.#deps = { ...deps, groupInstanceId: groupInstanceId ?? null, rebalanceTimeoutMs };
     this.#isAuto = groupProtocol === 'auto';
     this.#current = new (groupProtocol === 'classic' ? ClassicMember : ConsumerMember)(this.#deps);
   }
 
-  /** A join may replace it. */
+  /** The current group member. Do not keep it: with `'auto'`, a join may replace it with a classic member. */
   get current(): Omit<GroupMember, 'join' | 'heartbeat' | 'leave'> {
     return this.#current;
   }
 
-  /** Its `generationId` is -1 outside the group. */
+  /** The member's identity, as offset commits need it. Its `generationId` is -1 while the member is outside the group. */
   get identity(): GroupMetadata {
     const { groupId, groupInstanceId } = this.#deps;
     return { groupId, memberId: this.#current.memberId, generationId: this.#current.generation, groupInstanceId };
@@ -109,7 +108,8 @@ export class Membership {
   }
 
   /**
-   * Each request describes only groups of its own protocol. If it is denied, the join is denied too and reports why.
+   * Whether a described group has members. DescribeGroups and ConsumerGroupDescribe each describe only groups of their own protocol. A
+   * denied request is ignored here, because the join is then denied too and reports why.
    * @throws {GroupError} while the coordinator is unavailable.
    */
   #hasMembers(group: DescribedGroup | undefined, request: string): boolean {

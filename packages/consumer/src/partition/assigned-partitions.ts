@@ -14,6 +14,7 @@ import type { Committer } from './committer.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { Partition } from './partition.ts';
 
+/** The minimum time that a revocation waits for its final commit. */
 const lastCommitMs = 2_000;
 /** The retry interval for commits, which are briefly rejected during a rebalance. */
 const commitAgainMs = 100;
@@ -24,25 +25,25 @@ interface Dependencies {
   readonly errors: OngoingErrors;
   readonly observer: Observer;
   readonly supervisor: Supervisor;
-  /** Changed only here. */
+  /** The assigned partitions by name. Other components share this map, but only `AssignedPartitions` changes it. */
   readonly partitions: Map<string, Partition>;
   readonly committer: Committer;
   readonly budget: MemoryBudget;
-  /** Resolves once the partition is revoked and its handlers have finished. */
+  /** Runs a partition's worker. Resolves once the partition is revoked and its handlers have finished. */
   readonly work: (partition: Partition) => Promise<void>;
   readonly onChange: () => void;
 }
 
-/** This member's partitions and their workers, from assignment until they are revoked or lost. */
+/** Manages this group member's partitions and their workers, from assignment until they are revoked or lost. */
 export class AssignedPartitions {
   readonly #deps: Dependencies;
-  /** They also cut short a revocation that is in progress. */
+  /** The deadlines of the consumer's `close()`. They also cut short a revocation that is already in progress. */
   readonly closeDeadlines: CloseDeadlines;
   /** Running workers by partition name, including those of lost partitions. */
   readonly #working = new Map<string, { readonly partition: Partition; readonly ended: Promise<void> }>();
-  /** Already reported: a rebalance and `close` may wait for the same partition. */
+  /** Partitions whose drain timeout has been reported. A rebalance and `close` may both wait for one partition, but report it once. */
   readonly #undrained = new WeakSet<Partition>();
-  /** Whether partitions start paused. */
+  /** Whether newly assigned partitions start paused. */
   #isPaused = false;
   #isClosing = false;
 
@@ -55,7 +56,7 @@ export class AssignedPartitions {
     return [...this.#deps.partitions.values()];
   }
 
-  /** @throws {SendonceError} if it is not assigned, or is being revoked. */
+  /** @throws {SendonceError} if the partition is not assigned to this consumer, or is being revoked. */
   require(which: TopicPartition): Partition {
     const partition = this.#deps.partitions.get(nameOf(which));
     if (partition?.isActive) return partition;
@@ -65,13 +66,13 @@ export class AssignedPartitions {
     );
   }
 
-  /** Without a list it also applies to partitions that are assigned later. */
+  /** Pauses or resumes the listed partitions. Without a list, this applies to all partitions, including those that are assigned later. */
   setPaused(isPaused: boolean, which?: readonly TopicPartition[]): void {
     if (which === undefined) this.#isPaused = isPaused;
     for (const partition of which?.map((each) => this.require(each)) ?? this.list) partition.setPaused(isPaused);
   }
 
-  /** `group` is this member's identity in the generation that assigned them. */
+  /** Starts a worker for each newly assigned partition. `group` is this member's identity in the generation that assigned them. */
   take(taken: readonly TopicPartition[], group: GroupMetadata): void {
     const { onChange, partitions, supervisor, work } = this.#deps;
     for (const each of taken) {
@@ -92,7 +93,11 @@ export class AssignedPartitions {
     if (taken.length > 0) onChange();
   }
 
-  /** Only a commit tells a successor that the topic is new to the group, so that it does not apply `from`. That must not wait for the interval. */
+  /**
+   * Commits the start offset at once, without waiting for the commit interval, if the topic was created after the group started. Only
+   * that commit tells the next owner that the topic is new. Without it, the next owner would apply the `from` option and might skip
+   * messages.
+   */
   async #commitStartOfNewTopic(partition: Partition): Promise<void> {
     while (partition.state === 'starting') await partition.wait();
     if (partition.commits.initialCount === 0 && partition.commits.committedTo < 0)
@@ -100,8 +105,8 @@ export class AssignedPartitions {
   }
 
   /**
-   * Ends a partition whose topic was recreated and, unless it is being revoked, starts one for the new topic. Handlers, transactions and
-   * commits that are under way keep the old one, so none of them can attribute an old offset to the new topic.
+   * Ends a partition whose topic was recreated and, unless it is being revoked, starts a new `Partition` for the new topic. Running
+   * handlers, transactions and commits keep the old object, so none of them can attribute an old offset to the new topic.
    */
   replace(old: Partition, incarnation: Incarnation, awaitsAssignment: boolean): void {
     const { isActive, name } = old;
@@ -112,7 +117,7 @@ export class AssignedPartitions {
     this.take([old], old.group);
     const partition = this.#deps.partitions.get(name)!;
     partition.succeed(old, incarnation, awaitsAssignment);
-    // Its last transaction may overwrite the commit of the new start position.
+    // The old partition's running transaction may overwrite the commit of the new start offset, so commit again after it has ended.
     if (old.handling.isBusy && old.commits.isInTransactions) void ending?.then(() => partition.commitAgain());
   }
 
@@ -137,7 +142,7 @@ export class AssignedPartitions {
     // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
     const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
     await commit.wait(this.#commitAll(released, runtime.monotonicMs() + leftMs), leftMs);
-    // Some may have been lost meanwhile, or revoked by a concurrent call.
+    // During the waits above, some partitions may have been lost, or revoked by a concurrent call.
     const left = released.filter((partition) => this.#deps.partitions.get(partition.name) === partition);
     if (left.length === 0) return;
     this.#drop(left);
@@ -155,7 +160,7 @@ export class AssignedPartitions {
     if (busy.length === 0) return;
     for (const partition of busy) this.#undrained.add(partition);
     const [call] = busy.flatMap(({ handling }) => [...handling.current.externalCalls]);
-    // A running call ignores context.signal, so that its result is not lost.
+    // An external call (the client's `call`) ignores context.signal so that its result is not lost. It therefore needs other advice.
     const advice =
       call !== undefined
         ? `${call.description}. Give it a shorter timeoutMs`
@@ -177,7 +182,7 @@ export class AssignedPartitions {
     }
   }
 
-  /** Drops all partitions without a commit: they may have been reassigned already. */
+  /** Drops all partitions without a commit, because the group may already have reassigned them. */
   lose(reason: string): void {
     const lost = this.list;
     if (lost.length === 0) return;

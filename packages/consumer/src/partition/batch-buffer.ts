@@ -1,7 +1,7 @@
 import type { FetchedBatch } from './fetched-batch.ts';
 import type { MemoryAccount, MemoryBudget } from './memory-budget.ts';
 
-/** About what a batch's objects take beside its bytes. It matters for batches of one small record. */
+/** The approximate memory of a batch's JavaScript objects, in addition to its bytes. It matters for batches of one small record. */
 const batchOverheadBytes = 256;
 
 /** Memory that is freed once the messages before `nextOffset` are handled. */
@@ -10,19 +10,19 @@ interface Held {
   readonly bytes: number;
 }
 
-/** A partition's fetched batches, and what they hold of the memory budget until their messages are handled. */
+/** Queues a partition's fetched batches, and charges their size to the memory budget until their messages are handled. */
 export class BatchBuffer {
   readonly budget: MemoryBudget;
   readonly account: MemoryAccount;
   #batches: FetchedBatch[] = [];
-  /** The index of the next batch: shifting a long array costs a pass over it. */
+  /** The index of the next batch in `#batches`. An index avoids `shift()`, which takes linear time on a long array. */
   #at = 0;
   #unreadBytes = 0;
-  /** By response: its batches share one allocation. */
+  /** The memory of fetched batches, with one entry per fetch response, because a response's batches share one allocation. */
   #fetched: Held[] = [];
   #decompressed: Held[] = [];
   #pinned: Held[] = [];
-  /** The next batch is known to be larger than this when decompressed. */
+  /** A lower bound on the decompressed size of the next batch, learned when it did not fit in that many bytes. */
   #exceedsBytes = 0;
 
   constructor(budget: MemoryBudget, wake: () => void) {
@@ -34,24 +34,24 @@ export class BatchBuffer {
     return this.#batches[this.#at];
   }
 
-  /** The size of the batches that are not opened yet. */
+  /** The total size of the batches that the worker has not begun to decode. */
   get unreadBytes(): number {
     return this.#unreadBytes;
   }
 
-  /** How large the next batch may be when decompressed; 0 if there is no point in trying. */
+  /** How many bytes the next batch may take when decompressed, or 0 if the batch is already known not to fit. */
   get decompressionRoom(): number {
     const room = this.budget.decompressionRoomOf(this.account);
     if (room === Number.POSITIVE_INFINITY) this.budget.stopWaiting(this.account);
     return room > this.#exceedsBytes ? room : 0;
   }
 
-  /** The next batch did not fit in `room` when decompressed. */
+  /** Records that the next batch did not fit in `room` bytes when decompressed. */
   exceeds(room: number): void {
     this.#exceedsBytes = Math.max(this.#exceedsBytes, room);
   }
 
-  /** The next batches that fit in `maxBytes`, or the first alone. */
+  /** Returns the next batches that together fit in `maxBytes`. The first batch is included even if it is larger. */
   peek(maxBytes: number): readonly FetchedBatch[] {
     let end = this.#at;
     for (let bytes = 0; end < this.#batches.length; end++) {
@@ -61,7 +61,7 @@ export class BatchBuffer {
     return this.#batches.slice(this.#at, end);
   }
 
-  /** Adds the batches of one response. */
+  /** Appends the batches of one fetch response. */
   add(batches: readonly FetchedBatch[]): void {
     const last = batches.at(-1);
     if (last === undefined) return;
@@ -70,13 +70,13 @@ export class BatchBuffer {
     let bytes = 0;
     for (const batch of batches) bytes += batch.bytes.length;
     this.#unreadBytes += bytes;
-    // The allocation may also hold a partial batch.
+    // The whole allocation stays alive, and may be larger than the batches because the response ended in a partial batch.
     bytes = Math.max(bytes, last.bytes.buffer.byteLength) + (batches.length - 1) * batchOverheadBytes;
     this.#fetched.push({ nextOffset: last.nextOffset, bytes });
     this.budget.change(this.account, bytes);
   }
 
-  /** Removes the next batch, which has been opened. */
+  /** Removes the next batch once the worker has begun to decode it, and charges its decompressed size to the budget. */
   shift(decompressedBytes: number): void {
     const { bytes, nextOffset } = this.#batches[this.#at++]!;
     this.#unreadBytes -= bytes.length;
@@ -85,13 +85,13 @@ export class BatchBuffer {
     this.budget.change(this.account, 0, decompressedBytes);
   }
 
-  /** Counts memory that the messages before `nextOffset` hold apart from the buffered batches. */
+  /** Charges `bytes` to the budget until the messages before `nextOffset` are handled, for memory they use outside the buffered batches. */
   pin(nextOffset: number, bytes: number): void {
     this.#pinned.push({ nextOffset, bytes });
     this.budget.change(this.account, bytes);
   }
 
-  /** Frees what only messages before `offset` needed. */
+  /** Returns to the budget the memory that only the messages before `offset` needed. */
   release(offset: number): void {
     const fetchedBytes = releaseFrom(this.#fetched, offset);
     if (fetchedBytes > 0) {

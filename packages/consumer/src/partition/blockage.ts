@@ -1,12 +1,12 @@
 import { causesOf, fieldOf } from '../model/thrown.ts';
 
-/** Why a partition does not advance. It is committed with the offset, where `sendonce status` can read it. */
+/** The reason why a partition does not advance. It is stored in the offset commit's metadata, where `sendonce status` reads it. */
 export interface Blockage {
-  /** A standstill's cause, as in `health()`. */
+  /** The cause of the standstill, as `health()` reports it. */
   readonly cause: string;
-  /** The code or class of the error. Never its message, which may quote a record. */
+  /** The code or class name of the error. The error's message is never stored, because it may quote a record. */
   readonly code: string | null;
-  /** The failing message's, which with `concurrency` or batches may be past the commit. */
+  /** The offset of the failing message. With `concurrency` or batches, it may be greater than the committed offset. */
   readonly offset: number;
   readonly sinceMs: number;
 }
@@ -23,13 +23,15 @@ export function withBlockage(metadata: string, blockage: Blockage | null): strin
 
 export const withoutBlockage = (metadata: string | null): string | null => metadata?.replace(pattern, '') ?? null;
 
-/** `null` unless this commit metadata reports one. */
+/** Parses the blockage from commit metadata. Returns `null` if the metadata has none. */
 export function blockageIn(metadata: string | null): Blockage | null {
   const [, offset, sinceMs, cause, code = null] = pattern.exec(metadata ?? '') ?? [];
   return cause === undefined ? null : { cause, code, offset: Number(offset), sinceMs: Number(sinceMs) };
 }
 
-/** The outermost code, or else class, of what the handler threw or the consumer ran into. */
+/**
+ * Returns the first error code in the chain of causes, or the first class name if no error has a code. Ignores `MESSAGE_FAILED` wrappers.
+ */
 export function blockageCodeOf(error: unknown): string | null {
   const chain = [error, ...causesOf(error)].filter((each) => fieldOf(each, 'code') !== 'MESSAGE_FAILED');
   return ['code', 'name'].flatMap((field) => chain.map((each) => fieldOf(each, field))).find(isBlockageCode) ?? null;

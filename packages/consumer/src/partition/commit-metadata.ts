@@ -4,15 +4,23 @@ import { withoutExtension } from './metadata-extension.ts';
 import { type CommittedReading, metadataOf, readingIn } from './reading.ts';
 
 /**
- * What the consumer keeps with a committed offset. Format 1 has the reading alone; format 2 may append `sendonce partitions N`, after `; `
- * where there is a reading. Format 3 adds the topic's tag where earlier releases still read the rest: at the start of the reading's id, or
- * as `sendonce topic TAG` in place of a reading. Format 4 appends a blockage while there is one, and `metadata-extension.ts` describes format 5.
+ * The data that the consumer stores in the metadata string of an offset commit. Each format extends the one before:
+ *
+ * 1. The reading (see `reading.ts`) alone.
+ * 2. May append `sendonce partitions N`, after `; ` if there is a reading.
+ * 3. Adds the topic tag where it does not keep earlier releases from parsing the rest: at the start of the reading's ID, or as `sendonce
+ *    topic TAG` if there is no reading.
+ * 4. Appends the blockage (see `blockage.ts`) while the partition is blocked.
+ * 5. Adds the sections that `metadata-extension.ts` describes.
  */
 export interface CommitMetadata {
   readonly reading: CommittedReading | null;
-  /** How many partitions the topic had when the group started on it. `null` unless that mattered, as with `from: 'latest'`. */
+  /** How many partitions the topic had when the group started on it. Recorded only if `from` can skip records, as `'latest'` does. */
   readonly initialCount: number | null;
-  /** The topic that the offset belongs to. A commit names its topic, so the broker accepts it for a recreated one too. */
+  /**
+   * A digest of the ID of the topic that the offset belongs to. A commit identifies its topic by name, so the broker also accepts it for
+   * a recreated topic, and only this tag shows the difference.
+   */
   readonly topicTag: string | null;
 }
 
@@ -24,7 +32,7 @@ export function encodeMetadata({ reading, initialCount, topicTag }: CommitMetada
   return parts.filter((part) => part !== '').join('; ');
 }
 
-/** Ignores the metadata of other clients and tools. */
+/** Parses a commit's metadata. All fields are `null` for metadata that another client or tool wrote. */
 export function decodeMetadata(given: string | null): CommitMetadata {
   const metadata = withoutExtension(withoutBlockage(given));
   const found = /(?:^|; )sendonce partitions (\d{1,9})$/.exec(metadata ?? '');

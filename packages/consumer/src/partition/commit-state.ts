@@ -11,30 +11,36 @@ interface Owner {
   wake(): void;
 }
 
-/** The checkpoint of a partition with `concurrency`. */
+/** Stores the offset of a partition with `concurrency` or `holdKeys` in the deduplicator's database. See `start/concurrent-offsets.ts`. */
 export interface ConcurrentProgress extends DedupCheckpoint {
   readonly keys: ConcurrentDedupCheckpoint;
-  /** What the stored offset is known to have reached. */
+  /** The lowest offset that the database can have stored unless it has lost transactions. */
   readonly expectedOffset: number;
-  /** The first offset whose key a checkpoint did not find. */
+  /** The offset of the first handled message whose business key a checkpoint did not find in the database, or `null` if none is missing. */
   readonly lostFrom: number | null;
-  /** For a message that was no duplicate. */
+  /** Records that the handler processed the message at `offset`, which therefore was not a duplicate. */
   noteProcessed(offset: number): void;
-  /** Adds the messages that have been handled to the reading, and to the next `store`. */
+  /** Adds the messages handled since the last call to the partition's reading, and to what the next `store` writes. */
   count(): void;
-  /** With `holdKeys`, before the first message. Resolves to whether the database has the previous owner's count. */
+  /**
+   * Starts counting the partition's transactions in the database. Called with `holdKeys`, before the first message. Resolves to whether
+   * the database has reached `previous`, the count that the previous owner committed.
+   */
   startCounting(previous: CommitCount | null): Promise<boolean>;
 }
 
-/** What has been committed for a partition, whether another commit is due, and what that passes on to the next owner. */
+/** Tracks a partition's committed offset, whether another commit is due, and the metadata that commits pass on to the next owner. */
 export class CommitState {
-  /** Set at the first start, unless offsets are committed in transactions. */
+  /**
+   * The partition's crash count. It is created when the partition first starts, and stays `null` if offsets are committed in
+   * transactions.
+   */
   crashes: CrashCount | null = null;
-  /** The `revision` of the lanes as they were last committed. */
+  /** The `KeyLanes.revision` that the last commit included. If the revision has changed since, the held keys need a new commit. */
   committedLanes: number | undefined;
   readonly #partition: Owner;
   #committedTo = -1;
-  /** `committedTo` when {@link renewIfUnchanged} last looked. */
+  /** The value of `committedTo` at the last call of {@link renewIfUnchanged}. */
   #lastChecked: number | null = null;
   #renewal: 'unlessRevoked' | 'evenIfRevoked' | null = null;
   #isInFlight = false;
@@ -44,7 +50,7 @@ export class CommitState {
   #concurrent: ConcurrentProgress | null = null;
   #initialCount: number | null = null;
   #blockage: Blockage | null = null;
-  /** The position at which it was noted. */
+  /** The partition's `handledTo` when `#blockage` was recorded. The blockage applies only while the partition stays at this offset. */
   #blockedAt = -1;
   #committedBlockage: Blockage | null = null;
 
@@ -62,12 +68,15 @@ export class CommitState {
     return this.#isInTransactions;
   }
 
-  /** Set if a deduplicator stores offsets. Each start and seek creates a new one. */
+  /** The current reading (see `reading.ts`), which each start and seek replaces. `null` unless the deduplicator stores offsets. */
   get reading(): Reading | null {
     return this.#reading;
   }
 
-  /** Set if the deduplicator's transactions may leave their offsets to it. It lasts through seeks. */
+  /**
+   * The checkpoint that stores the partition's offset in the deduplicator's database, so that not every transaction has to. A seek does
+   * not replace it. `null` if the deduplicator has no checkpoints.
+   */
   get checkpoint(): DedupCheckpoint | null {
     return this.#concurrent ?? this.#checkpoint;
   }
@@ -76,12 +85,15 @@ export class CommitState {
     return this.#concurrent;
   }
 
-  /** How many partitions its topic had when the group started on it. Every commit passes it on. */
+  /** How many partitions the topic had when the group started on it. Every commit repeats this number in its metadata. */
   get initialCount(): number | null {
     return this.#initialCount;
   }
 
-  /** It ends with progress, and with a revocation: the next owner may be a release that cannot read it. Transactions commit none. */
+  /**
+   * The blockage to include in the next commit. It is `null` once the partition has advanced, and if offsets are committed in
+   * transactions. It is also `null` during a revocation, because the next owner may run an earlier release that cannot parse it.
+   */
   get blockage(): Blockage | null {
     if (this.#blockage === null || this.#isInTransactions) return null;
     const { handling, isActive } = this.#partition;
@@ -89,8 +101,8 @@ export class CommitState {
   }
 
   /**
-   * Whether there is an offset to commit. The start position counts: a member that starts at the log end and crashes before its first
-   * message would otherwise restart at a later end.
+   * Whether the offset or its metadata needs a commit. Even the start offset needs one: a member that starts at the log end and crashes
+   * before its first message would otherwise restart at a later log end, and skip messages.
    */
   get isDirty(): boolean {
     if (!this.isCommittable) return false;
@@ -101,7 +113,10 @@ export class CommitState {
     return this.#renewal === 'evenIfRevoked' || (this.#renewal !== null && isActive);
   }
 
-  /** False while a transaction may commit more, since an older offset written after it would rewind the group. */
+  /**
+   * Whether the consumer may commit the partition's offset at present. It may not while a handler's transaction can commit a higher
+   * offset, because the older offset could arrive last and move the group back.
+   */
   get isCommittable(): boolean {
     const { handling, state } = this.#partition;
     if (state === 'gone' || (handling.isBusy && this.#isInTransactions)) return false;
@@ -114,7 +129,7 @@ export class CommitState {
     return this.#isInFlight && this.#isInTransactions !== false;
   }
 
-  /** The consumer's own commit for it is sent. */
+  /** Records that the `Committer` has started a commit that includes this partition. */
   begin(): void {
     this.#isInFlight = true;
   }
@@ -129,23 +144,23 @@ export class CommitState {
     this.#renewal = null;
   }
 
-  /** The group's offset or its metadata is unknown or outdated. */
+  /** Forces another commit, because the group's committed offset or its metadata is unknown or outdated. */
   invalidate(): void {
     this.committed(-1);
   }
 
-  /** Has the offset committed again although it has not changed. A revocation waits for that only with `evenIfRevoked`. */
+  /** Requests another commit of an unchanged offset, so that it does not expire. A revocation drops the request unless `evenIfRevoked`. */
   renew(evenIfRevoked = false): void {
     this.#renewal = evenIfRevoked ? 'evenIfRevoked' : 'unlessRevoked';
   }
 
-  /** Renews an offset that has not changed since the last call. */
+  /** Requests another commit if the committed offset has not changed since the last call. */
   renewIfUnchanged(evenIfRevoked: boolean): void {
     if (this.#lastChecked === this.#committedTo) this.renew(evenIfRevoked);
     this.#lastChecked = this.#committedTo;
   }
 
-  /** Returns whether that has changed what is to be committed. */
+  /** Records why the partition is blocked, or `null` if it is not. Returns whether this changes the metadata of the next commit. */
   noteBlockage(blockage: Blockage | null): boolean {
     const known = this.blockage;
     const isSame = known?.cause === blockage?.cause && known?.code === blockage?.code;
@@ -163,12 +178,12 @@ export class CommitState {
     this.#isInTransactions = true;
   }
 
-  /** Messages have been handled, which shows whether the handler uses transactions. */
+  /** Records that messages have been handled. If the handler has not used a transaction by then, it is taken not to use them. */
   noteDelivered(): void {
     this.#isInTransactions ??= false;
   }
 
-  /** The new reading has to be committed, even at the same offset. */
+  /** Replaces the reading and forces a commit, so that the group's metadata names the new reading even if the offset is unchanged. */
   beginReading(reading: Reading): void {
     this.#reading = reading;
     this.invalidate();

@@ -20,9 +20,9 @@ import type { Partition } from './partition.ts';
 import { storeCheckpoints } from './store-checkpoints.ts';
 import { commitInTransaction } from './transactional-commit.ts';
 
-// A late commit can move a plain consumer's group back. The next commit corrects it, and the worst case is redelivery.
-// Preventing it would cost a rebalance per broken connection. With `transactions` redelivery would duplicate output, so
-// there are no plain commits.
+// An OffsetCommit request that the network delays can arrive after a newer one, and move the group's offset back. This is accepted: the
+// next commit corrects it, the worst case is redelivery, and preventing it would cost a rebalance per broken connection. With the
+// `transactions` option, redelivery would duplicate output, so offsets are then committed only in transactions.
 
 interface Dependencies {
   readonly groupId: string;
@@ -39,20 +39,20 @@ interface Dependencies {
 }
 
 const source = 'committing';
-/** Commit errors that end sooner, as in a rebalance, are not reported. */
+/** Commit errors are reported only if they last this long, so that brief ones, as in a rebalance, are not. */
 const graceMs = 10_000;
 /** The shortest interval between commits that repeat an offset. */
 const repeatMs = 1_000;
 /** The shortest pause after a failed commit: a transaction can fail without any I/O. */
 const retryMs = 100;
 /**
- * Once no member subscribes to a topic, as during a restart, its offsets expire by the age of their commits. So unchanged offsets are committed
- * again, well within the shortest `offsets.retention.minutes`.
+ * How often unchanged offsets are committed again. While no member subscribes to a topic, as during a restart, Kafka expires its offsets
+ * by the age of their commits. This interval is well below the smallest possible `offsets.retention.minutes`.
  */
 const renewEveryMs = 20_000;
-/** From this version on (Kafka 4.2), the coordinator itself refuses the offset of a deleted topic. */
+/** The first OffsetCommit version with topic IDs (Kafka 4.2). With it, the coordinator itself rejects the offset of a deleted topic. */
 const firstWithTopicIds = 10;
-/** Errors of a producer that will never begin another transaction. */
+/** The error codes of a producer that will never begin another transaction. */
 const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
 /**
@@ -66,9 +66,12 @@ export class Committer {
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
-  /** The generation of an OffsetCommit that got no response. The broker accepts it, however late, until that generation ends. */
+  /**
+   * The group generation in which an OffsetCommit got no response, or `null`. That request may still arrive, and the broker accepts it
+   * until the generation ends.
+   */
   #unacknowledgedIn: number | null = null;
-  /** Partitions whose records wait for a commit that fails. */
+  /** Partitions that cannot handle their records until their start offset is committed, and for which that commit has failed. */
   readonly #blocked = new WeakSet<Partition>();
 
   constructor(deps: Dependencies) {
@@ -81,7 +84,7 @@ export class Committer {
     if (!this.#isScheduled && this.#deps.intervalMs !== null) this.#commitLater(this.#deps.intervalMs);
   }
 
-  /** Commits these partitions now, and resolves with the action for the response. Never rejects. */
+  /** Commits these partitions at once, and resolves with the action that the coordinator's response calls for. Never rejects. */
   async commit(partitions: readonly Partition[]): Promise<GroupAction> {
     const { errors, intervalMs, runtime, transactions } = this.#deps;
     if (intervalMs === null) return 'none';
@@ -106,7 +109,7 @@ export class Committer {
     }
   }
 
-  /** Commits the start of all partitions that have one, and waits at most `maxMs` for that. */
+  /** Commits all assigned partitions, including the start offsets of new ones, and waits at most `maxMs` for the commit. */
   async commitStarts(maxMs: number): Promise<void> {
     await within(maxMs, this.commit(this.#assigned), this.#deps.runtime);
   }
@@ -120,16 +123,17 @@ export class Committer {
     for (;;) {
       await supervisor.sleep(renewEveryMs);
       if (supervisor.isClosed) return;
-      // A message that keeps failing in transactions keeps its partition from committing until it is revoked.
+      // With transactions, a partition cannot commit while its message keeps failing. The renewal then has to happen at its revocation.
       for (const { commits, handling } of partitions.values())
         commits.renewIfUnchanged(transactions !== undefined && handling.isBusy);
       this.schedule();
     }
   }
 
-  /** A deleted topic's offset is void, and would be accepted once the topic is created again. */
+  /** A partition of a deleted topic needs no commit: the broker could accept the old offset for a new topic of the same name. */
   #needsCommit({ commits, topic }: Partition): boolean {
-    // Where handlers run their own transactions, plain commits cannot be avoided. What a late one may overwrite is committed repeatedly.
+    // If handlers run their own transactions, the consumer still sends plain commits. One that got no response may arrive late and
+    // overwrite a transaction's offset, so the current offset is committed repeatedly while that can happen.
     const mayBeMovedBack =
       this.#unacknowledgedIn !== null && commits.isInTransactions === true && commits.isCommittable;
     return (commits.isDirty || mayBeMovedBack) && !this.#deps.cluster.isMissing(topic);
@@ -175,12 +179,12 @@ export class Committer {
 
   #storeAndSend(partitions: readonly Partition[]): Promise<GroupAction> {
     for (const { commits } of partitions) commits.concurrent?.count();
-    // Taken first, so that the checkpoints cover them.
+    // The offsets are read before the checkpoints are stored, so that Kafka never gets a higher offset than the database.
     const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition)]));
     if (partitions.every(({ commits }) => commits.checkpoint === null)) return this.#send(partitions, offsets, 'none');
     return storeCheckpoints(partitions, this.#deps.runtime).then(({ stored, error }) => {
       if (error !== null) this.#deps.errors.failed(source, error, graceMs);
-      // A revocation does not wait for the database: the next owner finds duplicates.
+      // 'refused' keeps a revocation from retrying until the database is back. The next owner recognises the messages as duplicates.
       const action = error === null ? 'none' : 'refused';
       return stored.length === 0 ? action : this.#send(stored, offsets, action);
     });
@@ -193,7 +197,7 @@ export class Committer {
   ): Promise<GroupAction> {
     const { coordinator, errors, groupId, membership } = this.#deps;
     const { memberId, generationId: generation, groupInstanceId } = membership.identity;
-    // Without a generation it would be accepted as a standalone commit once the group is empty.
+    // A commit without a generation would be accepted as a standalone consumer's once the group is empty.
     if (generation < 0) return 'lost';
     const namesById = new Map(partitions.map(({ topic, topicId }) => [topicId, topic]));
     let worst = atBest;
@@ -214,7 +218,7 @@ export class Committer {
           const partitionName = nameOf({ topic, partition: partitionIndex });
           const committed = offsets.get(partitionName);
           if (committed === undefined) continue;
-          // Repeated entries for a partition are ignored.
+          // If the response lists a partition twice, only the first entry counts.
           offsets.delete(partitionName);
           const action = errorCode === protocolErrorCodes.UNKNOWN_TOPIC_ID ? 'retry' : coordinator.actionFor(errorCode);
           if (action === 'none') {
@@ -240,7 +244,7 @@ export class Committer {
   }
 }
 
-/** A partition's entry in an OffsetCommit request, and what to record once that is accepted. */
+/** Builds a partition's entry for an OffsetCommit request, and a function that records the commit once the coordinator has accepted it. */
 function commitOf({ partition, handling, fetching, commits, topicTag }: Partition) {
   const { handledTo } = handling;
   const { reading, initialCount, blockage } = commits;
@@ -261,7 +265,7 @@ function commitOf({ partition, handling, fetching, commits, topicTag }: Partitio
     commits.noteCommittedBlockage(blockage);
     commits.committedLanes = revision;
     commits.crashes?.noteCommitted(sections.crashes);
-    // After a concurrent seek the new reading still has to be committed, even at the same offset.
+    // If a seek has replaced the reading during the request, the partition still needs a commit, even at the same offset.
     if (commits.reading === reading) commits.committed(handledTo);
   };
   return { entry, acknowledge };

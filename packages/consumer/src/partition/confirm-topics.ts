@@ -3,10 +3,13 @@ import { within } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Partition } from './partition.ts';
 
-/** The broker that serves metadata may be frozen. The tag of a commit still keeps its offset from the wrong topic. */
+/**
+ * The longest wait for metadata, since the broker that serves it may be frozen. A commit that goes ahead without fresh metadata is still
+ * safe: its topic tag keeps the offset from being applied to a recreated topic.
+ */
 const waitMaxMs = 300;
 
-/** Refreshes metadata, which replaces the partitions of recreated topics. Never rejects. */
+/** Checks that the partitions' topics were not recreated, by refreshing metadata. The refresh replaces those that were. Never rejects. */
 export async function confirmTopics(
   { cluster, runtime }: { readonly cluster: ClusterView; readonly runtime: Runtime },
   partitions: readonly Partition[],

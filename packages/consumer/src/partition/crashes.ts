@@ -10,23 +10,25 @@
  */
 import { extensionIn } from './metadata-extension.ts';
 
-/** What a commit says about crashes. */
+/** The crash counts that are stored in a commit's metadata. */
 export interface Crashes {
-  /** How many owners in a row have started at the position without advancing or ending in order. The running one counts. */
+  /** How many owners in a row, including the current one, started at this offset and neither advanced nor gave it up in an orderly way. */
   readonly starts: number;
-  /** By offset, how often a process has ended while that message ran alone. A running one counts. */
+  /**
+   * For each message offset, how often a process ended while that message ran alone. An attempt that is still running counts as a crash.
+   */
   readonly byOffset: ReadonlyMap<number, number>;
 }
 
 const startsBeforeSuspicion = 2;
-/** A deploy or a node's failure may hit a suspect once or twice. */
+/** A message fails after this many crashes. Fewer could be a coincidence, such as a deployment or a node failure while it ran. */
 export const crashesBeforeFailure = 3;
-/** If a start among the suspects has found no culprit, that comes later, so the next start has more. */
+/** Each further start without progress multiplies the number of suspects by this factor, since the crashing message must come later. */
 const suspectsGrowth = 4;
 const maxSuspects = 100_000;
 const maxOffsets = 10;
 
-/** `null` unless the commit of this offset says something about crashes. */
+/** Parses the crash counts from the metadata of the commit at offset `committed`. Returns `null` if it has none. */
 export function crashesIn(metadata: string | null | undefined, committed: number): Crashes | null {
   const [starts, ...rest] = extensionIn(metadata, committed).crashes ?? [];
   if (starts === undefined) return null;
@@ -35,28 +37,28 @@ export function crashesIn(metadata: string | null | undefined, committed: number
   return { starts, byOffset };
 }
 
-/** What the count needs to know of its partition. */
+/** The parts of a `Partition` that `CrashCount` reads. */
 interface Owner {
   readonly isActive: boolean;
   readonly handling: { readonly handledTo: number; readonly passedTo: number; readonly readTo: number };
   readonly fetching: { readonly firstReadableTo: number };
 }
 
-/** One owner's count for a partition. */
+/** Counts the starts and crashes of one assigned partition, and decides which of its messages are suspects that must run alone. */
 export class CrashCount {
   readonly #partition: Owner;
   readonly #byOffset: Map<number, number>;
-  /** The messages whose crashes have been reported as a failure. */
+  /** The offsets of the messages whose crashes have already been reported as a failure. */
   readonly #reported = new Set<number>();
   readonly #starts: number;
-  /** A position beyond this is progress. */
+  /** The partition has made progress, which resets the count of starts, once it is past this offset. */
   #position = Number.POSITIVE_INFINITY;
   #suspectsLeft: number;
   #running: number | null = null;
   #hasDelivered = false;
   #committed: readonly number[] | null = null;
 
-  /** `inFlightMax` is how many messages the partition may have started beyond its position. */
+  /** `before` is what the previous owner committed. `inFlightMax` is how many messages can be started beyond the committable offset. */
   constructor(partition: Owner, before: Crashes | null, inFlightMax: number) {
     const starts = before?.starts ?? 0;
     this.#partition = partition;
@@ -66,7 +68,7 @@ export class CrashCount {
     this.#suspectsLeft = rounds < 0 ? 0 : Math.min(inFlightMax * suspectsGrowth ** rounds, maxSuspects);
   }
 
-  /** Whether any message may be a suspect. It is asked for each attempt. */
+  /** Whether any of the partition's messages may be a suspect. This is checked before every attempt, so it must be cheap. */
   get hasSuspects(): boolean {
     return this.#suspectsLeft > 0 || this.#byOffset.size > 0;
   }
@@ -77,7 +79,9 @@ export class CrashCount {
     return this.hasSuspects && (this.#isAmongSuspects(readTo) || [...this.#byOffset.keys()].some((at) => at >= readTo));
   }
 
-  /** Whether the count needs a commit of its own. One that has merely lapsed goes with the next commit. */
+  /**
+   * Whether the crash counts need a commit of their own. A count of starts that progress has reset can wait for the next regular commit.
+   */
   get isDirty(): boolean {
     const committed = this.#committed;
     if (!this.#hasDelivered || committed === null) return this.#hasDelivered;
@@ -85,7 +89,7 @@ export class CrashCount {
     return isUrgent && String(committed) !== String(this.encode() ?? []);
   }
 
-  /** Only the first start sets the position. After a seek or a rewind, any position counts as progress. */
+  /** Records the offset at which the partition starts. After a later start, caused by a seek or a rewind, any offset counts as progress. */
   noteStart(position: number): void {
     this.#position = this.#position === Number.POSITIVE_INFINITY ? position : -1;
   }
@@ -94,7 +98,7 @@ export class CrashCount {
     return this.#byOffset.has(offset) || this.#isAmongSuspects(offset);
   }
 
-  /** A message that was written after this owner's start has not killed an earlier one. */
+  /** A message that was written after this owner started cannot have crashed an earlier owner, so it is never a suspect. */
   #isAmongSuspects(offset: number): boolean {
     return this.#suspectsLeft > 0 && offset < this.#partition.fetching.firstReadableTo;
   }
@@ -103,14 +107,14 @@ export class CrashCount {
     return this.#byOffset.get(offset) ?? 0;
   }
 
-  /** Called before the first message. Returns whether the start still has to be committed. */
+  /** Records that messages are about to be delivered. Returns true, on the first call only, if this start has not been committed yet. */
   noteDelivery(): boolean {
     if (this.#hasDelivered) return false;
     this.#hasDelivered = true;
     return this.#committed === null;
   }
 
-  /** True once for a message that has crashed often enough. */
+  /** Returns true if the message has crashed its process often enough to fail. It does so only once for each message. */
   takeFailure(offset: number): boolean {
     if (this.crashesOf(offset) < crashesBeforeFailure || this.#reported.has(offset)) return false;
     this.#reported.add(offset);
@@ -122,7 +126,7 @@ export class CrashCount {
     this.#running = offset;
   }
 
-  /** The suspect's attempt has ended. Unless it was interrupted, the process has survived the message. */
+  /** Records the end of a suspect's attempt. The process has survived the message, which clears it, unless the attempt was interrupted. */
   end(offset: number, isInterrupted: boolean): void {
     this.#running = null;
     if (isInterrupted) return;
@@ -131,7 +135,7 @@ export class CrashCount {
     this.#position = Math.max(this.#position, offset + 1);
   }
 
-  /** The section to commit with the partition's offset, if any. */
+  /** Encodes the counts as a section of the commit metadata (see `metadata-extension.ts`). Returns `undefined` if there are none. */
   encode(): number[] | undefined {
     const { isActive, handling, fetching } = this.#partition;
     for (const offset of this.#byOffset.keys()) if (offset < handling.handledTo) this.#byOffset.delete(offset);

@@ -1,14 +1,17 @@
 import type { MemberListener } from '../group/group-member.ts';
 import type { PartitionFeed } from './partition-feed.ts';
 
-/** Code that delivers and commits messages itself. The consumer is left with membership, start offsets and fetching. */
+/**
+ * A driver delivers messages and commits offsets itself, as the KafkaJS-compatible consumer does. This package then provides only group
+ * membership, start offsets and fetching.
+ */
 export interface Driver extends MemberListener {
-  /** The assignors that it offers to the group. */
+  /** The names of the partition assignors that the member offers when it joins the group. */
   readonly protocols: readonly string[];
-  /** `auto.offset.reset`: for a partition without a commit, or whose offset is out of range. */
+  /** Returns the topic's `auto.offset.reset`: where a partition starts if it has no committed offset, or if that is out of range. */
   resetPositionOf(topic: string): 'earliest' | 'latest';
-  /** Before each attempt to join, once all partitions are revoked or lost. The attempt waits for it. Never rejects. */
+  /** Called before each attempt to join the group, once all partitions are revoked or lost. The join waits for it. Must not reject. */
   beforeJoin(): Promise<void>;
-  /** Resolves once the partition is revoked and the work on it has ended. Never rejects. */
+  /** Consumes one partition. Resolves once the partition is revoked and the work on it has ended. Must not reject. */
   work(feed: PartitionFeed): Promise<void>;
 }

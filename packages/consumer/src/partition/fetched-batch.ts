@@ -1,6 +1,7 @@
 import { readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 
-// Messages are decoded eagerly. Lazy decoding would be slightly faster, but break copying, comparing and printing.
+// A batch's records are decoded into plain message objects. Decoding each field lazily would be slightly faster, but would break copying,
+// comparing and printing a message.
 
 /** A fetched batch whose records are not decoded yet. */
 export interface FetchedBatch {
@@ -8,13 +9,13 @@ export interface FetchedBatch {
   readonly baseOffset: number;
   /** The offset after its last record, even if compaction removed that record. */
   readonly nextOffset: number;
-  /** Of the leader that appended it; -1: unknown. */
+  /** The epoch of the leader that appended the batch, or -1 if it is unknown. */
   readonly leaderEpoch: number;
-  /** It has no messages to deliver: it is a transaction marker, or was aborted. */
+  /** Whether the batch has no messages to deliver, because it is a transaction marker or belongs to an aborted transaction. */
   readonly isSkipped: boolean;
 }
 
-/** Copies bytes that are a view of a much larger allocation, which a waiting message would otherwise keep alive. */
+/** Copies `bytes` if they are a view of a much larger allocation, so that a waiting message does not keep all of it alive. */
 export function withOwnMemory(bytes: Uint8Array): Buffer {
   if (bytes.buffer.byteLength <= 2 * bytes.length) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const copy = Buffer.allocUnsafeSlow(bytes.length);
@@ -23,8 +24,8 @@ export function withOwnMemory(bytes: Uint8Array): Buffer {
 }
 
 /**
- * Brokers from Kafka 4.0 reject timestamps further ahead (message.timestamp.after.max.ms), so such
- * a timestamp is not a real time.
+ * A record timestamp that is further in the future than this is treated as invalid, and does not delay the record. Brokers from Kafka 4.0
+ * reject such timestamps (message.timestamp.after.max.ms).
  */
 const aheadMaxMs = 3_600_000;
 

@@ -13,7 +13,7 @@ export interface Ends {
 
 export const noEnds: Ends = { highWatermark: -1, readableTo: -1 };
 
-/** How far a partition has been fetched, and what is known about the log there. */
+/** Tracks how far a partition has been fetched, and what the fetch responses have shown about its log. */
 export class FetchingState {
   readonly #buffer: BatchBuffer;
   readonly #runtime: Runtime;
@@ -43,42 +43,42 @@ export class FetchingState {
     return this.#epochs;
   }
 
-  /** The leader whose log is known to contain the fetch position. Fetches name its epoch, so that no later leader serves them. */
+  /** The leader whose log is known to contain the fetch position. Fetch requests carry its epoch, so that a later leader rejects them. */
   get validatedBy(): Leader | null {
     return this.#validatedBy;
   }
 
-  /** While the partition is starting: from where the leader's log differs from what was consumed. */
+  /** The position from which a truncated log differs from what was consumed. It is set only until the partition has started again. */
   get truncatedAt(): Position | null {
     return this.#truncatedAt;
   }
 
-  /** As of the last fetch. */
+  /** The partition's end offsets, as the last fetch response reported them. */
   get ends(): Ends {
     return this.#ends;
   }
 
-  /** The readable end as of this owner's first fetch; -1 before that. */
+  /** The value of `ends.readableTo` in the first fetch response since the assignment, or -1 before that response. */
   get firstReadableTo(): number {
     return this.#firstReadableTo;
   }
 
-  /** When a fetch response reported them. */
+  /** The monotonic time at which a fetch response last reported the end offsets. */
   get endsAtMs(): number {
     return this.#endsAtMs;
   }
 
-  /** It is not fetched, because its worker cannot take more records. */
+  /** Whether fetching is suspended because the partition's worker cannot take more records. */
   get isSuspended(): boolean {
     return this.#isSuspended;
   }
 
-  /** The fetch offset from which the unopened batches came. */
+  /** The offset from which to fetch again if the batches that the worker has not begun to decode are discarded. */
   get bufferedFrom(): number {
     return this.#bufferedFrom;
   }
 
-  /** The time until its evicted records are due, before which it is not fetched; 0 if there are none. */
+  /** The time until the retry-topic records that were evicted from memory are due, or 0. The partition is not fetched before then. */
   get evictedForMs(): number {
     return this.#evictedUntilMs === null ? 0 : Math.max(0, this.#evictedUntilMs - this.#runtime.wallClockMs());
   }
@@ -90,12 +90,12 @@ export class FetchingState {
     this.#truncatedAt = null;
   }
 
-  /** With `null`, the position has to be validated again. */
+  /** Records that `leader` has the fetch position in its log. `null` means that the position has to be validated again. */
   validate(leader: Leader | null): void {
     this.#validatedBy = leader;
   }
 
-  /** For epochs that turn out to be another log's. */
+  /** Discards the known leader epochs. Called when the leader cannot validate them, as when they belong to another log. */
   forgetEpochs(): void {
     this.#epochs = new LeaderEpochs(-1);
   }
@@ -118,7 +118,7 @@ export class FetchingState {
     this.#isSuspended = false;
   }
 
-  /** Buffers batches fetched from `offset`. The caller wakes the worker. */
+  /** Buffers fetched batches and advances the fetch offset past them. The caller must wake the worker. */
   add(batches: readonly FetchedBatch[]): void {
     if (this.#buffer.next === undefined) this.#bufferedFrom = this.#offset;
     this.#evictedUntilMs = null;

@@ -3,37 +3,40 @@ import type { ConsumerMessage } from '../model/message.ts';
 import type { BatchBuffer } from './batch-buffer.ts';
 import type { KeyLanes } from './key-lanes.ts';
 
-/** What the rest of the consumer needs of the way in which a partition's messages are delivered. */
+/** The interface to a delivery strategy (in order, by key, in batches and so on) that code outside the `work` folder uses. */
 export interface Strategy {
-  /** False with `concurrency`, where a finished message does not imply that earlier ones have finished. */
+  /** Whether messages finish in offset order. With `concurrency` they do not: a message can finish before an earlier one. */
   readonly isInOrder: boolean;
-  /** Whether a handler has started on any message from `handledTo` on, which reading them again would repeat. */
+  /** Whether a handler has started on any message from `handledTo` on. If so, fetching those messages again would repeat work. */
   readonly hasStartedMessages: boolean;
-  /** Advances past the messages that a running `handleBatch` has marked as done. */
+  /** Advances the committable offset past the messages that a running `handleBatch` has marked as done. */
   countMarked?(): void;
-  /** Ends the backoff of skipped messages that wait on timers of their own. */
+  /** Ends the retry backoff of the messages that an operator has skipped. Only a strategy with its own backoff timers needs this. */
   wakeSkipped?(): void;
 }
 
 export interface PartitionWorker {
   readonly strategy: Strategy;
-  /** Gives back the records that it has not started, if it makes no progress. */
+  /** Frees the memory of the records that the worker has not started, if it is making no progress. They are fetched again later. */
   evictIfStalled(nowMs: number): void;
 }
 
 export interface RunningTransaction {
-  /** `queued`: it waits for a producer. `open`: its handler runs. */
+  /** The transaction waits for a producer while `queued`, and runs its handler while `open`. */
   phase: 'queued' | 'beginning' | 'open' | 'ending';
-  /** Why the producer cannot write its pending records. */
+  /** Returns the reason why the producer cannot write its pending records, if there is one. */
   readonly producerError: () => string | undefined;
 }
 
-/** Where a call may be: waiting for or holding a slot of `maxConcurrentHandlers`, in the deduplicator, or in the handler within that. */
+/**
+ * The stages of a handler call: waiting for a slot of `maxConcurrentHandlers`, holding such a slot, inside the deduplicator, and inside
+ * the handler that the deduplicator runs. A call can be in several stages at once.
+ */
 export type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler';
 
-/** How far a partition's messages have been decoded and handled, and what its running calls wait for. */
+/** Tracks how far a partition's messages have been decoded and handled, and what its running handler calls are waiting for. */
 export class HandlingState {
-  /** Those that handlers are making through the client's `call`. */
+  /** The external calls that the partition's handlers are making at present through the client's `call`. */
   readonly externalCalls: RunningItems<{ readonly description: string }> = new RunningItems();
   readonly #buffer: BatchBuffer;
   readonly #calls: Record<CallStage, number> = { awaitingSlot: 0, holdingSlot: 0, dedup: 0, handler: 0 };
@@ -51,22 +54,25 @@ export class HandlingState {
     this.#buffer = buffer;
   }
 
-  /** `null` while a handler from an earlier assignment keeps it from starting. */
+  /** The partition's worker, or `null` while it cannot start because a handler from an earlier assignment is still running. */
   get worker(): PartitionWorker | null {
     return this.#worker;
   }
 
-  /** Whose calls the partition waits for: its own, or those of an earlier assignment. */
+  /**
+   * The state whose handler calls the partition is waiting for: that of an earlier assignment while it still runs, and otherwise this
+   * one.
+   */
   get current(): HandlingState {
     return this.#predecessor?.current ?? this;
   }
 
-  /** The transaction that the consumer runs for its messages. */
+  /** The Kafka transaction that the consumer is running for the partition's messages, if any. */
   get transaction(): RunningTransaction | null {
     return this.#transaction;
   }
 
-  /** Its worker is passing messages to the handler. */
+  /** Whether the partition's worker is passing messages to the handler. */
   get isBusy(): boolean {
     return this.#isBusy;
   }
@@ -79,7 +85,7 @@ export class HandlingState {
     return this.#calls.dedup > 0 && this.#calls.handler === 0;
   }
 
-  /** Earlier offsets have been decoded, or precede the start position. */
+  /** The offset of the next message to decode. Every earlier message has been decoded, or precedes the start offset. */
   get readTo(): number {
     return this.#readTo;
   }
@@ -95,7 +101,7 @@ export class HandlingState {
     return Math.max(this.#passedTo, this.handledTo);
   }
 
-  /** The unfinished messages, with `holdKeys`. */
+  /** The unfinished messages, grouped by key. `null` unless the `holdKeys` option is set. */
   get lanes(): KeyLanes | null {
     return this.#lanes;
   }
@@ -158,7 +164,7 @@ export class HandlingState {
     this.#buffer.release(offset);
   }
 
-  /** Like {@link handled}, for the per-message path: the offset is converted only when it is read. */
+  /** A faster {@link handled} for the per-message path: the message's bigint offset is converted only when `handledTo` is read. */
   handledMessage(message: ConsumerMessage): void {
     this.#lastHandled = message;
   }

@@ -9,39 +9,42 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { extensionIn, packNumbers } from './metadata-extension.ts';
 
 export interface HeldKey {
-  /** See {@link keyHashOf}. */
+  /** The hash of the record key, from {@link keyHashOf}. */
   readonly hash: number;
-  /** The key's first unfinished message. */
+  /** The offset of the key's first unfinished message. */
   readonly offset: number;
-  /** The code or class of that message's error, or `null` if it has not failed. */
+  /** The error code or class name with which the key's first unfinished message failed, or `null` if it has not failed. */
   readonly code: string | null;
 }
 
 export interface HeldKeys {
-  /** Each message before this offset has finished, unless one of `keys` covers it. */
+  /** Every message before this offset has finished, unless its key is in `keys` and it is at or after that key's offset. */
   readonly readTo: number;
   /** The leader epoch of the record before `readTo`, or -1. A later epoch below `readTo` shows that the log was truncated. */
   readonly leaderEpoch: number;
-  /** What the deduplicator's database must have, or a failover has lost some of the finished messages. */
+  /** The transaction count that the deduplicator's database must have reached. If it has not, a failover has lost finished messages. */
   readonly commitCount: CommitCount | null;
-  /** In the order of their offsets. */
+  /** The keys that have unfinished messages, sorted by offset. */
   readonly keys: readonly HeldKey[];
 }
 
-/** The code of an error that has none, or for which there is no room. */
+/** The code that is stored for an error without a code, or whose code does not fit in the metadata. */
 export const otherCode = 'Error';
-/** Brokers accept 4,096 characters of metadata by default, and its other parts need the rest. */
+/**
+ * The most characters that held keys may take. Brokers accept 4,096 characters of commit metadata by default, and other parts need the
+ * rest.
+ */
 const maxLength = 3_500;
 const maxCodes = 6;
 const codeSlots = 8;
 const charactersPerNumber = 6;
 
-/** 36 bits, and 0 for a message without a key. A collision only delivers a finished message again. */
+/** Returns a 36-bit hash of a record key, or 0 for no key. A collision only causes a finished message to be delivered again. */
 export function keyHashOf(key: Buffer | null): number {
   return key === null ? 0 : Number.parseInt(hash('sha256', key, 'hex').slice(0, 9), 16) || 1;
 }
 
-/** Gives the key that a message before `readTo` belongs to, or `undefined` if that message has finished. */
+/** Creates a function that returns the held key of a message before `readTo`, or `undefined` if that message has finished. */
 export function heldKeyFinder({
   keys,
 }: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined {
@@ -52,12 +55,12 @@ export function heldKeyFinder({
       ?.findLast((each) => (key === null ? each.offset === Number(offset) : each.offset <= offset));
 }
 
-/** What remains of them if nothing is known from `readTo` on. */
+/** Returns the held keys without any information about offsets from `readTo` on. */
 export function limitedTo(held: HeldKeys, readTo: number): HeldKeys {
   return readTo >= held.readTo ? held : { ...held, readTo, keys: held.keys.filter(({ offset }) => offset < readTo) };
 }
 
-/** `committed` is the offset that they are committed with. If they are too many, they cover fewer offsets. */
+/** Encodes held keys for the commit of offset `committed`. If they do not all fit, `readTo` is lowered to leave out the last ones. */
 export function encodeHeldKeys(held: HeldKeys, committed: number): number[] {
   const { readTo, leaderEpoch, commitCount, keys } = held;
   const codes = [...new Set(keys.flatMap(({ code }) => (code === null || code === otherCode ? [] : code)))].slice(
@@ -81,7 +84,7 @@ export function encodeHeldKeys(held: HeldKeys, committed: number): number[] {
   return encodeHeldKeys(limitedTo(held, keys[Math.floor((keys.length * maxLength) / length)]!.offset), committed);
 }
 
-/** `null` unless the commit of this offset has held keys. */
+/** Parses the held keys from the metadata of the commit at offset `committed`. Returns `null` if it has none. */
 export function heldKeysIn(metadata: string | null | undefined, committed: number): HeldKeys | null {
   const [ahead, epoch, series, count, codeCount, ...rest] = extensionIn(metadata, committed).heldKeys ?? [];
   if (codeCount === undefined || codeCount > maxCodes) return null;
@@ -101,7 +104,7 @@ function encodeText(text: string): number[] {
   return [chunks.length, ...chunks.map((chunk) => Buffer.from(chunk, 'latin1').readUIntBE(0, chunk.length))];
 }
 
-/** Anybody may commit metadata, so only the characters of a code are kept. */
+/** Decodes an error code. Any client can write commit metadata, so characters that no code contains are removed. */
 function decodeText([, ...chunks]: readonly number[]): string {
   const text = chunks.map((chunk) => Buffer.from(chunk.toString(16), 'hex').toString('latin1')).join('');
   return text.replace(/[^\w.-]/g, '');

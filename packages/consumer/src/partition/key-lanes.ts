@@ -3,36 +3,37 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { type HeldKeys, heldKeyFinder, keyHashOf } from './held-keys.ts';
 import { detached, sizeOf } from './pinned-memory.ts';
 
-/** The unfinished messages of one key, in order. Each message without a key has a lane of its own. */
+/** A lane is the queue of one record key's unfinished messages, in offset order. Each message without a key has a lane of its own. */
 export interface Lane {
   readonly id: string | bigint;
   readonly messages: ConsumerMessage[];
-  /** The code or class of the first message's error, or `null` unless that message waits for a retry. */
+  /** The error code or class name with which the first message failed, or `null` unless that message is waiting for a retry. */
   code: string | null;
 }
 
-/** About what a message's objects take beside its bytes. */
+/** The approximate memory of a message's JavaScript objects, in addition to its bytes. */
 const messageOverheadBytes = 400;
-/** Revisions differ also between the lanes of two starts. */
+/** All `KeyLanes` share this counter, so that the instance created by a seek never repeats a revision of the one that it replaces. */
 let lastRevision = 0;
 
 /**
- * The unfinished messages of a partition with `holdKeys`, from one start or seek. Finished ones leave no trace. Once a lane's message has failed,
- * the lane is *held* until it is empty: its messages are copies, so that they keep no fetched batch in memory.
+ * Tracks the unfinished messages of a partition with `holdKeys`, in one lane per key, until the next seek or restart. Finished messages
+ * are forgotten. Once a lane's message has failed, the lane is *held* until it is empty. A held lane's messages are copied, so that they
+ * keep no fetched batch in memory. The other lanes are *flowing*.
  */
 export class KeyLanes {
-  /** It changes whenever {@link heldKeys} may have. */
+  /** A number that changes whenever the result of {@link heldKeys} may have changed, which shows that a commit is due. */
   revision: number = ++lastRevision;
-  /** The offset after the last message that was added or passed over. */
+  /** The offset after the last message that was added to a lane, or ignored because the previous owner had finished it. */
   readTo: number;
   heldBytes = 0;
   /** How many lanes wait for a retry. */
   waitingCount = 0;
   readonly #lanes = new Map<Lane['id'], Lane>();
   readonly #held = new Set<Lane>();
-  /** The messages of the other lanes, in log order. */
+  /** The messages of all lanes that are not held, in log order. */
   readonly #flowing = new Set<ConsumerMessage>();
-  /** What the previous owner committed, until the partition is read that far. */
+  /** The held keys that the previous owner committed. They are dropped once this owner has read as far as the previous one. */
   #inherited: (HeldKeys & { readonly find: ReturnType<typeof heldKeyFinder> }) | null;
   #commitCount: (() => CommitCount | null) | null = null;
 
@@ -57,7 +58,7 @@ export class KeyLanes {
     return this.#flowing;
   }
 
-  /** The oldest first. */
+  /** The lanes that wait for a retry, sorted by the offset of their first message. */
   get waiting(): Lane[] {
     return [...this.#held].filter(({ code }) => code !== null).sort((one, other) => firstOf(one) - firstOf(other));
   }
@@ -74,14 +75,20 @@ export class KeyLanes {
     return offset;
   }
 
-  /** Called before the first message, with whether the database still has what the previous owner had finished. */
+  /**
+   * Must be called before the first message. `isInheritedValid` says whether the database still has the effects of the messages that the
+   * previous owner finished. If it does not, those messages are delivered again.
+   */
   confirm(isInheritedValid: boolean, commitCount: () => CommitCount | null): void {
     if (!isInheritedValid) this.#inherited = null;
     this.#commitCount = commitCount;
     this.revision = ++lastRevision;
   }
 
-  /** Returns the message's lane if that is new, so that the caller runs it. */
+  /**
+   * Adds a message to its key's lane, unless the previous owner finished it. Returns the lane only if it is new: the caller must then run
+   * it.
+   */
   add(message: ConsumerMessage): Lane | null {
     const offset = Number(message.offset);
     const inherited = this.#inheritedAt(message);
@@ -100,7 +107,7 @@ export class KeyLanes {
     return lane;
   }
 
-  /** The lane's first message has failed. */
+  /** Records that the lane's first message has failed with `code`, and holds the lane. */
   hold(lane: Lane, code: string): void {
     if (lane.code === code) return;
     if (lane.code === null) this.waitingCount++;
@@ -112,7 +119,7 @@ export class KeyLanes {
     this.#copy(lane.messages);
   }
 
-  /** The lane's first message has its outcome. */
+  /** Removes the lane's first message, which has finished. */
   finish(lane: Lane): void {
     const message = lane.messages.shift()!;
     if (!this.#flowing.delete(message)) this.heldBytes -= bytesOf([message]);
@@ -124,7 +131,10 @@ export class KeyLanes {
     this.#held.delete(lane);
   }
 
-  /** What to commit with {@link handledTo}; `null` if that offset says all. `epochBefore` gives the leader epoch of a fetched record. */
+  /**
+   * Returns the held keys to commit with {@link handledTo}, or `null` if the offset alone says what has finished. `epochBefore` returns
+   * the leader epoch of the record before an offset.
+   */
   heldKeys(epochBefore: (offset: number) => number): HeldKeys | null {
     const inherited = this.#inherited !== null && this.#inherited.readTo > this.readTo ? this.#inherited : null;
     if (inherited === null && this.isEmpty) return null;
@@ -136,7 +146,7 @@ export class KeyLanes {
     const hashes = new Set(own.map(({ hash }) => hash));
     const unread = (inherited?.keys ?? []).flatMap((key) => {
       if (key.offset >= this.readTo) return key;
-      // The key's messages so far have finished, but more may follow.
+      // This owner has read past the inherited key's offset. Even if the key has no lane left, more of its messages may follow `readTo`.
       return key.hash === 0 || hashes.has(key.hash) ? [] : { ...key, offset: this.readTo, code: null };
     });
     return {
@@ -147,7 +157,10 @@ export class KeyLanes {
     };
   }
 
-  /** What the previous owner knew of this message, or `null`. */
+  /**
+   * Returns the previous owner's held keys if they cover this message. Drops them once the message is beyond them, or the log was
+   * truncated.
+   */
   #inheritedAt({
     offset,
     leaderEpoch = -1,
@@ -159,9 +172,11 @@ export class KeyLanes {
     return this.#inherited;
   }
 
-  /** The messages stay the same objects, since a running attempt knows its message by identity. */
+  /**
+   * Copies the messages' bytes out of their batch. The objects are changed in place, because a running attempt compares them by identity.
+   */
   #copy(messages: readonly ConsumerMessage[]): void {
-    // Each gets memory of its own, so that it is freed when it finishes.
+    // Each message gets its own allocation, which is freed as soon as that message finishes.
     for (const message of messages) Object.assign(message, detached([message])?.[0]);
     this.heldBytes += bytesOf(messages);
   }

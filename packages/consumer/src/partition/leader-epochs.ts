@@ -1,17 +1,17 @@
 /** An offset in a log. The leader epoch distinguishes it from the same offset after a truncation (KIP-320). */
 export interface Position {
   readonly offset: number;
-  /** -1: unknown. */
+  /** The leader epoch, or -1 if it is unknown. */
   readonly leaderEpoch: number;
 }
 
-/** The leader epochs of what a partition has fetched since it started at its position. */
+/** Records the leader epochs of the batches that a partition has fetched since its last start or seek, to detect log truncation. */
 export class LeaderEpochs {
   #initial: number;
   /** The first fetched offset of each epoch. */
   readonly #starts: Position[] = [];
 
-  /** `initial`: the epoch of the start position. */
+  /** `initial` is the leader epoch of the start position, or -1 if it is unknown. */
   constructor(initial: number) {
     this.#initial = initial;
   }
@@ -40,9 +40,12 @@ export class LeaderEpochs {
     return this.#starts.findLast((start) => start.offset < offset)?.leaderEpoch ?? this.#initial;
   }
 
-  /** Up to where the leader's log agrees with what was fetched, given the end of its latest epoch that is not after {@link last}. */
+  /**
+   * Returns the position up to which the leader's log agrees with what was fetched. `end` is the leader's OffsetForLeaderEpoch response:
+   * the end of its latest epoch that is not after {@link last}.
+   */
   agreesUntil(end: Position): Position {
-    // Records of an epoch that the leader does not have differ, even below that end.
+    // Fetched records of an epoch that the leader does not have are not in its log, even if their offsets are below `end`.
     const unknown = this.#starts.find(({ leaderEpoch }) => leaderEpoch > end.leaderEpoch);
     const offset = Math.min(end.offset, unknown?.offset ?? end.offset);
     return { offset, leaderEpoch: Math.min(end.leaderEpoch, this.before(offset)) };

@@ -3,34 +3,43 @@ export interface MemoryLimits {
   readonly maxDecompressedBytes: number;
 }
 
-/** What one partition holds. Only its budget changes this. */
+/** The memory that one partition uses. Only `MemoryBudget` changes these numbers. */
 export interface MemoryAccount {
-  /** Fetched and not yet handled, or reserved for a response. */
+  /** The bytes that are fetched and not yet handled, or reserved for a fetch response. */
   fetchedBytes: number;
-  /** Decompressed and not yet handled. */
+  /** The bytes that are decompressed and not yet handled. */
   decompressedBytes: number;
   /** Called when it is this partition's turn to decompress. */
   readonly wake: () => void;
 }
 
-/** The part of `fetchAheadBytes` that is divided equally, once for fetched and once for decompressed records. */
+/**
+ * The fraction of `fetchAheadBytes` that is split into equal partition shares. It is set aside twice: for fetched and for decompressed
+ * bytes.
+ */
 const sharedEqually = 1 / 8;
-/** The part of `fetchAheadBytes` that prefetching may borrow. */
+/** The fraction of `fetchAheadBytes` that partitions may borrow from the pool for prefetching. */
 const forPrefetch = 3 / 8;
-/** How full the pool may be when a partition borrows. Work that frees memory comes first. */
+/**
+ * A partition may borrow for a fetch until this fraction of the pool is used. Decompression has a higher limit, because it lets messages
+ * be handled, which frees memory.
+ */
 const fetchUntil = 3 / 4;
 const decompressUntil = 7 / 8;
-/** More than prefetching takes, and less than `fetchUntil`. */
+/**
+ * Memory counts as tight once this fraction of the pool is used. It is more than prefetching alone can take, and less than `fetchUntil`.
+ */
 const tightFrom = 5 / 8;
-/** The part of the pool that fetching and decompression each have even when the other fills it. */
+/** Fetching and decompression can each use this fraction of the pool, even when the other has filled it. */
 const guaranteed = 1 / 8;
-/** One partition counts for no more than this, so that a single huge message does not stop the others. */
+/** At most this fraction of the pool is counted against one partition, so that a single huge message does not stop the other partitions. */
 const countedAtMost = 1 / 2;
 
 /**
- * One budget for all fetched, decompressed and waiting records (rule H7): the larger of the two limits. Each partition has a
- * share that no other can take, and borrows the rest from a pool. A batch's size is known only once it is there, so the batch
- * that exhausts the pool may exceed it.
+ * Limits the memory of all fetched, decompressed and waiting records (rule H7) to the larger of `fetchAheadBytes` and
+ * `maxDecompressedBytes`. Each partition has a *share* that no other can take, and borrows anything beyond that from a common *pool*. A
+ * batch's size is known only once it has arrived, so the batch that exhausts the pool may exceed the limit. See "Memory" in
+ * docs/internals/mechanisms.md.
  */
 export class MemoryBudget {
   readonly #fetchAheadBytes: number;
@@ -39,7 +48,10 @@ export class MemoryBudget {
   /** Partitions that wait for the pool to decompress a batch, in order of arrival. */
   readonly #queue = new Set<MemoryAccount>();
   readonly #onFreed: () => void;
-  /** `null` after the shares have changed: it is counted again when next needed, not for each assigned partition. */
+  /**
+   * The bytes borrowed from the pool, or `null` after an assignment or revocation has changed the shares. The totals are recomputed when
+   * they are next needed, so that a rebalance does not recompute them once per partition.
+   */
   #borrowed: { fetched: number; decompressed: number } | null = null;
   #holders = 0;
 
@@ -53,7 +65,7 @@ export class MemoryBudget {
     return Math.floor((sharedEqually * this.#fetchAheadBytes) / Math.max(1, this.#accounts.size));
   }
 
-  /** What all partitions together may prefetch beyond their shares. */
+  /** How many bytes all partitions together may prefetch beyond their shares. */
   get prefetchBytes(): number {
     return Math.floor(forPrefetch * this.#fetchAheadBytes);
   }
@@ -64,7 +76,10 @@ export class MemoryBudget {
     return fetched + decompressed < fetchUntil * this.#poolBytes || fetched < guaranteed * this.#poolBytes;
   }
 
-  /** The rest of the pool must not be pinned by messages that may get stuck. */
+  /**
+   * Whether the pool is mostly used. Workers then decode fewer messages and copy them, so that a stuck message does not pin a whole
+   * batch.
+   */
   get isTight(): boolean {
     const { fetched, decompressed } = this.#count();
     return fetched + decompressed >= tightFrom * this.#poolBytes;
@@ -88,7 +103,7 @@ export class MemoryBudget {
     this.#borrowed = null;
   }
 
-  /** Adds to what a partition holds; negative amounts free memory. */
+  /** Adds bytes to a partition's account. Negative amounts free memory. */
   change(account: MemoryAccount, fetchedBytes: number, decompressedBytes = 0): void {
     if ((fetchedBytes === 0 && decompressedBytes === 0) || !this.#accounts.has(account)) return;
     this.#tally(account, -1);
@@ -100,14 +115,14 @@ export class MemoryBudget {
     this.#wakeNext();
   }
 
-  /** How many bytes a partition may fetch before it needs them. */
+  /** Returns how many more bytes a partition may prefetch: the rest of its share, plus what it may borrow from the pool. */
   prefetchRoomOf(account: MemoryAccount): number {
     const { fetched, decompressed } = this.#count();
     const inPool = Math.min(this.prefetchBytes - fetched, fetchUntil * this.#poolBytes - fetched - decompressed);
     return Math.max(0, this.shareBytes - account.fetchedBytes) + Math.max(0, Math.floor(inPool));
   }
 
-  /** The size that a partition's next batch may have when decompressed; infinite if it may borrow. */
+  /** Returns how large a partition's next batch may be when decompressed. There is no limit if the partition may borrow from the pool. */
   decompressionRoomOf(account: MemoryAccount): number {
     const [first = account] = this.#queue;
     const isWithinFairPart = account.decompressedBytes * Math.max(1, this.#holders) < this.#poolBytes / 2;
@@ -115,7 +130,10 @@ export class MemoryBudget {
     return Math.max(0, this.shareBytes - account.decompressedBytes);
   }
 
-  /** Queues a partition whose next batch did not fit. One that has messages in progress waits for those instead. */
+  /**
+   * Queues a partition whose next batch was too large to decompress. A partition that still has decompressed messages is not queued: it
+   * waits for those to be handled instead.
+   */
   waitToDecompress(account: MemoryAccount): void {
     if (account.decompressedBytes === 0 && this.#accounts.has(account)) this.#queue.add(account);
   }
@@ -136,7 +154,7 @@ export class MemoryBudget {
   #wakeNext(): void {
     if (this.#queue.size === 0) return;
     const [first] = this.#queue;
-    // Counting now would cost a pass over all partitions for each one that is revoked.
+    // If the totals are outdated, wake the partition anyway. Recomputing them here would loop over all partitions for each revoked one.
     if (this.#borrowed === null || this.#canDecompress) first!.wake();
   }
 

@@ -1,10 +1,11 @@
 /**
- * Format 5 of the commit metadata adds sections of whole numbers. Earlier releases ignore all of a commit's metadata if they cannot parse it, and
- * would then miss a database failover. So the sections stand where those releases accept any letters and digits: inside the ID of the reading.
- * Such a release takes the commit for another reading's, and resumes at its offset.
+ * Format 5 of the commit metadata adds sections of whole numbers, for held keys and crash counts. Earlier releases ignore all of a
+ * commit's metadata if they cannot parse it, and would then miss a database failover. So the sections are placed where those releases
+ * accept any letters and digits: inside the ID of the reading (see `reading.ts`). Such a release sees an unknown ID, and resumes at the
+ * committed offset.
  *
- * Numbers are written in base 35, with `z` between them. The first is the committed offset, so that a tool which moves or translates the offset
- * voids the sections. Each section then has its kind, its length and its values, and an unknown kind is ignored.
+ * Numbers are written in base 35, with `z` between them. The first is the committed offset, so that the sections become invalid if a tool
+ * moves or translates the offset. Each section then has its kind, its length and its values. A section of an unknown kind is ignored.
  */
 const sectionKinds = { heldKeys: 1, crashes: 2 } as const;
 
@@ -18,7 +19,7 @@ export function packNumbers(numbers: readonly number[]): string {
   return numbers.map((each) => each.toString(radix)).join('z');
 }
 
-/** `metadata` is in format 3. */
+/** Inserts the sections into `metadata`, which must be in format 3 (see `commit-metadata.ts`). `offset` is the offset being committed. */
 export function withExtension(metadata: string, offset: number, sections: Sections): string {
   const numbers = Object.entries(sectionKinds).flatMap(([name, kind]) => {
     const values = sections[name as keyof Sections];
@@ -36,7 +37,7 @@ export function withoutExtension(metadata: string | null): string | null {
   return metadata?.replace(pattern, '').replace(/^; /, '') ?? null;
 }
 
-/** The sections that were committed with `offset`; none if they are malformed. */
+/** Parses the sections from commit metadata. Returns none if they are malformed, or were written for an offset other than `offset`. */
 export function extensionIn(metadata: string | null | undefined, offset: number): Sections {
   const [committed, ...numbers] = (pattern.exec(metadata ?? '')?.[1] ?? '')
     .split('z')

@@ -2,7 +2,10 @@ import type { TopicPartition } from '../model/topic-partition.ts';
 import type { FetchedBatch } from './fetched-batch.ts';
 import type { Partition, PartitionState } from './partition.ts';
 
-/** A partition as a driver sees it. Its batches stay in the buffer until the position has passed them. */
+/**
+ * The view of a partition that a `Driver` consumes from. Fetched batches stay in the buffer until the driver moves the position past
+ * them.
+ */
 export class PartitionFeed implements TopicPartition {
   readonly topic: string;
   readonly partition: number;
@@ -22,12 +25,12 @@ export class PartitionFeed implements TopicPartition {
     return this.#partition.state;
   }
 
-  /** Also while its ownership is in doubt. */
+  /** Whether the partition is paused, either by the application or because the group may have reassigned it. */
   get isPaused(): boolean {
     return this.#partition.isPaused;
   }
 
-  /** The offset of the next message; -1 until it has started. */
+  /** The offset of the next message, or -1 until the start offset is known. */
   get position(): number {
     return this.#partition.handling.handledTo;
   }
@@ -36,7 +39,7 @@ export class PartitionFeed implements TopicPartition {
     return this.#partition.fetching.ends.highWatermark;
   }
 
-  /** Whether it started at a committed offset. */
+  /** Whether the partition started at an offset that the group had committed. */
   get hadCommit(): boolean {
     return this.#partition.commits.committedTo >= 0;
   }
@@ -45,7 +48,7 @@ export class PartitionFeed implements TopicPartition {
     return this.#partition.buffer.next !== undefined;
   }
 
-  /** Resolves at the next change, record or {@link wake}, or after `longestMs`. Fetching begins with the first call. */
+  /** Resolves when the partition changes state, receives records or is woken, or after `longestMs`. The first call starts fetching. */
   changed(longestMs?: number): Promise<void> {
     this.#partition.fetching.resume();
     this.#wakeFetcher();
@@ -60,12 +63,12 @@ export class PartitionFeed implements TopicPartition {
     if (isPaused !== this.#partition.isPausedByUser) this.#partition.setPaused(isPaused);
   }
 
-  /** The batches from the position on that fit in `maxBytes`, or the first alone. */
+  /** Returns the next batches that together fit in `maxBytes`. The first batch is included even if it is larger. */
   peek(maxBytes: number): readonly FetchedBatch[] {
     return this.#partition.buffer.peek(maxBytes);
   }
 
-  /** Moves the position. Outside the fetched range, that is a seek. */
+  /** Moves the position to `offset`. If that is outside the fetched range, the buffer is discarded and fetching restarts there. */
   moveTo(offset: number): void {
     const partition = this.#partition;
     const { buffer, fetching, handling } = partition;
@@ -80,7 +83,7 @@ export class PartitionFeed implements TopicPartition {
     this.#wakeFetcher();
   }
 
-  /** For a batch that may have been corrupted in transit. */
+  /** Discards the buffer and fetches from the position again. Used when a batch may have been corrupted in transit. */
   refetch(): void {
     this.#partition.fetching.refetch(this.position);
   }

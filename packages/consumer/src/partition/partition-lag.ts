@@ -11,18 +11,18 @@ export interface CommittedOffset extends TopicPartition {
 export interface PartitionLag extends CommittedOffset {
   /** The offset after the last readable message. */
   readonly end: bigint;
-  /** Offsets from `committed` to `end`; the whole log if the group has committed none. */
+  /** The number of offsets from `committed` to `end`, or in the whole log if the group has committed none. */
   readonly lag: bigint;
 }
 
-/** The committed offsets of all partitions of `topics`, as the cached metadata knows them. */
+/** Fetches the group's committed offsets for all partitions of `topics` that the cached metadata lists. */
 export async function committedOf(
   lookup: Required<GroupLookup>,
   topics: readonly string[],
 ): Promise<CommittedOffset[]> {
   const all = topics.flatMap((topic) => lookup.cluster.partitionsOf(topic));
   const request = () => committedOffsets(lookup, all, { isStable: false });
-  // It shares its connection with commits, and fails with one that times out.
+  // This request shares its connection with commits and fails if one of them times out, so it is retried once.
   const offsets = await request().catch(request);
   return all.map((partition) => {
     const offset = offsets.get(nameOf(partition))?.offset;

@@ -30,7 +30,7 @@ const transitions: Readonly<Record<PartitionState, readonly PartitionState[]>> =
   gone: [],
 };
 
-/** How long evidence that a topic is still the same one counts. */
+/** For this long after a fetch or metadata response, a topic is assumed not to have been deleted and recreated. */
 const confirmedForMs = 1_000;
 
 interface Dependencies {
@@ -49,7 +49,7 @@ export class Partition implements TopicPartition {
   readonly topic: string;
   readonly partition: number;
   readonly name: string;
-  /** In a retry topic, the attempts that each message had before it got there; otherwise 0. */
+  /** In a retry topic, the number of attempts that each message had before it was moved there. In any other topic, 0. */
   readonly triesBefore: number;
   readonly buffer: BatchBuffer;
   readonly fetching: FetchingState;
@@ -66,7 +66,7 @@ export class Partition implements TopicPartition {
   #topicConfirmedAtMs = Number.NEGATIVE_INFINITY;
   #state: PartitionState = 'starting';
   #pass = new Pass();
-  /** The pass that the revocation interrupted. */
+  /** The pass that was current when the revocation began. Its running handlers may still finish and be committed. */
   #draining: Pass | null = null;
   #changes = 0;
   #isPaused = false;
@@ -95,12 +95,15 @@ export class Partition implements TopicPartition {
     return this.#state === 'starting' || this.#state === 'running';
   }
 
-  /** Take it before reading messages, and check it after each wait. */
+  /** The current {@link Pass}. A worker keeps it before it reads messages, and checks after each `await` whether it has been cancelled. */
   get pass(): Pass {
     return this.#pass;
   }
 
-  /** Incremented whenever the worker must recheck the state before the next message. */
+  /**
+   * A counter of pauses, seeks, revocations and other changes. When it differs, the worker must recheck the state before the next
+   * message.
+   */
   get changes(): number {
     return this.#changes;
   }
@@ -110,12 +113,14 @@ export class Partition implements TopicPartition {
     return this.#revocation.signal;
   }
 
-  /** Aborted when its handlers are no longer waited for: the drain time is over, or the partition is lost. */
+  /**
+   * Aborted when the consumer stops waiting for the partition's handlers, because the drain timeout has passed or the partition is lost.
+   */
   get abandoned(): AbortSignal {
     return this.#abandonment.signal;
   }
 
-  /** Paused by the application, or held because its ownership is in doubt. */
+  /** Whether the partition is paused, either by the application or because the group may have reassigned it (see {@link hold}). */
   get isPaused(): boolean {
     return this.#isPaused || this.#isHeld;
   }
@@ -124,12 +129,12 @@ export class Partition implements TopicPartition {
     return this.#isPaused;
   }
 
-  /** It does not start until the group has assigned it. */
+  /** Whether the partition must wait for the group to assign it again before it starts, as after its topic was recreated under KIP-848. */
   get awaitsAssignment(): boolean {
     return this.#awaitsAssignment;
   }
 
-  /** Resolves at the next change or {@link wake}, or after `longestMs`. */
+  /** Resolves when the partition's state next changes, when {@link wake} is called, or after `longestMs`. */
   wait(longestMs?: number): Promise<void> {
     return this.#changed.wait(longestMs);
   }
@@ -140,19 +145,22 @@ export class Partition implements TopicPartition {
 
   // ---- Identity
 
-  /** The owner's identity as last confirmed. A lost partition keeps the old one, so that commits with it are fenced. */
+  /**
+   * This member's identity in the group, as of the last time that the group confirmed the assignment. A lost partition keeps the outdated
+   * identity, so that the coordinator rejects transactional commits for it.
+   */
   get group(): GroupMetadata {
     const { initialCount } = this.commits;
     const offsetMetadata = encodeMetadata({ reading: null, initialCount, topicTag: this.topicTag });
     return offsetMetadata === '' ? this.#group : { ...this.#group, offsetMetadata };
   }
 
-  /** The topic that its offsets belong to. */
+  /** The incarnation of the topic that this partition's offsets belong to, or `undefined` until metadata has shown the topic. */
   get incarnation(): Incarnation | undefined {
     return this.#incarnation;
   }
 
-  /** `undefined` if the cluster has no topic IDs. */
+  /** The topic's ID, or `undefined` if the cluster has no topic IDs. */
   get topicId(): string | undefined {
     return this.#incarnation?.topicId;
   }
@@ -165,12 +173,15 @@ export class Partition implements TopicPartition {
     this.#group = group;
   }
 
-  /** Takes effect only once: a recreated topic gets another `Partition`. */
+  /**
+   * Binds the partition to an incarnation of its topic. A bound partition ignores further calls: a recreated topic gets a new
+   * `Partition`.
+   */
   bindTo(incarnation: Incarnation | undefined): void {
     this.#incarnation ??= incarnation;
   }
 
-  /** A fetch or metadata has shown that its topic still exists. */
+  /** Records that, at `atMs`, a fetch or metadata response showed that the topic had not been recreated. */
   confirmTopic(atMs: number): void {
     this.#topicConfirmedAtMs = atMs;
   }
@@ -179,12 +190,14 @@ export class Partition implements TopicPartition {
     this.#topicConfirmedAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Whether its topic may have been recreated unnoticed by `atMs`. That matters to requests that name the topic instead of its ID. */
+  /**
+   * Whether the topic may have been recreated unnoticed by `atMs`. That matters for requests that identify the topic by name, not by ID.
+   */
   isTopicUnconfirmed(atMs: number): boolean {
     return atMs - this.#topicConfirmedAtMs > confirmedForMs;
   }
 
-  /** Replaces `old`, whose topic was deleted. */
+  /** Takes over the group identity and pause state of `old`, the same partition of the deleted topic. */
   succeed(old: Partition, incarnation: Incarnation, awaitsAssignment: boolean): void {
     this.#incarnation = incarnation;
     this.#group = old.#group;
@@ -215,13 +228,16 @@ export class Partition implements TopicPartition {
     this.#interrupt();
   }
 
-  /** After a transaction with an unknown outcome, the position is read from the group (by the next owner, if it is being revoked). */
+  /**
+   * Forgets the position after a transaction with an unknown outcome, so that it is read from the group's committed offset again. If the
+   * partition is being revoked, the next owner does that.
+   */
   resetToCommitted(): void {
     this.handling.handled(-1);
     if (this.#state === 'running') this.restart();
   }
 
-  /** Forces another commit: a transaction from before a seek may have committed its own offset since. */
+  /** Forces another commit, as when a transaction that began before a seek may have overwritten the committed offset. */
   commitAgain(): void {
     if (this.#state === 'gone') return;
     this.commits.invalidate();
@@ -233,7 +249,7 @@ export class Partition implements TopicPartition {
     this.#change();
   }
 
-  /** The partition may have been reassigned: no new message starts until the coordinator confirms the membership. */
+  /** Keeps new messages from starting until the coordinator confirms the membership, because the partition may have been reassigned. */
   hold(): void {
     this.#isHeld = true;
     this.#change();
@@ -274,13 +290,13 @@ export class Partition implements TopicPartition {
 
   // ---- Buffered records
 
-  /** It has messages in progress, or ready to be handled. */
+  /** Whether the partition has messages that are in progress or ready to be handled. */
   get hasWork(): boolean {
     if (this.#state === 'starting') return false;
     return this.handling.readTo > this.handling.passedTo || (this.buffer.unreadBytes > 0 && !this.isWaiting);
   }
 
-  /** The time until its next batch is due; infinite if it is paused or has none. */
+  /** The time until the partition's next batch is due. It is infinite if the partition is paused or has no batch. */
   get dueInMs(): number {
     const batch = this.buffer.next;
     if (this.isPaused) return Number.POSITIVE_INFINITY;
@@ -288,7 +304,7 @@ export class Partition implements TopicPartition {
     return this.#delayMs === 0 ? 0 : untilDueMs(batch, this.#delayMs, this.#deps.runtime.wallClockMs());
   }
 
-  /** Its next messages are not due yet. */
+  /** Whether the partition is idle because its next messages, in a retry topic, are not due yet. */
   get isWaiting(): boolean {
     const { dueInMs } = this;
     return !this.handling.isBusy && dueInMs > 0 && dueInMs < Number.POSITIVE_INFINITY;
@@ -299,7 +315,10 @@ export class Partition implements TopicPartition {
     return this.dueInMs > 0 ? undefined : this.buffer.next;
   }
 
-  /** Gives back borrowed memory if it is paused, stalled or its records are not due. They are fetched again when needed. */
+  /**
+   * Frees memory that the partition borrowed from the pool, if it is paused or stalled or its records are not due. The records are
+   * fetched again when they are needed.
+   */
   evictIfIdle(nowMs: number): void {
     const { account, budget, next } = this.buffer;
     if (Math.max(account.fetchedBytes, account.decompressedBytes) <= budget.shareBytes) return;
@@ -309,7 +328,7 @@ export class Partition implements TopicPartition {
     if (this.isPaused && !worker?.strategy.hasStartedMessages) {
       fetching.refetch(handledTo);
       handling.read(handledTo);
-      // Its worker lets go of a partly handled batch.
+      // Cancelling the pass makes the worker drop a partly handled batch.
       this.#interrupt();
     } else if (!this.isPaused && next !== undefined && dueInMs > 0 && handledTo >= fetching.bufferedFrom) {
       fetching.refetch(fetching.bufferedFrom, dueInMs);
@@ -320,7 +339,7 @@ export class Partition implements TopicPartition {
     this.fetching.discard();
     if (this.#pass === this.#draining) this.#pass.drain();
     else this.#pass.cancel();
-    // Also during a revocation: the calls that are still made then take the new pass, and may finish.
+    // A new pass begins even during a revocation. Handler calls that still start then belong to it, and so may finish.
     this.#pass = new Pass();
     this.#change();
   }
@@ -328,7 +347,7 @@ export class Partition implements TopicPartition {
   #change(): void {
     this.#changes++;
     this.unconfirmTopic();
-    // A paused partition must not keep its turn. Its worker queues again if it still needs to.
+    // A paused partition must not block the queue for decompression memory. Its worker queues again when it needs to.
     if (this.isPaused) this.buffer.budget.stopWaiting(this.buffer.account);
     this.wake();
     this.#deps.onChange();

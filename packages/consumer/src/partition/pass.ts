@@ -1,21 +1,24 @@
 /**
- * One uninterrupted run through a partition's messages. A seek, an eviction or a revocation cancels it, which voids the messages that
- * were read in it.
+ * A pass is one uninterrupted run of a worker through a partition's messages, and serves as its cancellation token. A seek, an eviction
+ * from memory or a revocation cancels the pass and begins a new one. Messages that were read in a cancelled pass must not be started.
  */
 export class Pass {
   #state: 'active' | 'draining' | 'cancelled' = 'active';
 
-  /** None of its messages may start any more. */
+  /** Whether the pass has ended, so that none of its messages may be started any more. */
   get isCancelled(): boolean {
     return this.#state !== 'active';
   }
 
-  /** Whether its finished messages advance the position: also during a revocation, but not after a seek. */
+  /**
+   * Whether messages of this pass still advance the committable offset when they finish. They do during a revocation, but not after a
+   * seek.
+   */
   get isCounted(): boolean {
     return this.#state !== 'cancelled';
   }
 
-  /** Cancels it for a revocation, during which running handlers may finish. */
+  /** Ends the pass for a revocation: no more messages start, but those that are running may finish and be committed. */
   drain(): void {
     this.#state = 'draining';
   }

@@ -1,6 +1,6 @@
 import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
 
-/** Adds up a measure of all keys, values and header values. */
+/** Sums `measure` over the keys, values and header values of the messages. */
 function sumOf(messages: readonly ConsumerMessage[], measure: (bytes: Buffer) => number): number {
   let sum = 0;
   for (const { key, value, headers } of messages) {
@@ -15,13 +15,13 @@ export function sizeOf(messages: readonly ConsumerMessage[]): number {
   return sumOf(messages, ({ length }) => length);
 }
 
-/** The memory that these messages keep alive. A view of a batch keeps all of it. */
+/** Returns how much memory the messages keep alive. A key or value that is a view of a batch keeps the whole batch alive. */
 export function pinnedBytesOf(messages: readonly ConsumerMessage[]): number {
   const seen = new Set<ArrayBufferLike>();
   return sumOf(messages, ({ buffer }) => (seen.size < seen.add(buffer).size ? buffer.byteLength : 0));
 }
 
-/** Copies that do not keep their batch alive; `null` if they would save less than half. */
+/** Returns copies of the messages that do not keep their batch alive, or `null` if copying would not save more than half of the memory. */
 export function detached(messages: readonly ConsumerMessage[]): ConsumerMessage[] | null {
   const size = sizeOf(messages);
   if (2 * size >= pinnedBytesOf(messages)) return null;

@@ -1,31 +1,49 @@
+/**
+ * A *reading* is one group member's contiguous run through a partition, from a start or seek until the next one. Readings exist only if
+ * the deduplicator stores offsets in its database. The word is part of the stored format.
+ *
+ * The database's offset and the group's committed offset can differ for several reasons: a crash before the commit, a database failover,
+ * a seek or a group reset. The two numbers alone do not show which one to resume at. So each reading has an ID, which is written with
+ * both: in the database row's `reader`, and in the commit's metadata. If the IDs match, every message between the two offsets has an
+ * outcome. The metadata also says what the database should contain (`StoredState`), so that the next owner can tell whether a failover
+ * has lost anything. `start/stored-start.ts` makes that comparison.
+ */
 import { hash } from 'node:crypto';
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { EffectOffset } from '../model/deduplicator.ts';
 
-/** What the database of a deduplicator is known to have stored for a partition. It is committed to Kafka, so that the next owner knows it too. */
+/**
+ * What the deduplicator's database is known to have stored for a partition. Commits to Kafka include it, so the next owner knows it too.
+ */
 export interface StoredState {
-  /** The offset that the database is known to have reached, counting the checkpoint; 0 for none. With less, it has lost something. */
+  /**
+   * The offset that the database is known to have reached, or 0 for none. It includes an offset that the next checkpoint has yet to
+   * write. If the database has a lower offset after that checkpoint, it has lost transactions.
+   */
   storedTo: number;
-  /** The database got its first offset so recently that a failover may lose the row altogether. */
+  /** Describes the creation of the partition's offset row, while that is so recent that a failover could lose the whole row. */
   created: Creation | null;
-  /** The stored offset has moved back, or will, so recently that a failover may undo that. */
+  /** Describes a decrease of the stored offset that is about to happen, or is so recent that a failover could undo it. */
   movedBack: MoveBack | null;
 }
 
-/** After a log truncation or a seek, effects from offset `from` on follow a stored offset of up to `to`: losing them may raise that offset. */
+/**
+ * A decrease of the stored offset after a seek or a log truncation: the database had offsets up to `to`, and messages from `from` on are
+ * then processed. A failover that loses these effects brings back the old, higher offset, so comparing offsets alone would miss the loss.
+ */
 export interface MoveBack {
   readonly from: number;
   readonly to: number;
-  /** The {@link ordinalOf ordinal} of the last reading that is known to have stored an offset since. An earlier one's offset shows a loss. */
+  /** The ordinal of the last reading known to have stored an offset since the decrease. A row from an earlier reading shows a loss. */
   readonly storedBy: number;
   readonly atMs: number;
 }
 
 export interface Creation {
-  /** The first offset that was processed. */
+  /** The first offset that the row covers. If the row is lost, the partition is read again from here. */
   readonly offset: number;
   readonly atMs: number;
-  /** See {@link namespaceTag}. A renamed namespace has no row either, and has lost nothing. */
+  /** The {@link namespaceTag} of the row's namespace. After the namespace is renamed the row is missing too, but nothing was lost. */
   readonly namespace: string;
 }
 
@@ -34,33 +52,29 @@ export interface CommittedReading extends StoredState {
   readonly id: string;
 }
 
-/**
- * One member's contiguous pass through a partition, from a start or seek. If a deduplicator stores
- * offsets, both its database and the group's commit record the reading: every message between two
- * offsets of one reading has an outcome.
- */
+/** This member's contiguous run through a partition since its last start or seek. The top of this file explains what readings are for. */
 export interface Reading extends CommittedReading {
   readonly ordinal: number;
   readonly startOffset: number;
-  /** What the database had from earlier readings. */
+  /** The offset that earlier readings had stored in the database before this one began. */
   storedBefore: number;
 }
 
-/** What a reading takes over from those before it. */
+/** The state that a new reading takes over from the partition's earlier readings. */
 export interface InheritedState extends StoredState {
-  /** The highest of theirs. */
+  /** The highest ordinal (sequence number) of the earlier readings. */
   readonly ordinal: number;
 }
 
 /**
- * A reading's position among those of its partition, from its id or a stored `reader`. 0 if an
- * earlier release created it.
+ * Parses a reading's ordinal from its ID or from a stored `reader`. The ordinal numbers a partition's readings in sequence. It is 0 for a
+ * reading of an earlier release, which had no ordinals.
  */
 export function ordinalOf(idOrReader: string | null): number {
   return Number(/^[a-z\d]+_(\d{1,15})\b/.exec(idOrReader ?? '')?.[1] ?? 0);
 }
 
-/** For a reading that follows `before` while the database has `stored`. */
+/** Returns the state that a new reading inherits from the previous reading, `before`, and from the database's offset row, `stored`. */
 export function inheritFrom(before: CommittedReading | null, stored: EffectOffset | undefined): InheritedState {
   const storedBy = ordinalOf(stored?.reader ?? null);
   const ordinal = Math.max(ordinalOf(before?.id ?? null), storedBy);
@@ -74,7 +88,7 @@ export function inheritFrom(before: CommittedReading | null, stored: EffectOffse
   };
 }
 
-/** Its id starts with `topicTag`, which is longer than the random part alone can be. */
+/** Creates a reading. Its ID starts with `topicTag`, which parsers can recognise because it is longer than the random part can be. */
 export function newReading(
   startOffset: number,
   before: InheritedState | null,
@@ -87,7 +101,7 @@ export function newReading(
   return { id, ordinal, startOffset, storedTo, storedBefore: storedTo, created, movedBack };
 }
 
-/** Effects from offset `from` on may be stored although the database has had a higher offset, at least `to`. */
+/** Records that messages from offset `from` on may be processed although the database has had a higher offset, `to` or more. */
 export function recordMoveBack(state: StoredState, from: number, to: number, runtime: Runtime): void {
   const { created, movedBack, storedTo } = state;
   if (created !== null && from < created.offset) state.created = { ...created, offset: from };
@@ -99,17 +113,20 @@ export function recordMoveBack(state: StoredState, from: number, to: number, run
   };
 }
 
-/** A transaction that stored an offset. */
+/** The range of offsets that one database transaction covered when it stored the partition's offset. */
 export interface StoredRange {
-  /** The ordinal of its reading. */
+  /** The ordinal of the reading in which the transaction ran. */
   readonly storedBy: number;
   readonly firstOffset: number;
-  /** The first offset that was not a duplicate. */
+  /** The offset of the first message that was not a duplicate, or `null` if all were duplicates. */
   readonly processedFrom: number | null;
   readonly nextOffset: number;
 }
 
-/** Follows what the database does with its offset: only a message that is not a duplicate moves it back. */
+/**
+ * Updates `state` after a transaction has stored an offset. As in the database, only a message that is not a duplicate can lower the
+ * offset.
+ */
 export function recordStored(
   state: StoredState,
   { storedBy, firstOffset, processedFrom, nextOffset }: StoredRange,
@@ -123,14 +140,15 @@ export function recordStored(
   state.storedTo = processedFrom === null ? Math.max(storedTo, nextOffset) : nextOffset;
 }
 
-/** Short, and safe in commit metadata. */
+/** Returns a short digest of the namespace that contains only characters which are safe in commit metadata. */
 export function namespaceTag(namespace: string | undefined): string {
   return hash('sha256', namespace ?? '', 'hex').slice(0, 12);
 }
 
 /**
- * What the database keeps with an offset. The leader epoch is part of it so that every store keeps it, and a release that does not know it
- * replaces it together with the offset. Such a release takes it for another reading of the group, and resumes at the group's commit.
+ * Builds the `reader` string that the database stores with an offset: the reading's ID, the leader epoch and the group ID. The epoch is
+ * inside this string so that every store keeps it, and so that an earlier release overwrites it together with the offset. Such a release
+ * sees an unknown reading of its group, and resumes at the group's committed offset.
  */
 export function readerOf({ id }: CommittedReading, groupId: string, leaderEpoch: number): string {
   return leaderEpoch < 0 ? `${id} ${groupId}` : `${id}@${leaderEpoch} ${groupId}`;
@@ -138,7 +156,7 @@ export function readerOf({ id }: CommittedReading, groupId: string, leaderEpoch:
 
 const epochPattern = /^\w+@(\d{1,10}) /;
 
-/** -1 if none was stored. */
+/** Parses the leader epoch from a stored offset's `reader`. Returns -1 if none was stored. */
 export function leaderEpochOf({ reader }: EffectOffset): number {
   return Number(epochPattern.exec(reader ?? '')?.[1] ?? -1);
 }
@@ -151,7 +169,7 @@ export function isOfGroup({ reader }: EffectOffset, groupId: string): boolean {
   return reader?.slice(reader.indexOf(' ') + 1) === groupId;
 }
 
-/** What Kafka keeps with an offset. Without `created` and `back`, which are rare, this is format 1. */
+/** Encodes a reading as commit metadata. Without the rare `created` and `back` parts, this is format 1 (see `commit-metadata.ts`). */
 export function metadataOf(reading: CommittedReading | null): string {
   if (reading === null) return '';
   const { id, storedTo, created, movedBack } = reading;
@@ -164,7 +182,7 @@ export function metadataOf(reading: CommittedReading | null): string {
 const metadataPattern =
   /^sendonce reading (\w+) stored (\d{1,16})(?: created (\d{1,16}) (\d{1,16}) (\w+))?(?: back (\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,16}))?$/;
 
-/** `null` if a reset tool or another client made the commit. */
+/** Parses the reading from commit metadata. Returns `null` if there is none, as when a reset tool or another client made the commit. */
 export function readingIn(metadata: string | null): CommittedReading | null {
   const found = metadataPattern.exec(metadata ?? '');
   if (found === null) return null;

@@ -1,7 +1,7 @@
 /**
- * `sendonce skip` reaches a running consumer through Kafka. Only members may commit for the consumer's own group, so the command commits to a
- * second group that has none, and lists the skipped messages in that commit's metadata. A consumer reads it only for partitions with a failing
- * message.
+ * The `sendonce skip` command reaches a running consumer through Kafka. Only members may commit for the consumer's own group, so the
+ * command commits to a second group that has no members, and lists the skipped messages in that commit's metadata. A consumer reads that
+ * commit only for partitions with a failing message.
  */
 import { type Runtime, within } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
@@ -12,22 +12,22 @@ import type { Observer } from '../observe/observer.ts';
 import type { Partition } from './partition.ts';
 import { committedOffsets } from './start-offsets.ts';
 
-/** A message that an operator has given up. */
+/** A message that an operator has told the consumer to skip. */
 export interface Skip {
   readonly offset: number;
-  /** The record's, which tells it from another one at its offset after a truncation, or in a recreated topic. */
+  /** The record's timestamp. It distinguishes the record from another at the same offset after a log truncation or in a recreated topic. */
   readonly timestamp: number;
   readonly skippedAtMs: number;
 }
 
-/** As many as fit in a commit's metadata. */
+/** The number of skips that fit in a commit's metadata. */
 const maxSkips = 80;
 const prefix = 'sendonce skips ';
 const timeoutMs = 2_000;
 
 export const skipGroupOf = (groupId: string): string => `${groupId}.sendonce-skips`;
 
-/** Keeps the newest skips, which come last. */
+/** Encodes skips, given oldest first, as commit metadata. If there are too many, the oldest are left out. */
 export function encodeSkips(skips: readonly Skip[]): string {
   const entries = skips
     .slice(-maxSkips)
@@ -51,7 +51,7 @@ interface Dependencies {
   readonly observer: Observer;
 }
 
-/** The skips of one consumer's partitions, as last read. */
+/** Reads and caches the skips that operators have requested for one consumer's partitions. */
 export class Skips {
   readonly #deps: Dependencies;
   readonly #coordinator: Coordinator;
@@ -70,7 +70,10 @@ export class Skips {
     );
   }
 
-  /** Reads them again, and wakes the messages that wait. Never rejects: a consumer needs no right to that group unless skips are used. */
+  /**
+   * Reads the partitions' skips again, and wakes the messages that wait for a retry. Never rejects, because a consumer needs no
+   * permission on the skip group unless skips are used.
+   */
   async refresh(partitions: readonly Partition[]): Promise<void> {
     if (partitions.length > 0) await within(timeoutMs, this.#read(partitions), this.#deps.runtime);
   }

@@ -10,13 +10,12 @@ import { type CommitMetadata, decodeMetadata } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
 import { withoutExtension } from './metadata-extension.ts';
 
-// The start offset is committed before the first message. Otherwise a restart with `from: 'latest'` would skip
-// messages. The commit metadata also records the partition count. Members of a new group commit one by one, so other
-// partitions' commits alone do not show that a partition was added later.
+// A partition's start offset is committed before its first message. Otherwise a restart with `from: 'latest'` would skip messages. That
+// commit also records the topic's partition count, for the reason given at `initialCountOf` in `start/uncommitted.ts`.
 
 /** A group's committed offset for a partition. */
 export interface GroupOffset extends TopicPartition, Position, CommitMetadata {
-  /** Undecoded. */
+  /** The commit's raw metadata string. */
   readonly metadata?: string | null;
 }
 
@@ -31,13 +30,13 @@ function timestampOf(position: StartPosition): bigint {
 export interface GroupLookup {
   readonly coordinator: Coordinator;
   readonly groupId: string;
-  /** With it, offsets that were committed for a deleted topic of the same name are omitted. */
+  /** If a cluster view is given, offsets that were committed for a deleted topic of the same name are omitted. */
   readonly cluster?: ClusterView;
 }
 
 /**
- * Fetches the group's committed offsets by partition name, omitting partitions without one. Unless
- * `isStable`, it does not wait for open transactions, which other members may have at any time.
+ * Fetches the group's committed offsets by partition name, omitting partitions without one. With `isStable`, it fails with a retriable
+ * error while an open transaction is about to commit one of them. Other members may have such transactions at any time.
  */
 export async function committedOffsets(
   { coordinator, groupId, cluster }: GroupLookup,
@@ -53,7 +52,7 @@ export async function committedOffsets(
         }));
   const { version, body } = await coordinator.request(
     offsetFetch,
-    // Waits for pending transactional commits, whose messages would otherwise be redelivered.
+    // Without `requireStable`, an offset that a pending transaction commits would be missed, and its messages redelivered.
     { groupId, topics, groups: [{ groupId, topics }], requireStable: isStable },
     { versions: { min: 2, max: 9 } },
   );
@@ -90,7 +89,7 @@ async function dropOfOtherTopics(offsets: Map<string, GroupOffset>, cluster: Clu
   const doubtful = [...offsets.values()].filter(
     ({ topic, topicTag }) => topicTag !== null && topicTag !== tagOf(topic) && cluster.isSubscribed(topic),
   );
-  // Only metadata that is newer than the commit shows which of the two is outdated.
+  // If a commit's topic tag differs from the cached metadata's, either may be outdated. Only fresh metadata shows which.
   if (doubtful.length > 0) await cluster.refreshAfterNow();
   for (const offset of doubtful) {
     const tag = tagOf(offset.topic);
@@ -99,7 +98,7 @@ async function dropOfOtherTopics(offsets: Map<string, GroupOffset>, cluster: Clu
       offsets.delete(nameOf(offset));
       cluster.noteRecreated(offset.topic);
     } else {
-      // A mirror translates the offset, but not the offsets in its metadata.
+      // The commit was mirrored from another cluster or topic. A mirror translates the offset, but not the offsets inside the metadata.
       offsets.set(nameOf(offset), { ...offset, reading: null, metadata: withoutExtension(offset.metadata ?? null) });
     }
   }
@@ -135,7 +134,7 @@ export async function listOffsetsAt(
   );
 }
 
-/** Resolves a position in each partition, by name. Omits partitions that returned none, as after a leader change. */
+/** Looks up the offset of `position` in each partition, by partition name. Omits partitions for which no leader returned one. */
 export async function positionsAt(
   lookup: LogLookup,
   partitions: readonly TopicPartition[],
@@ -158,13 +157,13 @@ export async function positionsAt(
   const isTime = position instanceof Date;
   const beyond = isTime ? partitions.filter((partition) => found.get(nameOf(partition))?.offset === -1) : [];
   if (beyond.length === 0) return found;
-  // No record is that recent yet, so these start at the log end.
+  // These partitions have no record at or after the requested time, so they start at the log end.
   const ends = await positionsAt(lookup, beyond, 'latest');
   for (const partition of beyond) found.delete(nameOf(partition));
   return new Map([...found, ...ends]);
 }
 
-/** As {@link positionsAt}, without the leader epochs. */
+/** Like {@link positionsAt}, but returns only the offsets, without their leader epochs. */
 export async function offsetsAt(...request: Parameters<typeof positionsAt>): Promise<Map<string, number>> {
   return new Map(Array.from(await positionsAt(...request), ([name, { offset }]) => [name, offset]));
 }

@@ -2,12 +2,13 @@ import { type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/co
 import { textOf } from '../observe/error-text.ts';
 import type { Partition } from './partition.ts';
 
-/** A database that does not respond holds up the other partitions' commit for this long. */
+/** The longest time for which an unresponsive database delays the commit of the other partitions. */
 const timeoutMs = 5_000;
 
 /**
- * Brings the deduplicator's offsets up to date, since a commit that is ahead of them means a failover to the next owner. Resolves with the
- * partitions that may be committed, and why the others may not.
+ * Stores the partitions' offsets in the deduplicator's database before they are committed to Kafka. If Kafka were ahead of the database,
+ * the next owner would conclude that a failover had lost transactions. Resolves with the partitions that may be committed, and an error
+ * if an offset could not be stored.
  */
 export async function storeCheckpoints(
   partitions: readonly Partition[],
@@ -24,7 +25,7 @@ export async function storeCheckpoints(
     }
   };
   await within(timeoutMs, Promise.all(partitions.map(store)), runtime);
-  // Some may have been lost meanwhile.
+  // Some partitions may have been lost while their checkpoints were being stored.
   const owned = stored.filter(({ commits }) => commits.isCommittable);
   if (stored.length === partitions.length) return { stored: owned, error: null };
   const reason = cause === undefined ? `no response within ${timeoutMs} ms` : textOf(cause);

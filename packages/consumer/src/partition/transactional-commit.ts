@@ -4,7 +4,7 @@ import { fieldOf } from '../model/thrown.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import type { Partition } from './partition.ts';
 
-/** An application's own transaction runner may read any field of a consumed message. */
+/** Placeholder fields for the message passed to `tx.consumed`, since an application's own transaction runner may read any field. */
 const noContent = () => ({ timestamp: -1, key: null, value: null, headers: new MessageHeaders() });
 
 /**
@@ -22,7 +22,7 @@ export async function commitInTransaction(
   const offsets = new Map<Partition, number>();
   try {
     await transactions.transaction(async (tx) => {
-      // It may have waited for other transactions, so offsets and ownership are read only now.
+      // This transaction may have waited for others, so the offsets and the member's identity are read only once it runs.
       const member = memberOf();
       if (member === null) return;
       for (const each of partitions.filter(({ commits }) => commits.isDirty)) {
@@ -37,7 +37,7 @@ export async function commitInTransaction(
       }
     });
   } catch (error) {
-    // It may have committed all the same.
+    // A transaction with an unknown outcome may have committed, so the group's offsets are no longer known.
     if (fieldOf(error, 'outcome') === 'unknown') for (const partition of offsets.keys()) partition.commits.invalidate();
     throw error;
   }

@@ -16,22 +16,26 @@ interface Dependencies {
   readonly runtime: Runtime;
 }
 
-/** Handled messages whose offset is not stored yet. */
+/** A range of handled messages whose offset is not stored in the database yet. */
 interface Unstored {
   readonly firstOffset: number;
   readonly processedFrom: number | null;
   readonly nextOffset: number;
   readonly reader: string;
-  /** As it is once they are stored. */
+  /** A copy of the reading as it will be once this range is stored. */
   readonly reading: Reading;
 }
 
 /**
- * Stores the offset of a partition with `concurrency`: that of its oldest unfinished message, in checkpoints only. It lasts through seeks,
- * and until the partition starts from the stored offset again.
+ * Stores the offset of a partition with `concurrency` or `holdKeys` in the deduplicator's database. Its transactions commit in any order,
+ * so only checkpoints store an offset: that of the oldest unfinished message. See "Stored offsets" in docs/internals/mechanisms.md.
  *
- * The reading counts an offset before it is stored. After a loss none is stored any more, so the row is behind the group's commit, and
- * this consumer or the next owner rewinds.
+ * 1. `count` adds the newly handled messages to the reading, which the next commit to Kafka includes.
+ * 2. `store` has the deduplicator look for those messages' keys, and write the offset only if it finds them all.
+ * 3. If a key is missing, a failover has lost it, and no offset is stored any more. The database's row then stays behind the group's
+ *    commit, so this consumer or the next owner rewinds.
+ *
+ * An instance survives seeks. It is replaced when the partition starts from the stored offset again.
  */
 export class ConcurrentOffsets implements ConcurrentProgress {
   readonly keys: ConcurrentDedupCheckpoint;
@@ -39,7 +43,7 @@ export class ConcurrentOffsets implements ConcurrentProgress {
   readonly #partition: Partition;
   readonly #deps: Dependencies;
   readonly #namespace: string;
-  /** The reading as of the last stored checkpoint. */
+  /** A copy of the reading as it was at the last checkpoint that was stored. */
   #confirmed: Reading;
   #unstored: Unstored[] = [];
   #counted: { readonly reading: Reading; to: number; processedFrom: number | null } | null = null;
@@ -57,7 +61,8 @@ export class ConcurrentOffsets implements ConcurrentProgress {
   }
 
   get expectedOffset(): number {
-    // A checkpoint whose outcome is unknown may have moved the row back.
+    // After a seek back, a checkpoint whose outcome is unknown may have lowered the stored offset, so expect no more than its first
+    // offset.
     return this.#unstored.reduce((least, { firstOffset }) => Math.min(least, firstOffset), this.#confirmed.storedTo);
   }
 
@@ -72,7 +77,7 @@ export class ConcurrentOffsets implements ConcurrentProgress {
     const { reading, to: firstOffset } = counted;
     const nextOffset = handling.handledTo;
     if (nextOffset <= firstOffset) return;
-    // After a move back, duplicates may be the work of an owner that died before its checkpoint.
+    // After a seek back or a truncation, duplicates count as processed: an owner may have processed them and died before its checkpoint.
     const from = counted.processedFrom ?? (firstOffset < (reading.movedBack?.to ?? 0) ? firstOffset : nextOffset);
     const range = { firstOffset, nextOffset, processedFrom: from < nextOffset ? from : null };
     if (range.processedFrom !== null) counted.processedFrom = null;
@@ -101,7 +106,9 @@ export class ConcurrentOffsets implements ConcurrentProgress {
     return starting;
   }
 
-  /** Whether the row is neither a later owner's, nor behind what it is known to have reached. */
+  /**
+   * Whether a checkpoint may overwrite the offset row. It may not if a later owner wrote the row, or if the row shows lost transactions.
+   */
   #mayReplace(row: EffectOffset | null, expected: number): boolean {
     const { commits } = this.#partition;
     const { groupId } = this.#deps;
@@ -112,7 +119,7 @@ export class ConcurrentOffsets implements ConcurrentProgress {
     );
   }
 
-  /** Skipped messages count like any others. */
+  /** Does nothing: these checkpoints cover skipped and moved messages like any others. */
   interrupt(): void {}
 
   #current(): { readonly reading: Reading; to: number; processedFrom: number | null } {

@@ -11,7 +11,7 @@ import { byLeader, heldKeysAt, type Lookup, maySkip, startAt } from './start-at.
 import { hasLost, isOfLaterOwner, storedStart, verifiable } from './stored-start.ts';
 import { startUncommitted } from './uncommitted.ts';
 
-/** Starts partitions from the offsets that the deduplicator's database and the group have. */
+/** Starts partitions by comparing the offsets in the deduplicator's database with the group's. `stored-start.ts` has the rules. */
 export async function startFromStore(
   lookup: Lookup,
   partitions: readonly Partition[],
@@ -44,7 +44,7 @@ export async function startFromStore(
   await allEnded(byLeader(lookup, partitions).map(startLed));
 }
 
-/** Reads a running partition again from `offset`, because the database now has only `stored`. */
+/** Restarts a running partition at `offset` after the database has lost transactions. `stored` is the offset row that remains, if any. */
 export function rewind(
   lookup: Pick<Lookup, 'concurrency' | 'holdKeys' | 'dedup' | 'errors' | 'groupId' | 'observer' | 'runtime'>,
   partition: Partition,
@@ -59,7 +59,10 @@ export function rewind(
     reportBehind(lookup, partition, reading.storedTo, stored, offset);
 }
 
-/** `null` if the database is unavailable. The partitions then wait: starting at the group's offsets would hide any loss. */
+/**
+ * Reads the stored offsets, or returns `null` if the database is unavailable. The partitions then wait, because starting at the group's
+ * offsets would hide any loss.
+ */
 async function storedOffsets(lookup: Lookup, wanted: readonly Partition[]): Promise<readonly EffectOffset[] | null> {
   const { dedup, errors, runtime, timeoutMs } = lookup;
   try {
@@ -75,7 +78,7 @@ async function storedOffsets(lookup: Lookup, wanted: readonly Partition[]): Prom
   }
 }
 
-/** False if neither the group nor the database gives a position. */
+/** Starts a partition at the stored offset or the group's offset. Returns false, without starting it, if neither gives a position. */
 function resume(
   lookup: Lookup,
   partition: Partition,
@@ -108,7 +111,10 @@ function resume(
   return true;
 }
 
-/** A row of which the group's commit does not know yet was created by a consumer that died before its next commit. */
+/**
+ * Describes the creation of an offset row that the group's commit does not mention, because the consumer that created the row died before
+ * its next commit. Returns `null` in any other case.
+ */
 function uncommittedCreation(lookup: Lookup, { topic }: Partition, ofGroup: GroupOffset | undefined): Creation | null {
   const isUnknown = ofGroup === undefined ? !maySkip(lookup, topic) : ofGroup.reading?.storedTo === 0;
   if (!isUnknown) return null;

@@ -7,11 +7,11 @@ import { recordMoveBack } from '../partition/reading.ts';
 import { positionsAt } from '../partition/start-offsets.ts';
 import { type Lookup, resetPositionOf, startAt } from './start-at.ts';
 
-/** Repositions partitions whose next offset is not in the log. */
+/** Repositions partitions whose next offset is not in the log. The partitions in `led` have the same leader. */
 export async function reposition(lookup: Lookup, led: readonly Partition[]): Promise<void> {
   const { cluster, errors, observer, onRemovedMessages, runtime, untagged } = lookup;
   const [firsts, ends] = await Promise.all([positionsAt(lookup, led, 'earliest'), positionsAt(lookup, led, 'latest')]);
-  // These may be the offsets of a recreated topic.
+  // The offsets may be out of range because the topic was recreated. In that case, the refresh replaces the partitions.
   await cluster.refreshAfterNow();
   for (const partition of led) {
     const { name, commits, fetching, handling } = partition;
@@ -52,7 +52,7 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
   }
 }
 
-/** Held messages that are still in the log are read again. */
+/** With `holdKeys`, moves `position` back to the oldest held message that is still in the log, so that held messages are read again. */
 function withHeldMessages({ handling, fetching }: Partition, position: Position, earliest: Position): Position {
   const offset = Math.max(handling.handledTo, earliest.offset);
   const hasHeld = handling.handledTo < handling.passedTo && offset < position.offset;
@@ -60,9 +60,9 @@ function withHeldMessages({ handling, fetching }: Partition, position: Position,
 }
 
 /**
- * Where a partition continues whose position is not in the log. Below it: retention removed records that nobody handled. Above it, or beyond
- * `truncatedAt`: the log was truncated, as by an unclean election, and the records from there on are new. `untagged` is the commit that it
- * started at, if that names no topic.
+ * Chooses where a partition continues when its position is not in the log. A position below the log's start means that retention removed
+ * unhandled records. A position beyond the log's end, or beyond `truncatedAt`, means that the log was truncated, as by an unclean leader
+ * election, and that the records from there on are new. `untagged` is the commit at which the partition started, if it had no topic tag.
  */
 function positionInLog(
   { handling: { passedTo }, fetching: { epochs, truncatedAt }, topicId }: Partition,
@@ -73,7 +73,8 @@ function positionInLog(
   const wanted = truncatedAt ?? { offset: passedTo, leaderEpoch: epochs.before(passedTo) };
   if (wanted.offset < earliest.offset) return earliest;
   if (truncatedAt !== null || wanted.offset <= latest.offset) return wanted;
-  // A log is truncated only by a new leader. For a position without a topic ID, nothing else shows that a shorter log is a recreated topic's.
+  // Only a new leader truncates a log, so a shorter log without a newer leader epoch belongs to a recreated topic, which is read from its
+  // start. For a position without a topic ID, this is the only sign of the recreation.
   const withoutId = untagged?.offset === passedTo ? untagged : topicId === undefined ? wanted : null;
   return withoutId !== null && latest.leaderEpoch >= 0 && latest.leaderEpoch <= withoutId.leaderEpoch
     ? earliest

@@ -29,10 +29,10 @@ function unresolved(name: string, reason: string): SendonceError {
   return new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true });
 }
 
-/** Moves assigned partitions. Of two seeks the later call wins, whichever lookup returns first. */
+/** Implements `seek()`. If two seeks of a partition overlap, the later call wins, whichever offset lookup returns first. */
 export class Seeker {
   readonly #deps: Dependencies;
-  /** By partition name, the number of the last call that took effect. */
+  /** For each partition name, the sequence number of the last `seek` call that took effect. */
   readonly #applied = new Map<string, number>();
   #calls = 0;
 
@@ -40,7 +40,9 @@ export class Seeker {
     this.#deps = deps;
   }
 
-  /** A seek to an offset takes effect at once. */
+  /**
+   * Moves a partition. A seek to an offset takes effect synchronously, and any other target is first looked up at the partition's leader.
+   */
   async seek(where: TopicPartition, to: bigint | StartPosition): Promise<void> {
     const { assigned, cluster } = this.#deps;
     if (!isTarget(to))
@@ -51,14 +53,15 @@ export class Seeker {
     const offset = typeof to === 'bigint' ? Number(to) : (await positionsAt(this.#deps, [where], to)).get(name)?.offset;
     if (call < (this.#applied.get(name) ?? 0)) return;
     if (offset === undefined) throw unresolved(name, 'its leader returned no offset');
-    // It may have been revoked meanwhile.
+    // The partition may have been revoked during the lookup.
     const partition = assigned.require(where);
     if (incarnation !== undefined && incarnation !== partition.incarnation)
       throw unresolved(name, 'its topic was recreated');
     this.#applied.set(name, call);
     partition.restart();
     const { commits, handling, topic } = partition;
-    // Committed without it, a seek in a new group would make the topic's other partitions look added.
+    // A seek before the partition's first start must record the topic's partition count. Otherwise its commit would make the higher
+    // partitions of a new group look as if they were added later, and `from` would not apply to them.
     if (handling.handledTo < 0 && commits.initialCount === null && maySkip(this.#deps, topic))
       commits.noteInitialCount(cluster.firstCountOf(topic) ?? null);
     startAt(this.#deps, partition, { offset, leaderEpoch: -1 });

@@ -16,7 +16,7 @@ import type { GroupOffset } from '../partition/start-offsets.ts';
 import { ConcurrentOffsets } from './concurrent-offsets.ts';
 import { isOfLaterOwner } from './stored-start.ts';
 
-/** One round of start offset lookups. */
+/** The options and services that one round of start offset lookups needs. */
 export interface Lookup
   extends Pick<
     ResolvedOptions,
@@ -37,15 +37,18 @@ export interface Lookup
   readonly errors: OngoingErrors;
   readonly observer: Observer;
   readonly timeoutMs: number;
-  /** How many messages a partition may have started beyond its position; `null` if crashes cannot be counted. */
+  /** How many messages a partition can have started beyond its committable offset, or `null` if crashes cannot be counted. */
   readonly inFlightMax: number | null;
-  /** The commits of earlier releases and other clients that partitions started at. */
+  /** For each partition that started at a commit without a topic tag, that commit. Earlier releases and other clients write no tag. */
   readonly untagged: WeakMap<Partition, Position>;
-  /** The recreated topics that have been reported. */
+  /** The topics whose recreation has already been reported. */
   readonly reported: WeakSet<Incarnation>;
 }
 
-/** Also resolves the partition's ongoing error, which concerned the old position. `held` says which later messages have finished. */
+/**
+ * Starts a partition at `position`, with a new reading if the deduplicator stores offsets. Also ends the partition's ongoing error, which
+ * concerned the old position. With `holdKeys`, `held` says which messages after `position` have already finished.
+ */
 export function startAt(
   {
     concurrency,
@@ -76,20 +79,25 @@ export function startAt(
 }
 
 /**
- * What the group's commit says about held keys. For a position before that commit, as after a loss, it covers no message. Its commit count still
- * applies: an owner that continued a count's series after a loss, and died before its own commit, would make that commit valid again.
+ * Returns the held keys in the group's commit, for a partition that starts at `offset`. If that is before the commit, as after a database
+ * failover, the result marks no message as finished, but keeps the commit's transaction count. The deduplicator needs that count to
+ * notice the loss and begin a new series of counts. An owner that continued the old series, and died before its own commit, could catch
+ * up with the count and make the outdated commit look valid again.
  */
 export function heldKeysAt({ offset }: Position, commit: GroupOffset | undefined): HeldKeys | null {
   const held = commit === undefined ? null : heldKeysIn(commit.metadata, commit.offset);
   return held !== null && offset < commit!.offset ? limitedTo(held, offset) : held;
 }
 
-/** Whether the option `from` can skip records of the topic. A retry topic's are this group's own, whenever they were written. */
+/** Whether the `from` option can skip records of the topic. It never does in a retry topic, where all records are meant for this group. */
 export function maySkip({ delays, from }: Pick<Lookup, 'delays' | 'from'>, topic: string): boolean {
   return from !== 'earliest' && !delays.some((delay) => delay.topic === topic);
 }
 
-/** A driver's `auto.offset.reset`. All records of a partition that was added since the consumer started are new to it. */
+/**
+ * Returns the driver's `auto.offset.reset` for a partition, or `'earliest'` without a driver. A partition that was added after the
+ * consumer started always gets `'earliest'`, because all of its records are new.
+ */
 export function resetPositionOf(
   { cluster, driver }: Pick<Lookup, 'cluster' | 'driver'>,
   { topic, partition }: Partition,
@@ -98,7 +106,10 @@ export function resetPositionOf(
   return isAdded || driver === undefined ? 'earliest' : driver.resetPositionOf(topic);
 }
 
-/** One request per broker and topic, so that an unresponsive broker or unauthorized topic blocks no other. */
+/**
+ * Groups partitions by leader and topic. Each group gets its own request, so an unresponsive broker or unauthorized topic blocks no
+ * other.
+ */
 export function byLeader({ cluster }: Pick<Lookup, 'cluster'>, partitions: readonly Partition[]): Partition[][] {
   return [...Map.groupBy(partitions, (each) => `${cluster.leaderOf(each)} ${each.topic}`).values()];
 }

@@ -13,7 +13,9 @@ import { startUncommitted } from './uncommitted.ts';
 
 const graceMs = 5_000;
 const longestPauseMs = 5_000;
-/** A slower leader may be frozen and already replaced. The timeout doubles with each retry, up to the maximum. */
+/**
+ * The timeout of the first lookup. It is short because a slow leader may be frozen and already replaced, and it doubles with each retry.
+ */
 const initialTimeoutMs = 5_000;
 const maxTimeoutMs = 30_000;
 
@@ -36,7 +38,7 @@ export class StartFinder {
     deps.supervisor.onClose(() => this.#wakeUp.notify());
   }
 
-  /** Runs until every partition has started. */
+  /** Looks up start offsets, with retries, until every partition has started. Returns at once if another call is already doing so. */
   async locate(): Promise<void> {
     if (this.#isFinding) {
       if (this.#isAnyNew) this.#wakeUp.notify();
@@ -55,7 +57,7 @@ export class StartFinder {
         this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
         failures = this.#failing.size > 0 ? failures + 1 : 0;
         if (failures > 0 && !this.#isAnyNew) await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, runtime));
-        // Leaders may have moved.
+        // The lookup may have failed because a partition's leader has changed.
         if (failures > 0) await cluster.refresh().catch(() => {});
       }
     } finally {
@@ -75,7 +77,7 @@ export class StartFinder {
   }
 }
 
-/** Resolves with the first error, if any. Some partitions may have started regardless. */
+/** Runs one round of lookups, and resolves with the first error or `null`. Some partitions may have started despite an error. */
 async function findStarts(lookup: Lookup, starting: readonly Partition[]): Promise<unknown> {
   const outOfRange = starting.filter(({ handling }) => handling.handledTo >= 0);
   const fresh = starting.filter(({ handling }) => handling.handledTo < 0);
@@ -93,7 +95,7 @@ async function findStarts(lookup: Lookup, starting: readonly Partition[]): Promi
 
 async function startFresh(lookup: Lookup, fresh: readonly Partition[]): Promise<void> {
   const committed = await committedOffsets(lookup, fresh);
-  // A commit's tag cannot be checked until its topic is known.
+  // A commit's topic tag can be checked only once metadata has shown the topic. Until then, its partition waits for a later round.
   const known = fresh.filter(({ name, incarnation }) => incarnation !== undefined || !committed.get(name)?.topicTag);
   for (const partition of known) {
     const commit = committed.get(partition.name);
@@ -111,7 +113,7 @@ async function startFresh(lookup: Lookup, fresh: readonly Partition[]): Promise<
     const position = committed.get(partition.name);
     if (position === undefined || partition.state !== 'starting') continue;
     partition.commits.committed(position.offset);
-    // It may be about to expire.
+    // The group's commit may be old and about to expire, so it is committed again.
     partition.commits.renew();
     startAt(lookup, partition, position, null, heldKeysAt(position, position));
   }

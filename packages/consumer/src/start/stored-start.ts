@@ -1,3 +1,27 @@
+/**
+ * Decides from a partition's stored offset whether a database failover has lost effects, and where the partition resumes. The folder
+ * packages/consumer-dedup/src/failover has the overview of all failover checks. See also "Stored offsets" in
+ * docs/internals/mechanisms.md.
+ *
+ * After a failover to a lagging replica, the group's offset in Kafka is ahead of the effects in the database, so resuming there would
+ * skip the lost messages. Always resuming at the stored offset would be wrong too: it would undo a seek or a group reset. So each commit
+ * to Kafka says which offset the database had reached, and in which reading (see `partition/reading.ts`). A row that is behind that shows
+ * a loss. `from-store.ts` applies these functions when a partition is assigned, and `store/store-watch.ts` while it runs.
+ *
+ * Where a partition resumes in each case:
+ * - The consumer died before committing to Kafka: at the stored offset if the group's commit is of the same reading, else at the group's
+ *   offset.
+ * - The group's offsets expired or were deleted: at the stored offset. Reset the group to read the partition again.
+ * - The database lost its last transactions: at the stored offset. Messages that were dead-lettered since then are tried again.
+ * - The row vanishes under a running consumer: where that consumer started.
+ * - The partition's leader changed since the group's commit: at the group's offset.
+ * - The log was truncated below the stored offset, and the group has no offset: where the logs diverge.
+ * - No row exists at assignment: where the row began if it was created in the last hour of consuming, else at the group's offset.
+ * - The last messages were dead-lettered, moved to a retry topic or skipped: at the offset after them.
+ * - After `seek()` or a group reset: at the requested offset, unless earlier transactions are lost too.
+ * - The row belongs to a deleted topic, another group or a former owner, or is otherwise beyond the log end: at the group's offset, else
+ *   at `from`.
+ */
 import type { EffectOffset } from '../model/deduplicator.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import {
@@ -10,22 +34,7 @@ import {
 } from '../partition/reading.ts';
 import type { GroupOffset } from '../partition/start-offsets.ts';
 
-// Where a partition resumes:
-// - The consumer died before committing to Kafka: the stored offset, if Kafka has its start commit; else the group's.
-// - The group's offsets expired or were deleted: the stored offset; reset the group to re-read.
-// - The database lost its last transactions: the stored offset; messages dead-lettered since are tried again.
-// - The row vanishes under a running consumer: where that consumer started.
-// - The leader changed since the group's commit: the group's offset.
-// - The log was truncated below the stored offset, and the group has none: where the logs diverge.
-// - No row exists at assignment: where the row began, if it was created in the last hour of consuming; else the group's offset.
-// - The last messages were dead-lettered, delayed or skipped: the offset after them.
-// - `seek()` or a group reset: the requested offset, unless earlier transactions are lost too.
-// - The row is of a deleted topic, another group or a former owner, or otherwise beyond the log end: the group's offset, else `from`.
-
-/**
- * Where a partition with a stored offset resumes; `end` is its log end. `null` means that no
- * position is known.
- */
+/** Returns the offset at which a partition with a stored offset resumes, or `null` if no position is known. `end` is the end of its log. */
 export function storedStart(
   stored: EffectOffset,
   committed: GroupOffset | undefined,
@@ -33,12 +42,12 @@ export function storedStart(
   groupId: string,
 ): number | null {
   const storedTo = Number(stored.nextOffset);
-  // Otherwise the log was truncated, and records before that offset may be new.
+  // A stored offset beyond the log end means that the log was truncated, so records before that offset may be new.
   const isInLog = storedTo <= end.offset;
   if (committed === undefined) {
-    // Kafka deletes a group's offsets with their topic, so only an ID shows that this is still the same topic.
+    // The group may have no offset because its topic was deleted. Only a topic ID in the row shows that this is still the same topic.
     const isOwn = stored.topicId !== null && isOfGroup(stored, groupId);
-    // A new leader says where its log diverges.
+    // An offset beyond the log end is usable if the leader has changed, because the new leader then reports where its log diverges.
     return isOwn && (isInLog || hasNewLeader(leaderEpochOf(stored), end)) ? storedTo : null;
   }
   const { offset, reading } = committed;
@@ -50,7 +59,7 @@ export function storedStart(
   return isInLog && isOfReading(stored, reading, groupId) ? Math.max(storedTo, offset) : offset;
 }
 
-/** The first offset whose effect the database may have lost, given that it had reached `expected`. `null` if it has lost nothing. */
+/** Returns the first offset whose effect the database may have lost, given that it had reached `expected`, or `null` if nothing is lost. */
 export function lostFrom(
   stored: EffectOffset,
   reading: CommittedReading,
@@ -65,7 +74,7 @@ export function lostFrom(
   return isBehind || ordinalOf(stored.reader) < movedBack.storedBy ? Math.min(storedTo, movedBack.from) : null;
 }
 
-/** Where a running partition, handled up to `position`, has to read again from. `null` if the database has lost nothing before `position`. */
+/** Returns the offset to which a running partition, handled up to `position`, must rewind, or `null` if no effect before that is lost. */
 export function rewindOffset(
   stored: EffectOffset | undefined,
   reading: Reading,
@@ -78,20 +87,24 @@ export function rewindOffset(
   if (stored === undefined) return Math.min(created?.offset ?? startOffset, position);
   const lost = lostFrom(stored, reading, expected, groupId);
   if (lost === null) return null;
-  // Only transactions of this reading are lost: what a seek skipped before it stays skipped.
+  // If only transactions of this reading are lost, rewind no further than its start, so that what a seek skipped stays skipped.
   return Math.min(lost >= storedBefore ? Math.max(lost, startOffset) : lost, position);
 }
 
 /**
- * A member may not know yet that it was expelled. The next owner moves the offset back if it processes a message that was skipped
- * before, which is no loss: a failover only brings back rows of earlier readings.
+ * Whether a later owner of the partition wrote the row, which happens if this member was removed from the group and does not know it yet.
+ * That owner lowers the offset if it processes a message that was skipped before. This is not a loss, since a failover only brings back
+ * rows of earlier readings.
  */
 export function isOfLaterOwner(stored: EffectOffset | undefined, reading: CommittedReading, groupId: string): boolean {
   const ordinal = ordinalOf(reading.id);
   return stored !== undefined && isOfGroup(stored, groupId) && ordinal > 0 && ordinalOf(stored.reader) > ordinal;
 }
 
-/** Whether the database has lost an effect that the group's commit of `offset` knows of. After a seek or truncation, a row that is newer than the commit may be lower. */
+/**
+ * Whether the database has lost an effect that it had when the group committed `offset`. A row that was written after that commit may be
+ * lower without any loss, because of a seek or a log truncation.
+ */
 export function hasLost(stored: EffectOffset, reading: CommittedReading, offset: number, groupId: string): boolean {
   if (isOfLaterOwner(stored, reading, groupId)) return false;
   const expected = isOfReading(stored, reading, groupId) ? Math.min(reading.storedTo, offset) : reading.storedTo;
@@ -99,8 +112,9 @@ export function hasLost(stored: EffectOffset, reading: CommittedReading, offset:
 }
 
 /**
- * Adds the leader epoch by which a truncation below `offset` is found. If the leader has changed since the group's commit, the partition starts
- * no later than that, and the stored keys suppress what was already handled: one epoch cannot vouch for the several that may lie between.
+ * Returns the start position for `offset`, with the leader epoch that lets the fetcher detect a log truncation below it. If the leader
+ * has changed since the group's commit, the records after that commit may span several epochs, which one epoch cannot validate. The
+ * partition then starts no later than the commit, and messages that were already handled are recognised as duplicates.
  */
 export function verifiable(
   offset: number,
@@ -109,7 +123,7 @@ export function verifiable(
   end: Position,
 ): Position {
   if (committed === undefined || committed.leaderEpoch < 0) {
-    // A seek or reset to the same offset refers to the present log.
+    // The row's epoch does not apply if a seek or group reset committed the same offset, because that commit refers to the current log.
     const isStored = stored !== undefined && Number(stored.nextOffset) === offset && offset !== committed?.offset;
     return { offset, leaderEpoch: isStored ? leaderEpochOf(stored) : -1 };
   }

@@ -5,7 +5,9 @@ import type { Partition } from '../partition/partition.ts';
 import { committedOffsets, type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
 import { byLeader, type Lookup, maySkip, resetPositionOf, startAt } from './start-at.ts';
 
-/** Starts partitions for which nothing is committed: at `from`, unless they were added after the group started on their topic. */
+/**
+ * Starts partitions that have no committed offset at `from`. Those that were added after the group started on the topic are read in full.
+ */
 export async function startUncommitted(lookup: Lookup, partitions: readonly Partition[]): Promise<void> {
   const { cluster, from } = lookup;
   const { skipping, whole = [] } = Object.groupBy(partitions, ({ topic }) =>
@@ -53,16 +55,18 @@ function reportIfRecreated({ observer, errors, reported }: Lookup, { topic, part
 }
 
 /**
- * How many partitions a topic had when the group started on it. `from` applies to those alone: all records of a partition that was added later
- * are new to the group. That other partitions have commits is not enough to tell, since the members of a new group commit one after another.
+ * Returns how many partitions a topic had when the group started on it. `from` applies only to those, because all records of a partition
+ * that was added later are new to the group. That other partitions have commits does not prove that a partition was added, since the
+ * members of a new group commit one after another. So commits record the count.
  *
- * `firstSeen` is the count when this consumer started, and `commits` are the group's for the topic.
+ * `firstSeen` is the partition count when this consumer started, and `commits` are the group's commits for the topic.
  */
 function initialCountOf(firstSeen: number, commits: readonly GroupOffset[]): number {
   const recorded = commits.map(({ initialCount }) => initialCount).filter((count) => count !== null);
   if (recorded.length > 0 || commits.length === 0)
     return recorded.reduce((one, other) => Math.min(one, other), firstSeen);
-  // An earlier release, another client or a tool committed. Partitions are added at the end.
+  // The commits have no count, so an earlier release, another client or a tool made them. Kafka appends new partitions, so those above
+  // the highest committed one are taken to be added.
   const highest = commits.reduce((most, { partition }) => Math.max(most, partition), 0);
   return Math.min(firstSeen, highest + 1);
 }

@@ -6,9 +6,9 @@ import type { Partition } from '../partition/partition.ts';
 import { Condition } from '../time/condition.ts';
 
 const checkEveryMs = 5_000;
-/** The application may close its database right after the consumer, so a running check gets this long to end. */
+/** How long closing waits for a running check, since the application may close its database right after the consumer. */
 const closeWaitMs = 1_000;
-/** Public, as `place` in events. */
+/** The source of this watch's errors. The text is public: events report it as their `place`. */
 const namespaceSource = 'the deduplication namespace';
 
 interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup'> {
@@ -16,13 +16,13 @@ interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'to
   readonly partitions: ReadonlyMap<string, Partition>;
 }
 
-/** Reports it as an ongoing error while another group uses the deduplicator's namespace. */
+/** Checks periodically whether another consumer group uses the deduplicator's namespace, and reports an ongoing error while one does. */
 export class NamespaceWatch {
   readonly #deps: Dependencies;
   readonly #wakeUp: Condition;
-  /** Includes every match of a pattern that has been assigned, since its partitions move between the members. */
+  /** The subscribed topics, and every topic that a pattern has ever assigned here. None is removed, as partitions move between members. */
   readonly #topics: Set<string>;
-  /** `null` once closed, and for a deduplicator that does not check. */
+  /** The deduplicator's check for other groups. It is `null` after `close`, and if the deduplicator has no such check. */
   #watch: DedupGroupWatch | null;
 
   constructor(deps: Dependencies) {
@@ -43,7 +43,7 @@ export class NamespaceWatch {
     if (checking !== null) await within(closeWaitMs, checking, this.#deps.runtime);
   }
 
-  /** To be called for a message that was skipped as a duplicate. */
+  /** Checks for another group in this process that uses the namespace. Call it whenever a message is skipped as a duplicate. */
   skipped(): void {
     const error = this.#watch?.checkProcess() ?? null;
     if (error !== null) this.#deps.errors.failed(namespaceSource, error);

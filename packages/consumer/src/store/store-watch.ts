@@ -1,3 +1,17 @@
+/**
+ * Notices that a database failover has lost effects of a running partition, and rewinds the partition. The folder
+ * packages/consumer-dedup/src/failover has the overview of all failover checks. See also "Stored offsets" in
+ * docs/internals/mechanisms.md.
+ *
+ * A message's transaction checks its own partition for a loss. But an idle, paused or blocked partition runs no transactions, so its lost
+ * effects would stay missing until its next message. This watch therefore checks all partitions every five seconds, and
+ * `middleware/offset-guard.ts` also requests a check, for example after a failed message. A check has these steps:
+ *
+ * 1. Copy each partition's reading (see `partition/reading.ts`), which says what the database should contain.
+ * 2. Store the pending checkpoints. A checkpoint writes nothing if one of its transactions is lost, so the row then stays behind.
+ * 3. Read the stored offsets, and compare them with the copies by the rules in `start/stored-start.ts`.
+ * 4. Rewind each partition that has lost effects to the first offset that may be lost.
+ */
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { EffectOffset } from '../model/deduplicator.ts';
 import { nameOf } from '../model/topic-partition.ts';
@@ -12,7 +26,7 @@ import { NamespaceWatch } from './namespace-watch.ts';
 
 const checkEveryMs = 5_000;
 const timeoutMs = 30_000;
-/** A change that is this old has reached the replicas. If a row is missing later, the tables were replaced on purpose. */
+/** After this long, a change to an offset row is assumed to be on all replicas. A row that is missing later was removed on purpose. */
 const replicatedAfterMs = 3_600_000;
 
 interface Dependencies
@@ -23,13 +37,10 @@ interface Dependencies
   readonly partitions: ReadonlyMap<string, Partition>;
 }
 
-/**
- * Rewinds partitions whose effects the database of a deduplicator has lost, as in a failover to a replica that lagged. Each transaction checks
- * its own partition; the periodic check is for partitions that are idle, paused or blocked.
- */
+/** Compares running partitions with the offsets in the deduplicator's database, and rewinds those whose effects a failover has lost. */
 export class StoreWatch {
   readonly #deps: Dependencies;
-  /** Runs and closes with this watch. */
+  /** The check for other groups in the deduplicator's namespace, which runs and closes together with this watch. */
   readonly namespace: NamespaceWatch;
   readonly #wakeUp: Condition;
   #isClosed = false;
@@ -48,11 +59,12 @@ export class StoreWatch {
     while (this.#deps.dedup?.commitsOffsets && !this.#isClosed) {
       await this.#wakeUp.wait(checkEveryMs);
       if (this.#isClosed) return;
-      // An outage is reported by the messages that wait for the database.
+      // Errors are ignored here, because the messages that wait for the database already report its outage.
       void this.check([...this.#deps.partitions.values()])
         .catch(() => {})
         .then(() => this.#wakeUp.notify());
-      // A database that does not respond delays neither close() nor, for long, the next check.
+      // Waits for the check, but only until close() or the timeout, so that an unresponsive database blocks neither closing nor later
+      // checks.
       await this.#wakeUp.wait(timeoutMs);
     }
   }
@@ -66,7 +78,8 @@ export class StoreWatch {
   /** Compares the partitions with the database, and rewinds those that are ahead of it. Rejects if the database or the metadata can't be read. */
   async check(partitions: readonly Partition[]): Promise<void> {
     const { cluster, dedup, groupId, runtime } = this.#deps;
-    // Copied first: a transaction that commits during the query may be missing from its result.
+    // The state is copied before the query. A transaction that commits during the query may be missing from its result, and would look
+    // lost.
     const before = partitions.flatMap((partition) => {
       const { reading, concurrent } = partition.commits;
       concurrent?.count();
@@ -78,14 +91,15 @@ export class StoreWatch {
     await Promise.all(before.map(({ partition }) => partition.commits.checkpoint?.store()));
     const offsets = await dedup!.offsets!([...new Set(before.map(({ partition }) => partition.topic))]);
     const rows = Map.groupBy(offsets, nameOf);
-    // The topic may have been recreated unnoticed, and its new owner taken the row. Fresh metadata then ends the partition.
+    // A row with another topic ID may mean that the topic was recreated unnoticed. Fresh metadata then ends the old partition.
     if (before.some(({ partition }) => rows.get(partition.name)?.some((row) => !isSameTopic(row, partition))))
       await cluster.refreshAfterNow();
     for (const { partition, reading, handledTo, pass } of before) {
       if (pass.isCancelled) continue;
       const stored = rows.get(partition.name)?.find((row) => isSameTopic(row, partition));
       const behind = rewindOffset(stored, reading, handledTo, groupId);
-      // The offset does not show the loss of a message that ran ahead of an unfinished one.
+      // With `concurrency`, the stored offset does not cover messages that finished ahead of an unfinished one. A missing key shows their
+      // loss.
       const lostKey = partition.commits.concurrent?.lostFrom ?? null;
       const offset = lostKey === null ? behind : Math.min(lostKey, behind ?? handledTo);
       if (offset !== null) rewind(this.#deps, partition, offset, stored);
@@ -94,6 +108,7 @@ export class StoreWatch {
   }
 }
 
+/** Forgets the row's creation and any decrease of its offset once they are too old for a failover to undo. */
 function forgetReplicated(partition: Partition, nowMs: number): void {
   const reading = partition.commits.reading!;
   for (const change of ['created', 'movedBack'] as const) {

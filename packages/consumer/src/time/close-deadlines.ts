@@ -1,18 +1,18 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { MovableDeadline } from './movable-deadline.ts';
 
-/** What the last commit and leaving the group normally need at most, with retries. */
+/** The time that the final commit and leaving the group normally need at most, including retries. */
 const finishMs = 2_000;
-/** The part of a short timeout that is kept for them. */
+/** The fraction of a short timeout that is reserved for the final commit and for leaving the group. */
 const finishShare = 0.2;
 
-/** Divides the timeout of `close` among its steps. What one step leaves over goes to the next. */
+/** Divides the timeout of the consumer's `close()` among its steps. Time that one step does not use is available to the next. */
 export class CloseDeadlines {
-  /** For running handlers. */
+  /** The deadline for running handlers to finish. */
   readonly drain: MovableDeadline;
-  /** For the last commit. */
+  /** The deadline for the final offset commit. */
   readonly commit: MovableDeadline;
-  /** For leaving the group and closing the transport. */
+  /** The deadline for leaving the group and closing the transport. */
   readonly end: MovableDeadline;
 
   constructor(runtime: Runtime) {
@@ -21,13 +21,16 @@ export class CloseDeadlines {
     this.end = new MovableDeadline(runtime);
   }
 
-  /** 0 means that handlers are not waited for. It still commits and leaves, which no time at all would rule out. */
+  /**
+   * Limits the whole of `close()` to `timeoutMs`. A timeout of 0 skips only the wait for handlers: the consumer still gets time to commit
+   * and to leave the group.
+   */
   limitTo(timeoutMs: number): void {
     if (timeoutMs === 0) this.limitDrainTo(0);
     else this.#limit(timeoutMs, Math.min(finishMs, finishShare * timeoutMs));
   }
 
-  /** For a timeout that was chosen with handlers in mind, and may be too short for any request. */
+  /** Sets the deadlines from a timeout that is meant for handlers. If it is too short for the final requests, they get additional time. */
   limitDrainTo(drainTimeoutMs: number): void {
     const totalMs = Math.max(drainTimeoutMs, finishMs);
     this.#limit(totalMs, Math.max(totalMs - drainTimeoutMs, Math.min(finishMs, finishShare * totalMs)));

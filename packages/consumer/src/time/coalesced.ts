@@ -1,4 +1,7 @@
-/** Runs `work` once after the code that is running, however often that calls: a loop over all partitions then costs one pass. */
+/**
+ * Returns a function that schedules `work` as a microtask, unless it is already scheduled. A loop that calls the function for every
+ * partition therefore runs `work` only once.
+ */
 export function coalesced(work: () => void): () => void {
   let isPending = false;
   return () => {

@@ -1,7 +1,7 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 
 const turnMs = 10;
-/** Reading the clock costs more than handling a small message. */
+/** The clock is read only once in up to this many calls, because reading it costs more than handling a small message. */
 const maxCallsPerClockRead = 64;
 /** If this much time passes between two clock reads, the clock is read after every message. */
 const slowMs = 1;
@@ -34,7 +34,7 @@ export class TimeSlicer {
     return nowMs - this.#startedAtMs >= turnMs;
   }
 
-  /** Resolves in the next event-loop turn, for all waiters. */
+  /** Resolves in the next turn of the event loop, and starts a new time slice. All waiting workers share one promise. */
   next(): Promise<void> {
     this.#next ??= new Promise((resolve) =>
       this.#runtime.endOfTurn(() => {
