@@ -5,8 +5,9 @@ import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 const timeoutMs = 10_000;
 
 /**
- * The names of the topics that match any pattern, sorted. Internal topics never match, nor do those that the user may not describe.
- * Patterns are matched here with either group protocol: a broker's regular expressions have another syntax, and allow no exceptions.
+ * Returns the sorted names of the topics that match any pattern. Internal topics never match, nor do those that the user may not
+ * describe. The client matches patterns even under KIP-848, because a broker's regular expressions have another syntax and cannot exclude
+ * topics.
  */
 export async function matchingTopics(transport: ProtocolTransport, patterns: readonly RegExp[]): Promise<string[]> {
   if (patterns.length === 0) return [];

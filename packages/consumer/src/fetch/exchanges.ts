@@ -14,7 +14,7 @@ import {
   sendFetch,
 } from './fetch-request.ts';
 import { type FetchTarget, isIncremental, sessionErrors, withoutSession } from './fetch-session.ts';
-import type { Attempt, FetchState } from './fetch-state.ts';
+import type { FetchState, RequestEntry } from './fetch-state.ts';
 import { lateAfterMs, type Recovery } from './recovery.ts';
 
 export interface ExchangeOptions {
@@ -34,7 +34,7 @@ interface Dependencies extends ExchangeOptions {
 }
 
 interface Requested extends FetchTarget {
-  readonly attempt: Attempt;
+  readonly entry: RequestEntry;
   readonly reservedBytes: number;
 }
 
@@ -73,7 +73,7 @@ export class Exchanges {
   /** Asks a new leader whether its log contains the partitions' fetch positions (KIP-320). Does nothing if no connection is free. */
   validate(brokerId: number, states: readonly FetchState[]): void {
     const { recovery, supervisor, transport } = this.#deps;
-    const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
+    const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (entries, options) => {
       const leaders = states.map(({ leader }) => leader);
       const queries = states.map(({ partition: { topic, partition, fetching }, leader }) => ({
         topic,
@@ -82,9 +82,9 @@ export class Exchanges {
         leaderEpoch: fetching.epochs.last,
       }));
       const ends = await epochEnds(transport, brokerId, queries, options);
-      for (const [index, attempt] of attempts.entries()) {
-        const { partition } = attempt.state;
-        if (attempt.state.awaits(attempt)) recovery.validated(partition, leaders[index]!, ends.get(partition.name));
+      for (const [index, entry] of entries.entries()) {
+        const { partition } = entry.state;
+        if (entry.state.awaits(entry)) recovery.validated(partition, leaders[index]!, ends.get(partition.name));
       }
     });
     supervisor.watch(exchange);
@@ -92,7 +92,7 @@ export class Exchanges {
 
   fetch(planned: PlannedFetch<FetchState>): void {
     const states = planned.partitions.map(({ candidate }) => candidate);
-    const exchange = this.#exchange(planned, states, (attempts, options) => this.#fetch(planned, attempts, options));
+    const exchange = this.#exchange(planned, states, (entries, options) => this.#fetch(planned, entries, options));
     this.#deps.supervisor.watch(exchange);
   }
 
@@ -100,14 +100,14 @@ export class Exchanges {
   async #exchange(
     use: Pick<PlannedFetch<FetchState>, 'brokerId' | 'kind' | 'maxWaitMs'>,
     states: readonly FetchState[],
-    request: (attempts: readonly Attempt[], options: RequestOptions) => Promise<void>,
+    request: (entries: readonly RequestEntry[], options: RequestOptions) => Promise<void>,
   ): Promise<void> {
     const { onEnded, recovery, requestTimeoutMs, runtime } = this.#deps;
     const broker = this.brokerOf(use.brokerId);
     const sentAtMs = runtime.monotonicMs();
     const connection = broker.acquire(use, sentAtMs);
     if (connection === undefined) return;
-    const attempts = states.map((state) => state.begin());
+    const entries = states.map((state) => state.begin());
     let progressAtMs = Number.NEGATIVE_INFINITY;
     const onLate = (): void => {
       if (runtime.monotonicMs() - progressAtMs > lateAfterMs) void recovery.refreshMetadata();
@@ -121,24 +121,24 @@ export class Exchanges {
     };
     const timeoutMs = use.maxWaitMs + (requestTimeoutMs ?? broker.timeout.ms);
     try {
-      await request(attempts, { timeoutMs, connection, onProgress });
+      await request(entries, { timeoutMs, connection, onProgress });
       broker.timeout.succeeded(runtime.monotonicMs() - sentAtMs - use.maxWaitMs);
     } catch (error) {
       const nowMs = runtime.monotonicMs();
       broker.timeout.failed(nowMs - sentAtMs);
       if (nowMs - sentAtMs >= timeoutMs) broker.size.timedOut(nowMs);
-      this.#failAll(attempts, ({ partition }) => recovery.failed(partition, error));
+      this.#failAll(entries, ({ partition }) => recovery.failed(partition, error));
     } finally {
       runtime.cancel(lateTimer);
       broker.release(connection);
-      for (const attempt of attempts) attempt.state.end(attempt);
+      for (const entry of entries) entry.state.end(entry);
       onEnded();
     }
   }
 
   async #fetch(
     planned: PlannedFetch<FetchState>,
-    attempts: readonly Attempt[],
+    entries: readonly RequestEntry[],
     options: RequestOptions,
   ): Promise<void> {
     const { isolation, rack = '', recovery, runtime, transport } = this.#deps;
@@ -150,8 +150,8 @@ export class Exchanges {
       const fetchOffset = fetching.offset;
       const leaderEpoch = candidate.leader.epoch;
       fetching.validate(candidate.leader);
-      const attempt = attempts[index]!;
-      return { owner, topic, topicId, partition, fetchOffset, leaderEpoch, maxBytes, reservedBytes, attempt };
+      const entry = entries[index]!;
+      return { owner, topic, topicId, partition, fetchOffset, leaderEpoch, maxBytes, reservedBytes, entry };
     });
     const usesTopicIds = targets.every(({ topicId }) => topicId !== undefined);
     const session = planned.kind === 'session' ? broker.session : null;
@@ -179,15 +179,15 @@ export class Exchanges {
     broker.size.received(recordBytes, nowMs - (firstByteAtMs ?? nowMs), nowMs);
     if (throttleTimeMs > 0 && broker.throttle(throttleTimeMs, nowMs)) this.#reportThrottle(brokerId, throttleTimeMs);
     if (errorCode === NONE && !(throttleTimeMs > 0 && response.isEmpty)) {
-      const partitions = targets.map(({ attempt }) => attempt.state.partition);
-      if (response.isByName) await recovery.confirmAfterGap(partitions, sentAtMs);
+      const partitions = targets.map(({ entry }) => entry.state.partition);
+      if (response.isByName) await recovery.confirmTopicsIfStale(partitions, sentAtMs);
       this.#apply(targets, response, isIncremental(request), maxWaitMs);
       return;
     }
     unreserve(targets);
     // A fetch session that the broker has evicted or lost is no failure of the partitions. The next request opens a new session at once.
     if (errorCode !== NONE && !(isIncremental(request) && sessionErrors.includes(errorCode)))
-      this.#failAll(attempts, ({ partition }) => recovery.refused(partition, errorCode));
+      this.#failAll(entries, ({ partition }) => recovery.refused(partition, errorCode));
   }
 
   #apply(targets: readonly Requested[], response: FetchResponse, isIncremental: boolean, maxWaitMs: number): void {
@@ -196,40 +196,40 @@ export class Exchanges {
     const withoutBatches: (readonly [Requested, PartitionResponse])[] = [];
     let hadBatches = false;
     for (const target of targets) {
-      const { attempt, reservedBytes } = target;
-      const { state } = attempt;
+      const { entry, reservedBytes } = target;
+      const { state } = entry;
       const { partition } = state;
       const found = response.of(target);
       partition.buffer.budget.change(state.account, -reservedBytes);
       // A fetch session reports changed end offsets only once, so they are recorded even if the partition has moved since the request.
       if (found?.errorCode === NONE) this.#noteOffsets(state, found, nowMs);
-      if (!state.awaits(attempt)) hadBatches ||= hasBytes(found);
+      if (!state.awaits(entry)) hadBatches ||= hasBytes(found);
       else if (found === undefined && isIncremental) this.#succeeded(state, nowMs);
       else if (found === undefined)
-        this.#fail(attempt, () => recovery.invalid(partition, 'The Fetch response omits the partition.'));
+        this.#fail(entry, () => recovery.invalid(partition, 'The Fetch response omits the partition.'));
       else if (found.errorCode === OFFSET_OUT_OF_RANGE)
-        this.#fail(attempt, () => recovery.leavePosition(partition, null));
-      else if (found.errorCode !== NONE) this.#fail(attempt, () => recovery.refused(partition, found.errorCode));
+        this.#fail(entry, () => recovery.leavePosition(partition, null));
+      else if (found.errorCode !== NONE) this.#fail(entry, () => recovery.refused(partition, found.errorCode));
       else {
         if (!state.take(found, reservedBytes)) withoutBatches.push([target, found]);
         else {
           hadBatches = true;
           this.#filled.push(partition);
-          if (partition.fetching.offset !== attempt.fetchOffset) state.servedAt = ++this.#served;
+          if (partition.fetching.offset !== entry.fetchOffset) state.servedAt = ++this.#served;
           this.#succeeded(state, nowMs);
         }
-        this.#followRedirect(attempt, found.preferredReadReplica);
+        this.#followRedirect(entry, found.preferredReadReplica);
       }
     }
-    for (const [{ attempt, maxBytes, reservedBytes }, found] of withoutBatches) {
-      const { state } = attempt;
+    for (const [{ entry, maxBytes, reservedBytes }, found] of withoutBatches) {
+      const { state } = entry;
       // A broker returns at least one whole batch, whatever the size limits. A response with nothing but partial batches is invalid.
       if (!hadBatches && hasBytes(found)) {
-        this.#fail(attempt, () => recovery.invalid(state.partition, 'The Fetch response has no complete batch.'));
+        this.#fail(entry, () => recovery.invalid(state.partition, 'The Fetch response has no complete batch.'));
         continue;
       }
       this.#succeeded(state, nowMs);
-      if (state.brokerId !== attempt.brokerId) continue;
+      if (state.brokerId !== entry.brokerId) continue;
       // An empty response is trusted only after a long wait. With a shorter one, the broker may have interrupted a read from tiered
       // storage.
       if (!hadBatches && maxWaitMs >= backlogWaitMs) state.foundEmpty();
@@ -255,20 +255,20 @@ export class Exchanges {
    * Switches to the follower that the leader recommends (KIP-392). That follower may fall behind, so the leader is asked again after
    * `metadataMaxAgeMs`.
    */
-  #followRedirect({ state, brokerId }: Attempt, preferred: number): void {
+  #followRedirect({ state, brokerId }: RequestEntry, preferred: number): void {
     if (preferred < 0 || preferred === brokerId || brokerId !== state.leader.brokerId) return;
     state.replica = { brokerId: preferred, untilMs: this.#deps.runtime.monotonicMs() + this.#deps.metadataMaxAgeMs };
   }
 
-  #failAll(attempts: readonly Attempt[], atLeader: (state: FetchState) => void): void {
-    for (const attempt of attempts) if (attempt.state.awaits(attempt)) this.#fail(attempt, atLeader);
+  #failAll(entries: readonly RequestEntry[], atLeader: (state: FetchState) => void): void {
+    for (const entry of entries) if (entry.state.awaits(entry)) this.#fail(entry, atLeader);
   }
 
   /**
    * Handles a partition's failed fetch, by calling `atLeader` if it went to the leader. A follower's error only sends the partition back
    * to its leader, because only the leader can decide that an offset is out of range.
    */
-  #fail({ state, brokerId }: Attempt, atLeader: (state: FetchState) => void): void {
+  #fail({ state, brokerId }: RequestEntry, atLeader: (state: FetchState) => void): void {
     if (state.replica?.brokerId !== brokerId) {
       atLeader(state);
       return;
@@ -287,8 +287,8 @@ export class Exchanges {
 }
 
 function unreserve(targets: readonly Requested[]): void {
-  for (const { attempt, reservedBytes } of targets)
-    attempt.state.partition.buffer.budget.change(attempt.state.account, -reservedBytes);
+  for (const { entry, reservedBytes } of targets)
+    entry.state.partition.buffer.budget.change(entry.state.account, -reservedBytes);
 }
 
 function hasBytes(response: PartitionResponse | undefined): boolean {

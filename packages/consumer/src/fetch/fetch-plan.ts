@@ -12,7 +12,7 @@ import type { MemoryAccount, MemoryBudget } from '../partition/memory-budget.ts'
  *   a backlog connection, so that its new records are not delayed.
  */
 
-/** A partition that could be fetched. */
+/** What the scheduler needs to know about a partition that could be fetched. */
 export interface Candidate {
   readonly brokerId: number;
   readonly isInFlight: boolean;

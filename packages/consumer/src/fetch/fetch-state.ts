@@ -30,7 +30,7 @@ export interface FetchFacts {
 }
 
 /** One partition's entry in a Fetch or OffsetForLeaderEpoch request, with the broker and position at the time that it was sent. */
-export interface Attempt {
+export interface RequestEntry {
   readonly state: FetchState;
   readonly brokerId: number;
   /**
@@ -59,8 +59,8 @@ export class FetchState implements Candidate {
   #source: BrokerState | null = null;
   #throttledUntilMs = Number.NEGATIVE_INFINITY;
   #bytesPerOffset: number | undefined;
-  #attempt: Attempt | null = null;
-  /** The offset of a batch of `batchBytes` that arrived when there was no memory for it. */
+  #entry: RequestEntry | null = null;
+  /** The offset of the last batch that was discarded on arrival for lack of memory, or -1. At that offset, `batchBytes` is exact. */
   #refusedAt = -1;
   /** The readable end offset at the last fetch that returned nothing, as after compaction. No backlog is assumed until that end changes. */
   #emptyTo = -1;
@@ -78,9 +78,9 @@ export class FetchState implements Candidate {
 
   /** Whether a request for the partition is in flight. A request to a former leader, or for the position before a seek, does not count. */
   get isInFlight(): boolean {
-    const attempt = this.#attempt;
-    if (attempt === null || attempt.epochs !== this.partition.fetching.epochs) return false;
-    return attempt.brokerId === this.brokerId || this.brokerId < 0;
+    const entry = this.#entry;
+    if (entry === null || entry.epochs !== this.partition.fetching.epochs) return false;
+    return entry.brokerId === this.brokerId || this.brokerId < 0;
   }
 
   get hasBacklog(): boolean {
@@ -138,32 +138,32 @@ export class FetchState implements Candidate {
       isThrottled: this.#throttledUntilMs > nowMs,
       isReceiving: source !== null && nowMs - source.receivingAtMs < receivingMs,
       overdueBroker: source !== null && nowMs - source.overdueAtMs < overdueMs ? source.brokerId : null,
-      inFlightBroker: this.#attempt?.brokerId ?? null,
+      inFlightBroker: this.#entry?.brokerId ?? null,
     };
   }
 
-  begin(): Attempt {
+  begin(): RequestEntry {
     const { epochs, offset: fetchOffset } = this.partition.fetching;
-    this.#attempt = { state: this, brokerId: this.brokerId, epochs, fetchOffset };
-    return this.#attempt;
+    this.#entry = { state: this, brokerId: this.brokerId, epochs, fetchOffset };
+    return this.#entry;
   }
 
   /**
    * Whether the response for `entry` still applies. It does not if the partition was revoked, moved or requested from another broker
    * since.
    */
-  awaits(attempt: Attempt): boolean {
+  awaits(entry: RequestEntry): boolean {
     const { state, fetching } = this.partition;
     return (
-      this.#attempt === attempt &&
+      this.#entry === entry &&
       state === 'running' &&
-      fetching.epochs === attempt.epochs &&
-      fetching.offset === attempt.fetchOffset
+      fetching.epochs === entry.epochs &&
+      fetching.offset === entry.fetchOffset
     );
   }
 
-  end(attempt: Attempt): void {
-    if (this.#attempt === attempt) this.#attempt = null;
+  end(entry: RequestEntry): void {
+    if (this.#entry === entry) this.#entry = null;
   }
 
   /** Buffers as many of the response's batches as the memory budget allows. Returns whether the response had any complete batch. */

@@ -11,9 +11,9 @@ import { type Connections, type PlanOptions, planFetches } from './fetch-plan.ts
 import { type FetchFacts, FetchState } from './fetch-state.ts';
 import { Recovery } from './recovery.ts';
 
-// On a slow link, responses shrink to what arrives in about a second. One that keeps arriving does not time out. Under
-// a quota, the consumer waits for the broker's throttle time and stays ready. If a request is pending for one to two
-// seconds, the consumer checks whether the leader or coordinator moved.
+// Fetching adapts to slow links, quotas and frozen brokers. On a slow link, responses shrink to what arrives in about a second, and a
+// response that keeps arriving does not time out. Under a quota, the consumer waits for the broker's throttle time and still reports
+// itself as ready. If a request is pending for one to two seconds, the consumer checks whether the leader or coordinator has moved.
 
 const poolStuckAfterMs = 2_000;
 const evictEveryMs = 500;
@@ -91,7 +91,7 @@ export class Fetcher {
 
   #dispatch(): void {
     const nowMs = this.#deps.options.runtime.monotonicMs();
-    const { candidates, unvalidated, nextInMs } = this.#survey(nowMs);
+    const { candidates, unvalidated, nextInMs } = this.#routePartitions(nowMs);
     for (const [brokerId, states] of Map.groupBy(unvalidated, (state) => state.brokerId))
       this.#exchanges.validate(brokerId, states);
     const connections = new Map<number, Connections>();
@@ -117,7 +117,7 @@ export class Fetcher {
    * Chooses a broker for each fetchable partition, and separates those whose position must be validated first. `nextInMs` is the time
    * until the next timed wait, such as a throttle time, ends.
    */
-  #survey(nowMs: number): { candidates: FetchState[]; unvalidated: FetchState[]; nextInMs: number } {
+  #routePartitions(nowMs: number): { candidates: FetchState[]; unvalidated: FetchState[]; nextInMs: number } {
     const candidates: FetchState[] = [];
     const unvalidated: FetchState[] = [];
     this.#poolExhaustedAtMs = this.budget.canFetchBatch ? null : (this.#poolExhaustedAtMs ?? nowMs);

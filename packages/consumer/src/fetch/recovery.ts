@@ -117,7 +117,7 @@ export class Recovery {
    * Refreshes metadata if a topic was not confirmed shortly before the fetch was sent. Needed for fetches that identify topics by name,
    * as before Kafka 3.1, whose response could otherwise come from a recreated topic unnoticed.
    */
-  async confirmAfterGap(partitions: readonly Partition[], sentAtMs: number): Promise<void> {
+  async confirmTopicsIfStale(partitions: readonly Partition[], sentAtMs: number): Promise<void> {
     if (partitions.some((partition) => partition.topicId !== undefined && partition.isTopicUnconfirmed(sentAtMs)))
       await confirmTopics(this.#deps, partitions);
   }

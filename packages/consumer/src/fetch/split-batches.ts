@@ -66,7 +66,7 @@ export function withoutResponse(batches: readonly FetchedBatch[]): readonly Fetc
   const first = batches[0]?.bytes;
   if (first === undefined) return batches;
   const last = batches.at(-1)!.bytes;
-  // A transport may return records in several pieces.
+  // A transport may return records in several buffers. The batches are then not contiguous, so each is copied separately.
   if (first.buffer !== last.buffer) return batches.map((batch) => ({ ...batch, bytes: withOwnMemory(batch.bytes) }));
   const start = first.byteOffset;
   const own = withOwnMemory(new Uint8Array(first.buffer, start, last.byteOffset + last.length - start));

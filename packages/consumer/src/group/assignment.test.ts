@@ -14,7 +14,7 @@ function member(memberId: string, subscribed: readonly string[], owned: readonly
   return { memberId, topics: subscribed, owned, generation: 1 };
 }
 
-/** Deals, has each member take what it was given, and so on until nothing moves. */
+/** Assigns the partitions, gives each member its assignment, and repeats until no partition moves. */
 function settle(subscribers: readonly Subscriber[], partitionCounts: ReadonlyMap<string, number>) {
   let now = subscribers;
   for (let round = 1; ; round++) {
@@ -50,7 +50,7 @@ test('H5: a cooperative assignment never gives out a partition that is still own
   fc.assert(
     fc.property(members, counts, fc.nat(5), (subscribers, partitionCounts, gone) => {
       const before = settle(subscribers, partitionCounts).members;
-      // One leaves, one comes.
+      // One member leaves, and another joins.
       const after = [...before.filter((_, index) => index !== gone % before.length), member('new', ['a', 'b'])];
       const owners = new Map(
         after.flatMap((each) => each.owned.map((partition) => [nameOf(partition), each.memberId])),

@@ -31,7 +31,7 @@ const largestGroup = 20_000_000;
 /** The fixed work of assigning to one member, expressed as a number of partitions for the `largestGroup` limit. */
 const memberCost = 1_000;
 /** The most times that `cooperative` simulates the follow-up rebalance. Nearly every group needs at most one simulation. */
-const rehearsalsMax = 8;
+const simulationsMax = 8;
 
 /**
  * Rejects a group that is too large to assign. Computing an assignment blocks the event loop, and its input comes from the broker.
@@ -92,14 +92,14 @@ function ranges(subscribers: readonly Subscriber[], owners: Owners<Subscriber>):
  */
 function cooperative(subscribers: readonly Subscriber[], current: Owners<Subscriber>): Owners<Subscriber> {
   let granted = current;
-  for (let rehearsals = 0; rehearsals <= rehearsalsMax; rehearsals++) {
+  for (let simulations = 0; simulations <= simulationsMax; simulations++) {
     const next = new Map<string, (Subscriber | undefined)[]>();
     let isAnyRevoked = false;
     for (const [topic, targets] of balance(subscribers, granted)) {
       const owners = granted.get(topic)!;
       const grant = (target: Subscriber | undefined, partition: number): Subscriber | undefined => {
         const owner = owners[partition];
-        if (owner === undefined) return rehearsals === 0 ? target : undefined;
+        if (owner === undefined) return simulations === 0 ? target : undefined;
         isAnyRevoked ||= owner !== target;
         return owner === target ? owner : undefined;
       };

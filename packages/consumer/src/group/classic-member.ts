@@ -31,7 +31,7 @@ import {
  */
 const joinTimeoutMs = 10_000;
 /** After this many heartbeats since the last join, a JoinGroup request that timed out earlier is no longer expected to reach the broker. */
-const strayJoinHeartbeats = 5;
+const lateJoinHeartbeats = 5;
 
 interface JoinedMember {
   readonly memberId: string;
@@ -67,7 +67,7 @@ export class ClassicMember implements GroupMember {
    * takes a late one for a new process with the same instance ID, and fences this member. The member therefore rejoins after one fencing
    * per such request, but no more, so that two real processes with the same ID do not displace each other for ever.
    */
-  #strayJoins = 0;
+  #unacknowledgedJoins = 0;
   #heartbeatsSinceJoin = 0;
   /**
    * Whether this static member may rejoin once if it is fenced before SyncGroup succeeds. A coordinator that restarts at that point may
@@ -170,15 +170,14 @@ export class ClassicMember implements GroupMember {
       { groupId, generationId: generation, memberId, groupInstanceId },
       { timeoutMs: coordinator.heartbeatTimeoutMs(sessionTimeoutMs) },
     );
-    // A response for an earlier generation is stale, and a member that is already rejoining needs
-    // no prompt.
+    // Ignore the response if it belongs to an earlier generation, or if the member is already rejoining.
     if (this.#state !== 'stable' || generation !== this.#generation) return false;
     if (groupActionFor(body.errorCode) === 'rejoin') {
       this.#deps.driver?.onHeartbeat(true);
       return true;
     }
     this.#check(body.errorCode, 'Heartbeat');
-    if (++this.#heartbeatsSinceJoin >= strayJoinHeartbeats) this.#strayJoins = 0;
+    if (++this.#heartbeatsSinceJoin >= lateJoinHeartbeats) this.#unacknowledgedJoins = 0;
     this.#mayReclaim = true;
     this.#deps.driver?.onHeartbeat(false);
     return this.mustRejoin;
@@ -228,7 +227,7 @@ export class ClassicMember implements GroupMember {
     if (claimsInstance) this.#mayInherit = true;
     this.#heartbeatsSinceJoin = 0;
     let joined = await send().catch((error: unknown) => {
-      if (claimsInstance) this.#strayJoins++;
+      if (claimsInstance) this.#unacknowledgedJoins++;
       throw error;
     });
     if (joined.errorCode === protocolErrorCodes.MEMBER_ID_REQUIRED) {
@@ -290,7 +289,8 @@ export class ClassicMember implements GroupMember {
   #check(errorCode: number, request: string): void {
     const action = this.#deps.coordinator.actionFor(errorCode);
     if (action === 'none') return;
-    if (action === 'fenced' && this.#excusesFencing()) this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
+    if (action === 'fenced' && this.#mayRejoinAfterFencing())
+      this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
     if (action === 'lost' || action === 'fenced') {
       this.#lose();
       if (errorCode === protocolErrorCodes.UNKNOWN_MEMBER_ID) this.#memberId = '';
@@ -302,8 +302,8 @@ export class ClassicMember implements GroupMember {
    * Whether this member may have been fenced although no other process has its instance ID, so that it should rejoin. Each possible cause
    * is accepted only once.
    */
-  #excusesFencing(): boolean {
-    if (this.#strayJoins > 0) this.#strayJoins--;
+  #mayRejoinAfterFencing(): boolean {
+    if (this.#unacknowledgedJoins > 0) this.#unacknowledgedJoins--;
     else if (this.#mayInherit && this.#mayReclaim) this.#mayReclaim = false;
     else return false;
     return true;

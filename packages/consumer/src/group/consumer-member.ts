@@ -33,7 +33,7 @@ export class ConsumerMember implements GroupMember {
   #state: MemberState = 'outside';
   #epoch = -1;
   #subscribed: readonly string[] = [];
-  /** The target assignment. The coordinator sends each one only once. */
+  /** The partitions that the coordinator last assigned to this member. They are kept here because it sends each assignment only once. */
   #target: Assignment = { topicPartitions: [] };
   /** Whether a heartbeat failed whose response may have carried an assignment. If so, the member joins again to get its full assignment. */
   #mayHaveMissed = false;
@@ -96,7 +96,8 @@ export class ConsumerMember implements GroupMember {
   }
 
   async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
-    // The coordinator accepts the previous epoch only if the request lists the owned partitions.
+    // After a lost response this member's epoch may be outdated. The coordinator then accepts it only with a list of the owned
+    // partitions.
     const topicPartitions = this.#mayHaveMissed ? this.#byIds(owned) : null;
     const isChanged = await this.#send({ memberEpoch: this.#epoch, topicPartitions });
     return isChanged || this.#mayHaveMissed || this.mustRejoin;
@@ -170,7 +171,7 @@ export class ConsumerMember implements GroupMember {
   #check({ errorCode }: HeartbeatResponse): void {
     const action = this.#deps.coordinator.actionFor(errorCode);
     if (action === 'none') return;
-    // A coordinator that timed out waiting for its replicas may still have written the change.
+    // Even an error may hide a new assignment: a coordinator that timed out waiting for its replicas may still have written it.
     this.#mayHaveMissed = true;
     if (errorCode === protocolErrorCodes.FENCED_MEMBER_EPOCH) this.#isEpochRefused = true;
     if (action === 'lost' || action === 'fenced') this.#lose();

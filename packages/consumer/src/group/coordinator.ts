@@ -45,10 +45,7 @@ export class Coordinator {
     this.#timeoutMs = timeoutMs;
   }
 
-  /**
-   * Sends a request to the coordinator. A request that waits for other members must pass its own `connection`, so as not to block the
-   * rest.
-   */
+  /** Sends a request to the coordinator. A request that waits for other members needs its own `connection`, or it blocks the rest. */
   async request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,

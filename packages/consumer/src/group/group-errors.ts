@@ -52,7 +52,7 @@ const groupActions: ReadonlyMap<number, GroupAction> = new Map<number, GroupActi
   [GROUP_ID_NOT_FOUND, 'lost'],
   // The previous process with this instance ID has not left yet.
   [UNRELEASED_INSTANCE_ID, 'retry'],
-  // The next heartbeat returns the current epoch.
+  // The request had an outdated member epoch. The next heartbeat response brings the current one.
   [STALE_MEMBER_EPOCH, 'retry'],
 ]);
 

@@ -80,8 +80,7 @@ export class AssignedPartitions {
       if (this.#isPaused) partition.setPaused(true);
       partitions.set(partition.name, partition);
       supervisor.watch(this.#commitStartOfNewTopic(partition));
-      // A handler from before the partition was lost may still be running, and a second must not
-      // overlap it.
+      // If this member lost the partition and got it back, an old handler may still be running. The new worker waits for it to end.
       const before = this.#working.get(partition.name);
       if (before !== undefined) partition.handling.follow(before.partition.handling);
       const ended = (before?.ended ?? Promise.resolve()).then(() => work(partition));

@@ -5,7 +5,7 @@ import type { MemoryAccount, MemoryBudget } from './memory-budget.ts';
 const batchOverheadBytes = 256;
 
 /** Memory that is freed once the messages before `nextOffset` are handled. */
-interface Held {
+interface HeldMemory {
   readonly nextOffset: number;
   readonly bytes: number;
 }
@@ -19,9 +19,9 @@ export class BatchBuffer {
   #at = 0;
   #unreadBytes = 0;
   /** The memory of fetched batches, with one entry per fetch response, because a response's batches share one allocation. */
-  #fetched: Held[] = [];
-  #decompressed: Held[] = [];
-  #pinned: Held[] = [];
+  #fetched: HeldMemory[] = [];
+  #decompressed: HeldMemory[] = [];
+  #pinned: HeldMemory[] = [];
   /** A lower bound on the decompressed size of the next batch, learned when it did not fit in that many bytes. */
   #exceedsBytes = 0;
 
@@ -111,7 +111,7 @@ export class BatchBuffer {
   }
 }
 
-function releaseFrom(held: Held[], offset: number): number {
+function releaseFrom(held: HeldMemory[], offset: number): number {
   let bytes = 0;
   while (held.length > 0 && held[0]!.nextOffset <= offset) bytes += held.shift()!.bytes;
   return bytes;

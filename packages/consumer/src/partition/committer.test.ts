@@ -82,7 +82,7 @@ function setUp({ intervalMs = 0 as number | null, inTransactions = false } = {})
     response: null as [partition: number, error: ErrorName][] | null,
     isTopicMissing: false,
     maxVersion: 0,
-    /** As `partition:offset`. */
+    /** The committed offsets, each written as `partition:offset`. */
     commits: [] as string[],
     startedAtMs: [] as number[],
     /** The last call of `consumed` in a transaction. */

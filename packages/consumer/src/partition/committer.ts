@@ -32,7 +32,7 @@ interface Dependencies {
   readonly errors: OngoingErrors;
   readonly partitions: ReadonlyMap<string, Partition>;
   readonly supervisor: Supervisor;
-  /** The coordinator accepts a commit only while the member's identity is current. */
+  /** Provides the member ID and generation for each commit. The coordinator rejects a commit unless they are current. */
   readonly membership: Membership;
   readonly intervalMs: number | null;
   readonly transactions: TransactionRunner | undefined;
@@ -41,9 +41,9 @@ interface Dependencies {
 const source = 'committing';
 /** Commit errors are reported only if they last this long, so that brief ones, as in a rebalance, are not. */
 const graceMs = 10_000;
-/** The shortest interval between commits that repeat an offset. */
+/** The shortest interval between commits that repeat an offset, in case a delayed earlier commit has overwritten it. */
 const repeatMs = 1_000;
-/** The shortest pause after a failed commit: a transaction can fail without any I/O. */
+/** The shortest pause after a failed commit. A transaction can fail without any I/O, so retrying at once could become a busy loop. */
 const retryMs = 100;
 /**
  * How often unchanged offsets are committed again. While no member subscribes to a topic, as during a restart, Kafka expires its offsets
@@ -79,7 +79,7 @@ export class Committer {
     if (deps.intervalMs !== null) void deps.supervisor.keepRunning(() => this.#renew());
   }
 
-  /** Schedules a commit. Called for each message, so it is free while one is already scheduled. */
+  /** Schedules a commit unless one is already scheduled. This is called for each message, so that case must be cheap. */
   schedule(): void {
     if (!this.#isScheduled && this.#deps.intervalMs !== null) this.#commitLater(this.#deps.intervalMs);
   }
@@ -232,8 +232,8 @@ export class Committer {
       }
       if (worst === 'none') errors.ended(source);
       if (worst === 'none' && this.#unacknowledgedIn !== generation) this.#unacknowledgedIn = null;
-      // During a rejoin the group may be a generation ahead. Only the join response shows whether
-      // the member is still in it.
+      // While the member rejoins, the group may be a generation ahead, so a rejected commit does not prove that the member was removed.
+      // Only the join response shows that.
       const isRebalancing = membership.current.state !== 'stable' || membership.current.generation !== generation;
       return worst === 'lost' && isRebalancing ? 'rejoin' : worst;
     } catch (error) {

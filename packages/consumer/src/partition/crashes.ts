@@ -1,12 +1,14 @@
 /**
- * Finds a message that kills its process, and so never reports a failure.
+ * Finds a message that kills its process, as by exhausting its memory. Such a message never throws, so the failure policy would never see
+ * it, and each new owner of the partition would crash on it again. The crashes are therefore counted in the commit metadata:
  *
- * 1. The commit that every owner makes at its start also counts the starts at that position. Progress or an orderly revocation resets the count.
- * 2. After two starts that ended in neither, the next messages are *suspects*. Each runs alone in the process, between a commit that counts a
- *    crash for it and one that takes the count back.
+ * 1. The commit that every owner makes at its start also counts the starts at that offset. Progress or an orderly revocation resets the
+ *    count.
+ * 2. After two starts that ended in neither, the next messages are *suspects*. Each runs alone in the process (see `work/suspects.ts`),
+ *    between a commit that counts a crash for it and one that takes the count back.
  * 3. A message with three such crashes has failed, and goes to the failure policy with that many attempts.
  *
- * So a healthy consumer makes no further commit, and a message is blamed only for crashes during which nothing else had started.
+ * So a healthy consumer makes no extra commit, and a message is blamed only for crashes during which nothing else had started.
  */
 import { extensionIn } from './metadata-extension.ts';
 
@@ -73,7 +75,7 @@ export class CrashCount {
     return this.#suspectsLeft > 0 || this.#byOffset.size > 0;
   }
 
-  /** Whether the next message to be read must be delivered by itself. */
+  /** Whether the next message must be delivered by itself, because it is a suspect or precedes a message that has crashed. */
   get isNextSuspect(): boolean {
     const { readTo } = this.#partition.handling;
     return this.hasSuspects && (this.#isAmongSuspects(readTo) || [...this.#byOffset.keys()].some((at) => at >= readTo));

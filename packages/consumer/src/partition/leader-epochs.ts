@@ -16,7 +16,7 @@ export class LeaderEpochs {
     this.#initial = initial;
   }
 
-  /** The epoch of the fetch position. */
+  /** The leader epoch of the last fetched batch, or of the start position if nothing has been fetched. */
   get last(): number {
     return this.#starts.at(-1)?.leaderEpoch ?? this.#initial;
   }

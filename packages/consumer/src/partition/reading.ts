@@ -54,6 +54,7 @@ export interface CommittedReading extends StoredState {
 
 /** This member's contiguous run through a partition since its last start or seek. The top of this file explains what readings are for. */
 export interface Reading extends CommittedReading {
+  /** The sequence number of this reading among those of its partition. It is also the last part of the ID. */
   readonly ordinal: number;
   readonly startOffset: number;
   /** The offset that earlier readings had stored in the database before this one began. */

@@ -92,6 +92,7 @@ export class Skips {
         partition.wake();
       }
     } catch (error) {
+      // Only the text names the broker's error: a missing ACL has the same `code` (NO_COORDINATOR or OFFSETS_UNKNOWN) as an outage.
       if (this.#hasReported || !/AUTHORIZATION/.test(textOf(error))) return;
       this.#hasReported = true;
       this.#deps.observer.info(

@@ -8,7 +8,7 @@ import type { Partition } from '../partition/partition.ts';
 import { type Creation, type InheritedState, inheritFrom, isOfGroup, namespaceTag } from '../partition/reading.ts';
 import { type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
 import { byLeader, heldKeysAt, type Lookup, maySkip, startAt } from './start-at.ts';
-import { hasLost, isOfLaterOwner, storedStart, verifiable } from './stored-start.ts';
+import { hasLost, isOfLaterOwner, storedStart, verifiablePosition } from './stored-start.ts';
 import { startUncommitted } from './uncommitted.ts';
 
 /** Starts partitions by comparing the offsets in the deduplicator's database with the group's. `stored-start.ts` has the rules. */
@@ -20,7 +20,7 @@ export async function startFromStore(
   const { cluster, groupId } = lookup;
   const offsets = await storedOffsets(lookup, partitions);
   if (offsets === null) return;
-  // With a stale topic ID, a deleted topic's offsets would be applied to the recreated one.
+  // Refresh the topic IDs first. With an outdated one, a deleted topic's stored offsets would be applied to the recreated topic.
   await cluster.refresh();
   const uncommitted = new Set(partitions.map(({ name }) => name).filter((name) => !committed.has(name)));
   const stored = new Map<string, EffectOffset>();
@@ -91,7 +91,7 @@ function resume(
   const inherited = inheritFrom(reading, stored);
   const created = reading?.created?.namespace === namespaceTag(dedup!.namespace) ? reading.created : null;
   const start = (offset: number, state: InheritedState): void => {
-    const position = verifiable(offset, ofGroup, stored, end);
+    const position = verifiablePosition(offset, ofGroup, stored, end);
     startAt(lookup, partition, position, state, heldKeysAt(position, ofGroup));
   };
   if (stored === undefined) {

@@ -54,8 +54,8 @@ export function storedStart(
   if (reading === null) return offset;
   const lost = lostFrom(stored, reading, reading.storedTo, groupId);
   if (lost !== null) return Math.min(lost, offset);
-  // The group is ahead if the last messages were dead-lettered or skipped, which involves no
-  // database transaction.
+  // Resume at the higher offset if both are of one reading. The group's is higher if the last messages were dead-lettered or skipped,
+  // which involves no database transaction.
   return isInLog && isOfReading(stored, reading, groupId) ? Math.max(storedTo, offset) : offset;
 }
 
@@ -116,7 +116,7 @@ export function hasLost(stored: EffectOffset, reading: CommittedReading, offset:
  * has changed since the group's commit, the records after that commit may span several epochs, which one epoch cannot validate. The
  * partition then starts no later than the commit, and messages that were already handled are recognised as duplicates.
  */
-export function verifiable(
+export function verifiablePosition(
   offset: number,
   committed: Position | undefined,
   stored: EffectOffset | undefined,

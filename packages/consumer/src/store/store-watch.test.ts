@@ -31,7 +31,7 @@ test('an idle partition is rewound without a new message, also after a query tha
     state.isHanging = false;
     state.row = { ...state.row!, nextOffset: 1n };
     await group.pause(60_000);
-    // Nor does such a query delay close().
+    // A query that never returns does not delay close() either.
     state.isHanging = true;
     await group.pause(6_000);
   });

@@ -208,8 +208,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: fetchState,
-        find: 'if (attempt === null || attempt.epochs !== this.partition.fetching.epochs) return false;',
-        replace: 'if (attempt === null || this.servedAt >= 0) return false;',
+        find: 'if (entry === null || entry.epochs !== this.partition.fetching.epochs) return false;',
+        replace: 'if (entry === null || this.servedAt >= 0) return false;',
       },
       {
         file: fetchState,
