@@ -5,8 +5,9 @@ import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 const timeoutMs = 10_000;
 
 /**
- * The names of the topics that match any pattern, sorted. Internal topics never match, nor do those that the user may not describe.
- * Patterns are matched here with either group protocol: a broker's regular expressions have another syntax, and allow no exceptions.
+ * Returns the sorted names of the topics that match any pattern. Internal topics never match, nor do those that the user may not
+ * describe. The client matches patterns even under KIP-848, because a broker's regular expressions have another syntax and cannot exclude
+ * topics.
  */
 export async function matchingTopics(transport: ProtocolTransport, patterns: readonly RegExp[]): Promise<string[]> {
   if (patterns.length === 0) return [];
@@ -25,7 +26,7 @@ export async function matchingTopics(transport: ProtocolTransport, patterns: rea
     const what = "Cannot list the cluster's topics: the broker knows no controller yet, as just after its start.";
     throw new SendonceError(what, { code: 'TOPIC_UNKNOWN', retriable: true });
   }
-  // Unlike test(), search() ignores the position that the flags g and y keep.
+  // Unlike test(), search() ignores `lastIndex`, which a pattern with the flag g or y keeps between calls.
   const isMatch = (name: string): boolean => !name.startsWith('__') && patterns.some((each) => name.search(each) >= 0);
   return body.topics.flatMap(({ name, isInternal }) => (name && !isInternal && isMatch(name) ? [name] : [])).sort();
 }
