@@ -1,5 +1,5 @@
-// The boundary to application code, which gets its own records and arrays. What it assigns, sorts or removes changes neither the offset that
-// is committed nor the record that is retried or dead-lettered.
+// Calls the application's handler and failure policy. Both get their own copies of messages and arrays, so whatever they assign, sort or
+// remove changes neither the offset that is committed nor the record that is retried or dead-lettered.
 
 import { allEnded, ConfigError, runWrapped } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from '../cluster/cluster-view.ts';
@@ -16,17 +16,18 @@ import type { TransactionQueue } from './transaction-queue.ts';
 
 function copierOf({ decode, onFailure, dedup, transactions }: ResolvedOptions): typeof deepCopyOf {
   if (decode !== undefined) return decodedCopyOf;
-  // Copying the bytes halves the rate of an empty handler, so it is left out where only the handler ever reads them.
+  // Copying the bytes halves the throughput of an empty handler, so they are not copied if nothing but the handler ever reads them.
   return onFailure === retryForever && dedup === undefined && transactions === undefined ? shallowCopyOf : deepCopyOf;
 }
 
+/** Returns a function that calls `handle` without building a `Delivery`. It is the fast path for a pipeline without middleware. */
 export function callDirectly(options: ResolvedOptions): (message: ConsumerMessage, template: Delivery) => unknown {
   const { handle } = options;
   const copyOf = copierOf(options);
   return (message, { context }) => handle!(copyOf(message), context);
 }
 
-/** The last step. */
+/** Returns the pipeline's last step, which calls `handle` or `handleBatch`. */
 export function callHandler(options: ResolvedOptions, cluster: ClusterView): Step {
   const { handle, handleBatch, runHandler } = options;
   const copyOf = copierOf(options);
@@ -42,7 +43,7 @@ export function callHandler(options: ResolvedOptions, cluster: ClusterView): Ste
   return async (delivery) => {
     const { messages, context } = delivery;
     const copies = messages.map(copyOf);
-    // The handler marks its copies, and the other steps know only the originals.
+    // The handler passes its own copy to `markDone`, but the other steps know only the original messages, so the copy is mapped back.
     let originals: ReadonlyMap<ConsumerMessage<unknown>, ConsumerMessage> | undefined;
     const markDone: BatchMarks['markDone'] = (copy) => {
       originals ??= new Map(copies.map((each, index) => [each, messages[index]!]));
@@ -51,7 +52,8 @@ export function callHandler(options: ResolvedOptions, cluster: ClusterView): Ste
       throw new ConfigError('markDone takes one of the message objects that the handler was given.', ['markDone']);
     };
     const returned = await run(handleBatch!, [...copies], withContext(delivery, { markDone }));
-    // `messages.map(async …)` without `Promise.all` would otherwise be committed, or retried, while it runs.
+    // A handler may return `messages.map(async …)` and forget `Promise.all`. Without this wait, the batch would be committed or retried
+    // while those promises still run.
     if (Array.isArray(returned)) await allEnded(returned);
   };
 }

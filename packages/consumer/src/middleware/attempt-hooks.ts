@@ -3,7 +3,7 @@ import type { AttemptWatch } from '../model/watch.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { AttemptFailure, type Step } from './delivery.ts';
 
-/** Reports each attempt to `onAttempt`, and runs it inside the returned watch. */
+/** Reports each attempt to the `onAttempt` hook, and runs the attempt inside the `AttemptWatch` that the hook returns. */
 export function attemptHooks(next: Step, { hooks, handleBatch }: ResolvedOptions): Step {
   if (!hooks.mayWatch) return next;
   const isBatch = handleBatch !== undefined;

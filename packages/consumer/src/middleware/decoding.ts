@@ -8,14 +8,15 @@ import type { ResolvedOptions } from '../options.ts';
 import { AttemptFailure, markAsOutage, type Step } from './delivery.ts';
 
 /**
- * Decodes the values for each attempt. An invalid value is a poison message; during an outage the message waits. An event of an unknown
- * type waits too, or is left out before it can claim a key.
+ * Decodes the messages' values, anew for each attempt. An invalid value fails with an `UnprocessableError`. If a service that the decoder
+ * needs is unavailable, the message waits. An event of an unknown type waits too or, with `unknownTypes: 'skip'`, is dropped before the
+ * deduplicator can claim its key.
  */
 export function decoding(next: Step, options: ResolvedOptions): Step {
   if (options.decode === undefined) return next;
   return async (delivery) => {
     if (delivery.runShared) return next(delivery);
-    // A tick runs only when no promise callback is left, so this is set if the decoder waits for I/O or a timer.
+    // Detects whether the decoder waits for I/O or a timer: a `nextTick` callback runs only once no promise callback is left to run.
     let hasWaited = false;
     if (options.dedup && delivery.following) process.nextTick(() => (hasWaited = true));
     const messages: DecodedMessage[] = [];
@@ -28,10 +29,11 @@ export function decoding(next: Step, options: ResolvedOptions): Step {
         if (!isUnknownType(cause) || options.unknownTypes === 'wait') throw failureOf(cause, message);
       }
     }
-    // The partition may have been revoked meanwhile.
+    // The partition may have been revoked while the values were decoded.
     delivery.context.signal.throwIfAborted();
     if (messages.length === 0) return;
-    // The next message's transaction must not be begun in advance, and then stand open while its decoder waits.
+    // With `following`, the deduplicator begins the next message's transaction in advance. If the decoder waits for I/O, that transaction
+    // would stay open during the next decoding, so the hint is left out.
     return await next({ ...delivery, messages, following: hasWaited ? undefined : delivery.following });
   };
 }
@@ -52,7 +54,10 @@ function unavailable(cause: unknown): SendonceError {
   return error;
 }
 
-/** A deduplicator may retry a transaction or a failed batch within one attempt. The handler may have changed the values by then. */
+/**
+ * Decodes a value again before each further run of the handler within one attempt. A deduplicator may retry a transaction or a failed batch
+ * by itself, and the previous run of the handler may have modified the decoded value.
+ */
 export function renewedValues(next: Step, options: ResolvedOptions): Step {
   if (options.decode === undefined || options.dedup === undefined) return next;
   const delivered = new WeakSet<DecodedMessage>();
@@ -68,18 +73,23 @@ export function renewedValues(next: Step, options: ResolvedOptions): Step {
   };
 }
 
-/** The decoder gets a copy, so that a dead-letter record has the original bytes whatever it does. */
+/**
+ * Decodes a message's value and stores the result on the message. The decoder gets a copy of the bytes, so that a dead-letter record has
+ * the original ones even if the decoder overwrites them.
+ */
 export async function decodeValue(message: DecodedMessage, { decode, dedup }: ResolvedOptions): Promise<void> {
   const { key, value, headers } = deepCopyOf(message);
   const context = { topic: message.sourceTopic ?? message.topic, key, headers };
   let decoded = await decode!(value, context);
   if (dedup !== undefined && longNumberModes.has(context)) {
+    // The value has numbers that a JavaScript number cannot hold. The handler gets them exact, but stored keys and fingerprints derive from
+    // the rounded form, so the value is decoded a second time.
     message.exactValue = decoded;
     longNumberModes.set(context, 'rounded');
     try {
       decoded = await decode!(deepCopyOf(message).value, context);
     } catch (error) {
-      // No key was ever stored for a value that is invalid when rounded.
+      // If the rounded value is invalid, no key can ever have been stored for it, so the deduplicator may use the exact value.
       if (isOutage(error)) throw error;
     }
   }

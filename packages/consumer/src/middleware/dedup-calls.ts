@@ -11,12 +11,15 @@ import { OffsetGuard } from './offset-guard.ts';
 type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 type Outcomes = Promise<readonly DedupOutcome[]>;
 
-/** Surrounds each call of a deduplicator: says where the messages were read, shows the call to health, and guards stored offsets. */
+/**
+ * Wraps each call of the deduplicator: tells it where the messages were read, records the call for `health()`, and passes it through the
+ * {@link OffsetGuard} if the deduplicator stores offsets.
+ */
 export class DedupCalls {
   readonly #options: ResolvedOptions;
   readonly #cluster: ClusterView;
   readonly #guard: OffsetGuard | null;
-  /** A deduplicator written for an earlier release gets only the fields that it knows. */
+  /** Whether the deduplicator gets `isCopied` and `next`. One written for an earlier release gets only the fields that it knows. */
   readonly #takesHints: boolean;
 
   constructor(
@@ -46,7 +49,8 @@ export class DedupCalls {
     const options = this.#options;
     const { topic, partition, topicId, commits, fetching } = assigned;
     const { reading, checkpoint, concurrent } = commits;
-    // If the offset stops at an earlier message, a later epoch of the same log verifies it too.
+    // The reader ID has the leader epoch of the last message. If the stored offset stops at an earlier message, that later epoch of the
+    // same log still serves to detect a truncation.
     const reader =
       reading === null
         ? undefined
@@ -58,14 +62,15 @@ export class DedupCalls {
     if (options.runHandler !== undefined && options.handle !== undefined) at.assignment = assigned;
     if (this.#takesHints) {
       at.isCopied = true;
-      // The original gets its decoded value later, and a deduplicator must not think that it has read that.
+      // With `decode`, the deduplicator gets a copy of the next message. The original gets its decoded value only later, so the
+      // deduplicator must not recognize it then, and reuse what it read from the undecoded message.
       at.next = following && options.decode ? shallowCopyOf(following) : following;
     }
     return withOrigin(at, this.#options, this.#cluster);
   }
 }
 
-/** In a retry topic, adds how to find where a message came from. */
+/** For a partition of a retry topic, adds to `at` how to find a message's original topic and position. Returns `at`. */
 export function withOrigin(at: Mutable<ReadPosition>, options: ResolvedOptions, cluster: ClusterView): ReadPosition {
   if (options.delays.some((delay) => delay.topic === at.topic)) {
     at.originalTopic = { header: `${retryPrefix}topic` };

@@ -14,12 +14,11 @@ import { isDone } from './offset-guard.ts';
 type Refused = Exclude<DedupOutcome, { readonly status: 'processed' | 'duplicate' }>;
 
 /**
- * Runs the handler in a deduplicator (rules H1, H4). A duplicate is skipped and reported. A
- * message with a conflicting or missing key is a poison message: the failure policy dead-letters
- * it, or it blocks its partition. While the store is unavailable or another consumer holds the key,
- * the message waits.
+ * Runs the handler through the deduplicator (rules H1, H4). A duplicate is skipped and reported. A message with a conflicting or missing
+ * key fails with an `UnprocessableError`: the failure policy dead-letters it, or it blocks its partition. While the store is unavailable or
+ * another consumer holds the key, the message waits.
  *
- * The deduplicator gets shallow copies, since the application's key functions may assign to them.
+ * The deduplicator gets shallow copies of the messages, since the application's key functions may assign to their fields.
  */
 export function deduplication(
   next: Step,
@@ -53,7 +52,7 @@ function ofMessages(next: Step, dedup: MessageDeduplicator<object, object>, call
 }
 
 function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, calls: DedupCalls, report: Report): Step {
-  /** Finished messages of failed batches. If they are submitted again, they are not reported as duplicates. */
+  /** The messages that finished in a batch that failed. If bisection submits them again, they are not reported as duplicates. */
   const finished = new WeakSet<ConsumerMessage>();
   return async (delivery) => {
     const { messages, done } = delivery;
@@ -69,23 +68,28 @@ function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, calls
     if (refused === undefined) return;
     for (const message of messages.filter((_, index) => isDone(outcomes[index]!))) {
       finished.add(message);
-      // A stored offset stops at a rejected message, and advances past later ones only if they are submitted again.
+      // A deduplicator's stored offset stops at a rejected message, and advances past later ones only if they are submitted again. So if it
+      // stores offsets, finished messages stay in the batch.
       if (!dedup.commitsOffsets) done.add(message.offset);
     }
-    // A handler call for one message is that message's first attempt: bisecting its batch does not run the handler again.
+    // If the handler failed in a call for a single message, the failure names that message. The call then counts as its first attempt, and
+    // bisecting the batch does not run the handler for it again.
     const alone = lastCall.length === 1 ? copies.indexOf(lastCall[0]!) : -1;
     const known = alone >= 0 && isHandlerFailure(outcomes[alone]!) ? alone : outcomes.findIndex(mustWait);
     throw known < 0 ? errorOf(refused) : failureOf(outcomes[known] as Refused, messages[known]!);
   };
 }
 
-/** Adds the claim to the handler's context. The signal aborts when the partition is revoked or the claim is lost. */
+/**
+ * Runs the remaining steps with the deduplicator's claim added to the handler's context. The context's signal aborts when the partition is
+ * revoked or the claim is lost.
+ */
 async function runClaimed(next: Step, given: Delivery, messages: Delivery['messages'], claim: object): Promise<void> {
   const delivery = { ...given, messages, fetched: given.messages[0] };
   const { partition, context } = delivery;
   const { signal: claimSignal } = claim as { readonly signal?: AbortSignal };
-  // The partition may have been revoked while the call waited for a connection, a lease or earlier messages. Under leases, refusing several
-  // messages would be reported as repeated effects.
+  // The partition may have been revoked while the call waited for a connection, a lease or earlier messages, and then the handler is not
+  // started. A leased batch is the exception: a lease store would report its failure as repeated effects.
   if (claimSignal === undefined || messages.length === 1) context.signal.throwIfAborted();
   partition.handling.enter('handler');
   try {
@@ -123,7 +127,7 @@ function failureOf(outcome: Refused, message: ConsumerMessage): AttemptFailure {
   return failure;
 }
 
-/** What the failure policy gets: the handler's own error, unchanged, where the handler failed (rule D7). */
+/** Returns the error for the failure policy. If the handler failed, that is the handler's own error, unchanged (rule D7). */
 function errorOf(outcome: Refused): unknown {
   const { error } = outcome;
   const isUnprocessable =

@@ -3,7 +3,7 @@ import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Delivery } from './delivery.ts';
 
-/** A handler's second argument. `group` is a getter because the generation changes. */
+/** The context that a handler gets as its second argument. `group` is a getter because the generation may change while the handler runs. */
 export class DeliveryContext implements MessageContext {
   readonly signal: AbortSignal;
   readonly attempt: number;
@@ -15,7 +15,10 @@ export class DeliveryContext implements MessageContext {
     this.#partition = partition;
   }
 
-  /** Only transactions need it, so reading it marks the partition as committed by transactions. */
+  /**
+   * Only a handler that commits offsets in its own transaction needs `group`, so reading it records that transactions commit this
+   * partition.
+   */
   get group(): GroupMetadata {
     if (this.#partition.handling.worker?.strategy.isInOrder === false) {
       throw new ConfigError(
@@ -28,14 +31,17 @@ export class DeliveryContext implements MessageContext {
   }
 }
 
-/** The delivery with further fields in its context. They replace neither `attempt` nor `group`, which stays lazy. */
+/**
+ * Returns a copy of the delivery with `fields` added to its context. They cannot replace `attempt` or `group`. `group` stays a getter,
+ * because reading it has a side effect.
+ */
 export function withContext(delivery: Delivery, fields: object): Delivery {
   const { context } = delivery;
   const extended = { ...context, ...fields, attempt: context.attempt };
   return { ...delivery, context: Object.defineProperty(extended, 'group', { get: () => context.group }) };
 }
 
-/** Runs `run` with a signal that aborts when either of the two does. */
+/** Calls `run` with a signal that aborts as soon as `one` or `other` does. */
 export async function withEither<T>(
   one: AbortSignal,
   other: AbortSignal,

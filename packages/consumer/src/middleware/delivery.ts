@@ -4,46 +4,55 @@ import type { ConsumerMessage } from '../model/message.ts';
 import type { AttemptWatch } from '../model/watch.ts';
 import type { Partition } from '../partition/partition.ts';
 
-/** One attempt on its way to the handler. A middleware that changes it passes on a copy. */
+/** One attempt at a message or a batch, as it passes through the pipeline to the handler. A middleware that changes it passes on a copy. */
 export interface Delivery {
   readonly partition: Partition;
-  /** In log order, and never empty. For `handle`, a batch of one. */
+  /** The messages in log order; never empty. For `handle` there is exactly one. */
   readonly messages: readonly ConsumerMessage[];
-  /** The first message itself, where `messages` are a deduplicator's copies. */
+  /** The original object of the first message. It is set once `messages` have been replaced by the deduplicator's copies. */
   readonly fetched?: ConsumerMessage | undefined;
   readonly context: MessageContext;
   /** The offsets of the current batch whose effects are complete even if this attempt fails. Later attempts leave them out. */
   readonly done: Set<bigint>;
   /** The fetched message that is expected to be delivered right after this one. */
   readonly following: ConsumerMessage | undefined;
-  /** Replaces the deduplicator's `process` in a shared transaction, which has a handler slot and has decoded the value. */
+  /**
+   * Set in a shared transaction, where the deduplication step calls it instead of the deduplicator's `process`. Such a delivery already has
+   * a slot of `maxConcurrentHandlers` and a decoded value, so the steps for those do nothing.
+   */
   readonly runShared:
     | ((handler: (message: ConsumerMessage, claim: object) => unknown) => Promise<DedupOutcome>)
     | undefined;
 }
 
-/** Returns, or resolves, once the messages are handled. */
+/** A step of the pipeline. It returns or resolves once the delivery's messages are handled, and throws or rejects if the attempt fails. */
 export type Step = (delivery: Delivery) => unknown;
 
+/** The errors that are marked as outages, each with the least time in milliseconds to wait before a retry. */
 const outages = new WeakMap<object, number>();
 
-/** A handler that fails with this error has met an outage. */
+/** Marks an error as an outage: a message whose handler throws it waits at least `leastWaitMs`, and uses up no attempt. */
 export function markAsOutage(error: object, leastWaitMs: number): void {
   outages.set(error, leastWaitMs);
 }
 
-/** Thrown by a step that knows more about a failure than its error. It never reaches application code. */
+/** Wraps the error of a failed attempt with what the pipeline's steps know about the failure. Application code never sees the wrapper. */
 export class AttemptFailure {
   readonly #error: unknown;
-  /** The message that failed, if that is certain. Its batch is bisected without attempting it again. */
+  /**
+   * The message that failed, or `null` if that is not certain. Bisection does not attempt a part of the batch that contains this message.
+   */
   readonly message: ConsumerMessage | null;
-  /** A service is unavailable. The message waits, which is not an attempt and does not reach the failure policy. */
+  /** Whether a service is unavailable. The message then waits, which does not count as an attempt or reach the failure policy. */
   readonly isOutage: boolean;
-  /** The outage is the deduplicator's, so that other keys would fail too. */
+  /**
+   * Whether the deduplicator's store is unavailable or misconfigured. Other keys would fail too, so even with `holdKeys` the partition
+   * waits.
+   */
   isOfStore = false;
   /** How many earlier attempts of the message have ended in a crash. */
   crashes = 0;
-  /** The watch of the attempt, inside which the failure policy runs. */
+  /** What the `onAttempt` hook returned for the attempt. The failure policy runs inside its `runPolicy`. */
   watch: AttemptWatch | undefined;
 
   constructor(error: unknown, message: ConsumerMessage | null = null, isOutage = false) {
@@ -56,12 +65,12 @@ export class AttemptFailure {
     return new AttemptFailure(error, message, true);
   }
 
-  /** For whatever a step has thrown. `instanceof` would itself throw for some proxies. */
+  /** Wraps whatever a step has thrown, unless it is already wrapped. The test avoids `instanceof`, which throws for some proxies. */
   static of(thrown: unknown): AttemptFailure {
     return typeof thrown === 'object' && thrown !== null && #error in thrown ? thrown : new AttemptFailure(thrown);
   }
 
-  /** What the unavailable service has asked for. */
+  /** How long the unavailable service has asked its clients to wait; 0 if it has not. */
   get leastWaitMs(): number {
     return outages.get(this.#error as object) ?? 0;
   }

@@ -1,9 +1,19 @@
+/**
+ * The option `maxConcurrentHandlers`. Each partition has its own worker, so without a limit the number of running handlers grows with the
+ * number of assigned partitions, and may exceed the size of a connection pool. An attempt therefore takes a *slot* before any other step of
+ * the pipeline, and waits in a queue if none is free. A released slot passes directly to the longest waiter, so that a busy partition
+ * cannot take it back first. A waiter whose partition was paused meanwhile passes the slot on, and queues again when it resumes.
+ */
+
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Step } from './delivery.ts';
 
-/** An attempt holds a slot of `maxConcurrentHandlers` while it runs, and not during the backoff before a retry. */
+/**
+ * Runs each attempt in a slot, which is free again during the backoff before a retry. A shared transaction takes one slot for all its
+ * messages, so their attempts take none.
+ */
 export function handlerLimit(next: Step, options: ResolvedOptions, limit: HandlerLimit): Step {
   if (options.maxConcurrentHandlers === Number.POSITIVE_INFINITY) return next;
   return (delivery) => (delivery.runShared ? next(delivery) : limit.run(delivery.partition, () => next(delivery)));
@@ -14,7 +24,7 @@ interface Waiter {
   hasSlot: boolean;
 }
 
-/** Bounds the handler calls that run at once across partitions. Slots are granted in the order of their requests. */
+/** Limits how many handler calls run at once across all partitions. Slots are granted in the order of their requests. */
 export class HandlerLimit {
   readonly #waiting = new Set<Waiter>();
   #free: number;
@@ -34,7 +44,10 @@ export class HandlerLimit {
     }
   }
 
-  /** @throws after a seek or a revocation. What an interrupted partition's handler throws is no failure. */
+  /**
+   * Waits for a slot.
+   * @throws {SendonceError} after a seek or a revocation. The caller then ignores any error, so this does not count as a failure.
+   */
   async #acquire(partition: Partition): Promise<void> {
     const { pass } = partition;
     while (this.#free === 0) {

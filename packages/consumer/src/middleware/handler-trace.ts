@@ -4,22 +4,29 @@ import type { Step } from './delivery.ts';
 let tracesCreated = 0;
 
 /**
- * Tells whether one consumer's handler is awaiting the current function, from V8's async stack trace. An `AsyncLocalStorage` would slow every
- * promise of the process before Node 24, and would also match work that a handler has started but does not wait for.
+ * Detects whether the current function is awaited by one of this consumer's handlers. `close` needs to know: it waits for running handlers,
+ * so a handler that awaits `close` would wait for itself. Handlers are awaited in a function with a unique name, which then appears in V8's
+ * async stack trace.
+ *
+ * An `AsyncLocalStorage` would slow every promise of the process before Node 24, and would also match work that a handler has started but
+ * does not wait for.
  */
 export class HandlerTrace {
   readonly #frameName = `sendonce consumer ${++tracesCreated}`;
-  /** Awaits `work` in a frame that `isAwaitingCaller` recognizes. */
+  /** Awaits `work` in a function whose stack frame `isAwaitingCaller` recognizes. */
   readonly around = Object.defineProperty(async <T>(work: T): Promise<Awaited<T>> => await work, 'name', {
     value: this.#frameName,
   });
 
-  /** Call it after an `await`. A trace ends at a callback, and at a promise that is awaited twice. */
+  /**
+   * Returns whether a handler is awaiting the caller, who must have awaited something before, so that V8 builds an async stack trace. The
+   * trace ends at a callback and at a promise that is awaited twice, so a handler beyond those is not found.
+   */
   isAwaitingCaller(): boolean {
     const { prepareStackTrace, stackTraceLimit } = Error;
     const hasFrame = (_: Error, frames: NodeJS.CallSite[]): boolean =>
       frames.some((frame) => frame.getFunctionName() === this.#frameName);
-    // These fail quietly where `Error` is frozen.
+    // `Reflect.set` does not throw if `Error` is frozen, as an assignment would.
     Reflect.set(Error, 'prepareStackTrace', hasFrame);
     Reflect.set(Error, 'stackTraceLimit', Number.POSITIVE_INFINITY);
     const found: unknown = new Error().stack;
@@ -29,7 +36,10 @@ export class HandlerTrace {
   }
 }
 
-/** A trace normally reaches the partition's worker, at no cost per message. With these options it may end earlier, so each call is traced. */
+/**
+ * Wraps each handler call in the frame that {@link HandlerTrace} looks for. Normally the async stack trace reaches the partition's worker,
+ * which has that frame at no cost per message. With `concurrency`, `dedup` or `transactions`, the trace may end before it.
+ */
 export function handlerTrace(next: Step, options: ResolvedOptions, trace: HandlerTrace): Step {
   if (options.concurrency === 1 && options.dedup === undefined && options.transactions === undefined) return next;
   return (delivery) => trace.around(next(delivery));

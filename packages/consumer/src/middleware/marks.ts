@@ -1,3 +1,12 @@
+/**
+ * `markDone` for `handleBatch`. A failed batch is bisected and run again, which would repeat the effects that the handler had completed
+ * before it threw. The handler therefore *marks* each message whose effect is complete, and later attempts leave that message out.
+ *
+ * - Without a deduplicator, marks are kept in memory, in the delivery's `done`. `work/in-batches.ts` commits past the leading ones.
+ * - With a lease store such as Redis, marks are also written to the store, so that they survive a crash.
+ * - In a Postgres or Kafka transaction, marks have no effect, since a failure rolls back the effects of the whole batch.
+ */
+
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { BatchMarks } from '../model/handler.ts';
@@ -14,7 +23,7 @@ const unsupported: BatchMarks['markDone'] = () => {
   ]);
 };
 
-/** Gives `handleBatch` its `markDone`. With a deduplicator the marks are kept in its store; without one, in memory. */
+/** Adds `markDone` to the context of `handleBatch`. */
 export function marks(next: Step, options: ResolvedOptions, observer: Observer): Step {
   const { handleBatch, dedup, transactions } = options;
   if (handleBatch === undefined) return next;
@@ -26,14 +35,15 @@ function marksInStore(next: Step, observer: Observer): Step {
   return async (delivery) => {
     const { messages, context, done } = delivery;
     const { markDone: markInStore = unsupported } = context as Partial<BatchMarks>;
-    // Fencing tokens come with leases, under which nothing is rolled back.
+    // Only a lease store adds `fences` to the context. It has no transaction, so a failure does not roll back the handler's effects.
     const isLeased = 'fences' in context;
     let hasMarked = false;
     let isRunning = true;
     const markDone: BatchMarks['markDone'] = (message) => {
       const stored = markInStore(message);
       hasMarked = true;
-      // The next owner may not see the store's mark, as with a store in memory.
+      // The mark is also kept in `done`, so that the offset is committed: the next owner may not see the store's mark, as with a store in
+      // memory.
       if (isLeased && isRunning) done.add(message.offset);
       return stored;
     };
@@ -63,7 +73,7 @@ function marksInMemory(next: Step, options: ResolvedOptions, observer: Observer)
     try {
       await next(withContext(delivery, { markDone }));
     } catch (error) {
-      // The handler's own Kafka transaction has rolled back what it marked.
+      // If the handler uses its own Kafka transaction, the failure has rolled back the effects of the messages that it marked.
       if (delivery.partition.commits.isInTransactions) done.clear();
       if (messages.some(({ offset }) => !done.has(offset))) throw error;
       const what = `handleBatch threw after it had marked all its messages as done, so they count as handled: ${await loggedReasonOf(error, options.onFailure.redact)}`;

@@ -6,8 +6,14 @@ import type { Partition } from '../partition/partition.ts';
 import { namespaceTag, recordMoveBack, recordStored, type StoredRange } from '../partition/reading.ts';
 import type { StoreWatch } from '../store/store-watch.ts';
 
-/** Surrounds the calls of a deduplicator that commits offsets: tracks what its database has stored, and has the partition rewound if that is lost. */
+/**
+ * Wraps the calls of a deduplicator that stores offsets in its database. A failover of that database may lose transactions whose offsets
+ * Kafka has already committed. The guard records in the partition's `reading` which offset the database should have, and has `StoreWatch`
+ * compare that with the database, and rewind the partition, where the deduplicator's own check is not enough. See "Stored offsets" in
+ * docs/internals/mechanisms.md.
+ */
 export class OffsetGuard {
+  /** Whether the deduplicator itself fails a message if the stored offset is behind the expected one. */
   readonly #isCheckedByDedup: boolean;
   readonly #namespace: string;
   readonly #watch: StoreWatch;
@@ -35,7 +41,9 @@ export class OffsetGuard {
       await this.#checkIfFailed(partition, outcomes);
       return outcomes;
     }
-    // Below the offset from which the row was moved back, an offset alone does not show a loss.
+    // The deduplicator's own check only notices a stored offset that is too low. After a seek or truncation has moved the stored offset
+    // back, a failover may restore the older, higher one. So until that offset is passed again, the stored row is compared before each
+    // call.
     if (!this.#isCheckedByDedup || (reading.movedBack !== null && reading.storedTo <= reading.movedBack.to)) {
       try {
         await this.#watch.check([partition]);
@@ -45,7 +53,7 @@ export class OffsetGuard {
       }
     }
     const outcomes = await process();
-    // After a seek meanwhile this is another reading, of the same row.
+    // If a seek happened during the call, the partition has a new `reading`. The call wrote the same database row, so it is recorded there.
     const current = partition.topicId === topicId ? partition.commits.reading : null;
     if (current === null) return outcomes;
     const range = storedRange(messages, outcomes);
@@ -53,7 +61,7 @@ export class OffsetGuard {
     if (current !== reading) {
       current.storedBefore = current.storedTo;
     } else if (outcomes.some(isOutage)) {
-      // The transaction may have committed, and moved the offset back.
+      // The store failed, but the transaction may have committed all the same, and moved the stored offset back to these messages.
       const first = Number(messages[0]!.offset);
       if (first < current.storedTo) recordMoveBack(current, first, current.storedTo, this.#runtime);
       current.storedTo = Math.min(current.storedTo, first);
@@ -61,13 +69,16 @@ export class OffsetGuard {
     return outcomes;
   }
 
-  /** A handler may also fail because an earlier effect is lost. That is no reason to dead-letter its message. */
+  /**
+   * Compares the partition with the database after a failed message. A handler may fail because a failover has lost an earlier message's
+   * effect. The partition is then rewound, and the message is not dead-lettered.
+   */
   async #checkIfFailed(partition: Partition, outcomes: readonly DedupOutcome[]): Promise<void> {
     if (!outcomes.every(isDone) && !outcomes.some(isOutage)) await this.#watch.check([partition]).catch(() => {});
   }
 }
 
-/** Whether the message's effect was done, now or before. */
+/** Returns whether the message's effect is complete: it was processed by this call, or is a duplicate of one that was. */
 export function isDone(outcome: DedupOutcome): outcome is Extract<DedupOutcome, { status: 'processed' | 'duplicate' }> {
   return outcome.status === 'processed' || outcome.status === 'duplicate';
 }
@@ -77,7 +88,10 @@ function isOutage(outcome: DedupOutcome): boolean {
   return fieldOf(outcome.error, 'code') !== 'STORE_BEHIND';
 }
 
-/** The stored offset stops at the first message that is not done, or has not run. `null` if no offset was stored for certain. */
+/**
+ * Returns the offsets that a call has stored, or `null` if it is not certain that it stored any. The stored offset stops at the first
+ * message that failed or did not run.
+ */
 function storedRange(
   messages: readonly ConsumerMessage[],
   outcomes: readonly DedupOutcome[],
@@ -85,7 +99,7 @@ function storedRange(
   const refused = outcomes.findIndex((outcome) => !isDone(outcome));
   const count = refused < 0 ? outcomes.length : refused;
   const processed = outcomes.findIndex(({ status }) => status === 'processed');
-  // Duplicates alone do not show that the transaction committed: a failed handler rolls it back.
+  // If a message failed, duplicates alone do not show that the transaction committed: a failed handler rolls it back.
   if (count === 0 || (refused >= 0 && processed < 0)) return null;
   return {
     firstOffset: Number(messages[0]!.offset),

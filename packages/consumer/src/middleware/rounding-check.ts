@@ -5,10 +5,10 @@ import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Step } from './delivery.ts';
 
-/** The keys of a map count as fields, so there may be any number. */
+/** The most fields that are warned about. The keys of a map count as fields, so their number has no other bound. */
 const warningsMax = 100;
 
-/** Warns once for each field in which a handler gets a rounded number, whether from a schema or from a function's own `JSON.parse`. */
+/** Warns once for each field in which the handler gets a rounded number, whether a schema or a decoder's own `JSON.parse` rounded it. */
 export function roundingCheck(next: Step, options: ResolvedOptions, observer: Observer): Step {
   if (options.decode === undefined) return next;
   const reported = new Set<string>();
@@ -32,13 +32,13 @@ export function roundingCheck(next: Step, options: ResolvedOptions, observer: Ob
 
 function roundedFieldsOf(message: DecodedMessage): string[] {
   const { value } = message;
-  // The zero bytes are those of UTF-16.
+  // A quick test for a run of 16 digits, which spares most values the parsing. The optional zero bytes let it match UTF-16 too.
   if (!Buffer.isBuffer(value) || !/(?:[\d.]\0?){16}/.test(value.toString('latin1'))) return [];
   try {
     const numbers = longNumbersIn(parsedJson(value).text);
     return numbers.length === 0 ? [] : roundedIn(handledValueOf(message), numbers).map(fieldNameOf);
   } catch {
-    // The value is in another format.
+    // The value is not JSON, so there is nothing to check.
     return [];
   }
 }

@@ -1,3 +1,18 @@
+/**
+ * The option `messagesPerTransaction`: several messages share one database transaction, which saves a commit for each. Calling the handler
+ * in a loop would bypass the steps that hooks, tracing and the failure policy need per message. So each message still makes its own attempt
+ * through the pipeline, and is suspended in the deduplication step:
+ *
+ * 1. `share` takes one handler slot, and has the deduplicator begin a transaction and claim the keys of the leading messages.
+ * 2. The first message's attempt runs until its handler has ended, and then waits for the commit, while the next attempt starts.
+ * 3. The transaction commits all messages that have started, or none.
+ * 4. `work/in-shared-transactions.ts` finishes the waiting attempts in order. After a commit, each just returns. After a rollback, each
+ *    runs its handler again in a transaction of its own.
+ *
+ * A failure of the shared transaction counts against no message, since it may be caused by the sharing, like a deadlock, or by any of the
+ * messages, like a deferred constraint. `sharing-limits.ts` decides how many messages share a transaction, and when sharing stops.
+ */
+
 import type { DedupOutcome, SharedDedupCall, SharedDedupTransaction, SharingHazard } from '../model/deduplicator.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -12,23 +27,19 @@ import { type ClaimSize, longestSharingMs, SharingStop } from './sharing-limits.
 /** A message's first attempt, which has run in a shared transaction and has not ended yet. */
 export interface PendingAttempt {
   /**
-   * Ends the attempt as a step would. If the transaction did not commit, the message first runs again in its own, unless it is no longer
-   * wanted. Call it once, after the earlier messages have their outcomes.
+   * Lets the attempt end, and resolves or rejects as a pipeline step does. If the shared transaction did not commit, the message first runs
+   * again in its own, unless `isWanted` is false. Call this once, after the earlier messages have their outcomes.
    */
   finish(isWanted: boolean): Promise<unknown>;
 }
 
 export interface SharedResult {
   readonly isCommitted: boolean;
-  /** For the leading messages that have started. */
+  /** The attempts of the messages that have started, in log order. */
   readonly attempts: PendingAttempt[];
 }
 
-/**
- * The option `messagesPerTransaction`. Each message takes its own way through the pipeline, and waits in the deduplication step for the
- * commit while the next one starts. The transaction commits all that have started, or none. A failure in it counts against no message, since
- * it may come from sharing, like a deadlock, or from any of them, like a deferred constraint.
- */
+/** Runs messages in shared transactions, as described at the top of this file. */
 export class TransactionSharing {
   readonly #run: Step;
   readonly #options: ResolvedOptions;
@@ -45,7 +56,7 @@ export class TransactionSharing {
     this.#calls = calls;
   }
 
-  /** Runs as many of the messages as it can in one transaction, which takes one handler slot. Never rejects. */
+  /** Runs as many of the leading messages as it can in one transaction, which takes one slot of `maxConcurrentHandlers`. Never rejects. */
   async share(given: Delivery, size: ClaimSize): Promise<SharedResult> {
     const options = this.#options;
     const limit = this.#limit;
@@ -82,13 +93,16 @@ export class TransactionSharing {
     if (warning !== null) observer.warn(warning, 'SENDONCE_SHARING_STOPPED', { topic, partition });
   }
 
-  /** Keys and fingerprints may need the values. Stops before a value that cannot be decoded, which is left to its own attempt. */
+  /**
+   * Decodes the values before the transaction begins, since the deduplicator's keys and fingerprints may need them. Stops before a value
+   * that cannot be decoded, which then fails in that message's own attempt.
+   */
   async #decodeAhead(delivery: Delivery): Promise<readonly ConsumerMessage[]> {
     const mayContinue = this.#whileWanted(delivery);
     const decoded: ConsumerMessage[] = [];
     for (const message of delivery.messages) {
       try {
-        // An earlier transaction may have ended before this message.
+        // The value is already decoded if the message was prepared for an earlier shared transaction, which ended before its turn.
         if (!('decodedValue' in message)) await decodeValue(message, this.#options);
       } catch {
         break;
@@ -99,6 +113,7 @@ export class TransactionSharing {
     return decoded;
   }
 
+  /** Returns a test for whether another message may join: not after a seek, revocation or pause, nor after `longestSharingMs` from now. */
   #whileWanted({ partition }: Delivery): () => boolean {
     const { runtime } = this.#options;
     const { pass } = partition;
@@ -106,7 +121,7 @@ export class TransactionSharing {
     return () => !pass.isCancelled && !partition.isPaused && runtime.monotonicMs() < endMs;
   }
 
-  /** Starts a message's attempt. Resolves when its handler has ended, with whether another message may follow. */
+  /** Starts a message's attempt in the shared transaction. Resolves when its handler has ended, with whether another message may follow. */
   #start(delivery: Delivery, transaction: SharedDedupTransaction<object>, result: SharedResult): Promise<boolean> {
     const ran = Promise.withResolvers<boolean>();
     const turn = Promise.withResolvers<boolean>();
@@ -116,7 +131,7 @@ export class TransactionSharing {
       return (await turn.promise) && !result.isCommitted ? this.#runAlone(delivery, call) : call.finish(null);
     };
     const attempt = new Promise((resolve) => resolve(this.#run({ ...delivery, runShared })));
-    // An earlier step may end the attempt before it reaches the transaction.
+    // An earlier step of the pipeline may end the attempt before it reaches the transaction. No further message joins then.
     const stop = (): void => ran.resolve(false);
     attempt.then(stop, stop);
     result.attempts.push({
@@ -128,6 +143,7 @@ export class TransactionSharing {
     return ran.promise;
   }
 
+  /** Runs a message again in a transaction of its own, after the shared one has rolled back. */
   async #runAlone(delivery: Delivery, call: SharedDedupCall): Promise<DedupOutcome> {
     let finishing: Promise<DedupOutcome> | undefined;
     const finish = () =>
@@ -138,7 +154,8 @@ export class TransactionSharing {
     try {
       return (await this.#limit.run(delivery.partition, finish))[0]!;
     } finally {
-      // It got no slot, or the stored offset could not be checked. The deduplicator's hooks still expect an outcome.
+      // The message did not run: it got no handler slot, or the stored offset could not be checked. The deduplicator's hooks still expect
+      // an outcome for it, which `finish(null)` gives them.
       if (finishing === undefined) await call.finish(null);
     }
   }

@@ -1,21 +1,28 @@
 import type { SharingHazard } from '../model/deduplicator.ts';
 
-// What stops sharing, and what becomes of the transaction in which it is found:
-// - A handler uses the pool, directly or through an ORM. Its first handler runs normally. For a later one the pool call
-//   fails with `SHARING_INTERRUPTED`, and the messages run again.
-// - A handler sends `SET`, `RESET` or `set_config`. Its first handler commits alone. After a later one the messages run
-//   again.
-// - A later handler runs for five seconds. It rolls back. If the handler runs for five more, the earlier messages run
-//   again beside it.
-// - Three deadlocks within ten minutes. Each rolls back, and its messages run again.
+// A consumer stops sharing transactions for good when the deduplicator reports one of these hazards:
+//
+// - `pool`: a handler uses the pool, directly or through an ORM. If it is the transaction's first handler, it runs normally. In a later
+//   handler the pool call fails with `SHARING_INTERRUPTED`, and the transaction's messages run again.
+// - `settings`: a handler sends `SET`, `RESET` or `set_config`. If it is the first handler, its message commits alone. After a later
+//   handler, the transaction's messages run again.
+// - `call`: a handler uses `call`. That fails with `SHARING_INTERRUPTED` even in the first handler, and the messages run again.
+// - `blocked`: a handler other than the first runs for five seconds, and the transaction rolls back. If the handler runs for five more, the
+//   earlier messages run again while it is still running.
+// - `deadlock`: three shared transactions deadlock within ten minutes. Each rolls back, and its messages run again.
 
-/** No further handler starts in a transaction after this long, so that slow handlers hold neither locks nor effects back. */
+/**
+ * No further handler starts in a shared transaction after this long, so that slow handlers neither hold locks nor delay commits for long.
+ */
 export const longestSharingMs = 1_000;
 
 const firstClaimSize = 16;
 const growth = 4;
 
-/** How many keys a partition's next transaction claims. Each key whose handler does not run leaves a dead row, which nothing vacuums. */
+/**
+ * Decides how many keys a partition's next shared transaction claims. Claiming too many has a cost: each key whose handler does not run
+ * leaves a dead row, which nothing vacuums. So the number grows only after commits, and is limited by how fast the handlers were.
+ */
 export class ClaimSize {
   #keys = firstClaimSize;
 
@@ -26,7 +33,7 @@ export class ClaimSize {
   /** Records a transaction in which `started` messages ran for `durationMs`. */
   note(started: number, durationMs: number, isCommitted: boolean): void {
     if (started === 0) return;
-    // Half of the time is left for handlers that are slower than these.
+    // The next transaction is sized for half of `longestSharingMs`, which leaves room for handlers that are slower than these were.
     const inTime = Math.floor((started * longestSharingMs) / 2 / Math.max(1, durationMs));
     const proven = isCommitted ? Math.max(this.#keys, growth * started) : Math.max(2, started);
     this.#keys = Math.max(1, Math.min(inTime, proven));
@@ -55,7 +62,7 @@ export class SharingStop {
     return this.#isStopped;
   }
 
-  /** Returns the warning if this hazard is the one that stops it, and otherwise `null`. */
+  /** Records a hazard. Returns the warning to log if this hazard stops the sharing, and otherwise `null`. */
   note(hazard: SharingHazard, nowMs: number): string | null {
     if (this.#isStopped) return null;
     if (hazard === 'deadlock') {

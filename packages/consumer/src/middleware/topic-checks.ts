@@ -6,7 +6,10 @@ import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Delivery, Step } from './delivery.ts';
 
-/** Rejects the messages in a retry topic that are not this handler's. They are dead-lettered with the reason. */
+/**
+ * Rejects messages in a retry topic that come from another group, or from a topic that this consumer does not read. They fail with an
+ * `UnprocessableError`, so they are dead-lettered with the reason.
+ */
 export function retryTopicCheck(next: Step, options: ResolvedOptions): Step {
   if (options.delays.length === 0) return next;
   const retryTopics = new Set(options.delays.map(({ topic }) => topic));
@@ -20,7 +23,7 @@ export function retryTopicCheck(next: Step, options: ResolvedOptions): Step {
   };
 }
 
-/** Another group's message failed there, and this group may have handled it long ago. */
+/** Rejects a message that another group wrote to the retry topic. It failed in that group, and this group may have handled it long ago. */
 function checkGroup({ topic, headers }: ConsumerMessage, { groupId }: ResolvedOptions): void {
   const writer = headers.get(`${retryPrefix}group`)?.toString();
   if (writer === groupId) return;
@@ -31,7 +34,10 @@ function checkGroup({ topic, headers }: ConsumerMessage, { groupId }: ResolvedOp
   );
 }
 
-/** Members of a group may subscribe to different topics, and any of them may be assigned a retry topic's partition. */
+/**
+ * Rejects a message whose original topic this consumer does not read. That happens if the members of a group subscribe to different topics,
+ * since any of them may be assigned a retry topic's partition.
+ */
 function checkSource({ topic, sourceTopic = topic }: ConsumerMessage, options: ResolvedOptions): void {
   const { topics, patterns, groupId } = options;
   if (topics.includes(sourceTopic) || patterns.some((pattern) => sourceTopic.search(pattern) >= 0)) return;
@@ -47,17 +53,18 @@ export interface PatternMatches {
 }
 
 /**
- * A pattern may match a dead-letter topic that the failure policy does not declare, as when it wraps another. Its messages would fail and be
- * dead-lettered again, for ever. The first one ends the subscription to that topic, and stays uncommitted.
+ * Keeps a consumer from reading its own dead letters. A topic pattern may match a dead-letter topic that the failure policy does not
+ * declare, as when the policy wraps another one. The messages in it would fail and be dead-lettered again, for ever. So the first such
+ * message ends the subscription to that topic, and stays uncommitted.
  */
 export function ownDeadLetterCheck(next: Step, options: ResolvedOptions, subscription: PatternMatches): Step {
   const { patterns, onFailure, groupId } = options;
-  // Any producer can write these headers, so they are trusted only if the policy names no such topic.
+  // The check relies on dead-letter headers, which any producer can write. It is made only if the policy declares no dead-letter topic.
   if (patterns.length === 0 || onFailure === retryForever || onFailure.deadLetterTopic !== undefined) return next;
   const isOwn = ({ topic, headers }: ConsumerMessage): boolean =>
     headers.length > 0 &&
     headers.get(`${deadLetterPrefix}group`)?.toString() === groupId &&
-    // It may have been copied back to its origin, with all its headers.
+    // A dead letter that was copied back to its original topic with all its headers is an ordinary message.
     headers.get(`${deadLetterPrefix}topic`)?.toString() !== topic &&
     subscription.isMatched(topic);
   const refuse = async ({ partition: { topic, signal } }: Delivery): Promise<void> => {

@@ -18,7 +18,10 @@ interface Dependencies extends Pick<ResolvedOptions, 'runtime' | 'transport'> {
 
 type Work = (tx: OffsetTransaction) => Promise<unknown>;
 
-/** The option `transactions`. Partitions run concurrently, but a single producer has one transaction at a time, so they queue for it. */
+/**
+ * Runs the Kafka transactions of the option `transactions`. Partitions are handled concurrently, but a single producer runs one transaction
+ * at a time, so they queue for it here. The transactions of a producer pool bypass this queue.
+ */
 export class TransactionQueue implements TransactionRunner {
   readonly #runner: TransactionRunner;
   readonly #deps: Dependencies;
@@ -29,20 +32,20 @@ export class TransactionQueue implements TransactionRunner {
     this.#deps = deps;
   }
 
-  /** For the consumer's own commits. */
+  /** Runs a transaction for the consumer's own offset commits, such as that of a start position or a seek. */
   transaction(work: Work): Promise<unknown> {
     return this.#enqueue(work, { background: true });
   }
 
-  /** Commits `work` atomically with the offsets of the delivery. */
+  /** Runs `work` in a transaction that also commits the offsets of the delivery's messages. */
   async commitWith({ partition, messages, context }: Delivery, work: Work): Promise<void> {
-    // Shown on the partition, so that health can tell a wait for Kafka from one for the handler.
+    // The partition shows the transaction's phase, so that `health()` can tell a wait for Kafka from a wait for the handler.
     const running: RunningTransaction = { phase: 'queued', producerError: () => producerErrorOf(this.#runner) };
     partition.handling.beginTransaction(running);
     const withOffsets: Work = async (tx) => {
       running.phase = 'open';
       try {
-        // The partition may have been revoked while this was queued.
+        // The partition may have been revoked while the transaction waited in the queue.
         context.signal.throwIfAborted();
         await work(tx);
       } finally {
@@ -58,13 +61,13 @@ export class TransactionQueue implements TransactionRunner {
     } finally {
       partition.handling.endTransaction(running);
     }
-    // The consumer need not commit that offset again.
+    // The transaction has committed the offset, so the consumer need not commit it again.
     partition.commits.committed(Number(messages.at(-1)!.offset) + 1);
   }
 
   /** Writes a failed message to another topic and commits its offset atomically, so that a crash cannot duplicate or lose it. */
   async move(delivery: Delivery, record: MovedRecord): Promise<void> {
-    // Checked first: a transaction that waits for a missing topic blocks the other partitions.
+    // The target topic is checked before the transaction begins: one that waited for a missing topic would block the other partitions.
     const cluster = new ClusterView(this.#deps.transport, [record.topic]);
     await cluster.refresh();
     const fault = cluster.faultOf(record.topic);
@@ -72,7 +75,10 @@ export class TransactionQueue implements TransactionRunner {
     await this.commitWith(delivery, (tx) => tx.send(forwarded(record)));
   }
 
-  /** TxnOffsetCommit names the topic. With the consumer protocol, a recreated one may already have another owner, whose offset it would overwrite. */
+  /**
+   * Throws if the partition's topic was deleted and recreated. TxnOffsetCommit identifies a topic by name, not by ID. With the KIP-848
+   * protocol the new topic's partition may already have another owner, whose offset this transaction would overwrite.
+   */
   async #requireSameTopic(partition: Partition): Promise<void> {
     const { cluster, partitions, runtime } = this.#deps;
     if (partition.isTopicUnconfirmed(runtime.monotonicMs())) await confirmTopics(this.#deps, [...partitions.values()]);
@@ -83,7 +89,10 @@ export class TransactionQueue implements TransactionRunner {
     });
   }
 
-  /** `onTurn` is called when it leaves the queue of a single producer. A pool does not show that. */
+  /**
+   * Runs `work` in a transaction. With a single producer it waits for earlier transactions, and `onTurn` is called when that wait ends.
+   * With a pool `onTurn` is not called, since a pool does not show when a producer becomes free.
+   */
   #enqueue(work: Work, options?: { readonly background?: boolean }, onTurn?: () => void): Promise<unknown> {
     const isSingle = this.#runner.begin !== undefined;
     const transact = async (): Promise<void> => {
@@ -109,7 +118,10 @@ export class TransactionQueue implements TransactionRunner {
   }
 }
 
-/** Why a producer, or one of a pool, cannot write its pending records. An application's own runner may have no `health`, or another kind. */
+/**
+ * Returns why the producer, or one in the pool, cannot write its pending records. The reason is read defensively, since an application's
+ * own runner may have no `health` method, or one that returns something else.
+ */
 function producerErrorOf(runner: TransactionRunner): string | undefined {
   const read = fieldOf(runner, 'health');
   if (typeof read !== 'function') return;

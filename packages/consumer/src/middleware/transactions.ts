@@ -10,15 +10,15 @@ import { AttemptFailure, type Delivery, type Step } from './delivery.ts';
 import { withContext, withEither } from './delivery-context.ts';
 import type { TransactionQueue } from './transaction-queue.ts';
 
-/** After an abort, a handler that observes its signal or only awaits its sends ends within this time. */
+/** How long to wait for a handler after its transaction was aborted. One that observes its signal or only awaits its sends ends sooner. */
 const abortGraceMs = 1_000;
 
-/** A handler's call in a transaction. Until the handler ends, it counts as late. */
+/** One call of the handler in a Kafka transaction. */
 interface Run {
   readonly tx: OffsetTransaction;
-  /** What the handler threw. */
+  /** What the handler threw, or `null` if it has not thrown. */
   failure: { readonly error: unknown } | null;
-  /** Its transaction had been aborted before it ended. */
+  /** Whether the transaction was aborted before the handler ended. It is also true for as long as the handler is running. */
   isLate: boolean;
 }
 
@@ -30,7 +30,9 @@ export function transactions(
   transactionQueue: TransactionQueue | undefined,
 ): Step {
   if (transactionQueue === undefined) return next;
-  /** Handlers that have outlived their transactions and still run, by the first message of the call. */
+  /**
+   * The handlers that are still running after their transactions were aborted, by the first message of their call. A retry waits for them.
+   */
   const outliving = new WeakMap<ConsumerMessage, Promise<void>>();
   return async (delivery) => {
     const first = delivery.messages[0]!;
@@ -46,7 +48,8 @@ export function transactions(
         if (run.failure !== null) throw run.failure.error;
       });
     } catch (error) {
-      // A handler that ignores the abort does not hold up the failure policy: it can no longer write to Kafka or commit.
+      // A handler that ignores the abort may keep running while the failure policy decides, since it can no longer write to Kafka or
+      // commit.
       if (run !== undefined && !(await within(abortGraceMs, ended!, options.runtime))) outliving.set(first, ended!);
       const isOutage = !isUnknownCommitOfConsumer(error) && (run === undefined || !isOfMessage(run));
       throw isOutage ? AttemptFailure.outage(error, first) : error;
@@ -54,7 +57,7 @@ export function transactions(
   };
 }
 
-/** Never rejects. */
+/** Runs the remaining steps in the transaction, and records in `run` how they ended. Never rejects. */
 async function runIn(run: Run, delivery: Delivery, next: Step): Promise<void> {
   const { tx } = run;
   try {
@@ -65,7 +68,9 @@ async function runIn(run: Run, delivery: Delivery, next: Step): Promise<void> {
   run.isLate = tx.signal.aborted;
 }
 
-/** Keeps a retry from overlapping the previous attempt, unless that seems to hang for ever. */
+/**
+ * Waits for the previous attempt's handler to end, so that a retry does not overlap it. After `drainTimeoutMs` it warns and stops waiting.
+ */
 async function awaitEarlier(
   earlier: Promise<void>,
   delivery: Delivery,
@@ -90,21 +95,21 @@ async function awaitEarlier(
   );
 }
 
-/** Send errors that the record itself causes, so that retries cannot help. */
+/** The codes of send errors that the record itself causes, so that retrying cannot help. */
 const recordCodes: readonly unknown[] = ['CONFIG', 'RECORD_TOO_LARGE', 'UNKNOWN_PARTITION'];
-/** The non-retriable broker errors that concern a batch's records. */
+/** The non-retriable broker errors that are caused by the records of a batch. */
 const recordErrorNames: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTAMP'];
 
 /**
- * Whether the message caused the transaction's failure, so that the failure policy decides. Other
- * errors are Kafka's, and are transient or need an operator: a policy would dead-letter or skip one
- * good message after another.
+ * Returns whether the message caused the transaction's failure, in which case the failure policy decides. Any other failure comes from
+ * Kafka, and is transient or needs an operator. It counts as an outage, since a policy would dead-letter or skip one good message after
+ * another.
  */
 function isOfMessage({ tx, failure, isLate }: Run): boolean {
   if (failure !== null && !isLate) return true;
   const reason: unknown = tx.signal.reason;
   const lostBy = fieldOf(reason, 'code');
-  // A handler that was only awaiting its sends was not slow itself: they fail with this code when
+  // A handler that outlasted its transaction was slow, unless it was only awaiting its sends. Those fail with `TRANSACTION_ABORTED` when
   // the transaction times out.
   const wasSlow = isLate && fieldOf(failure?.error, 'code') !== 'TRANSACTION_ABORTED';
   const errorName = fieldOf(fieldOf(reason, 'cause'), 'errorName');

@@ -18,10 +18,10 @@ import type { Partition } from '../partition/partition.ts';
 const codecNames: readonly (CodecName | undefined)[] = [undefined, 'gzip', 'snappy', 'lz4', 'zstd'];
 const codecMask = 0b111;
 
-/** Shared by all messages without headers. */
+/** The headers object that all messages without headers share. */
 const noHeaders = Object.freeze(new MessageHeaders()) as MessageHeaders;
 
-/** Decodes batches into messages. Codecs are loaded on first use. */
+/** Decodes record batches into messages. Compression codecs are loaded on first use. */
 export class BatchReader {
   readonly #codecs: CompressionCodec[];
   readonly maxDecompressedBytes: number;
@@ -31,20 +31,23 @@ export class BatchReader {
     this.maxDecompressedBytes = maxDecompressedBytes;
   }
 
-  /** The codec that has to be loaded before the batch can be read; null when there is none. */
+  /** Returns the codec that has to be loaded before the batch can be read, or `null` if none is missing. */
   missingCodec({ bytes }: FetchedBatch): CodecName | null {
     const codecId = bytes[headerAt.attributes + 1]! & codecMask;
     return this.#codecs.some(({ id }) => id === codecId) ? null : (codecNames[codecId] ?? null);
   }
 
-  /** @throws {ConfigError} when its package is not installed, saying how to install it. */
+  /**
+   * Loads a codec.
+   * @throws {ConfigError} if the codec's npm package is not installed. The error says how to install it.
+   */
   async load(name: CodecName): Promise<void> {
     const codec = await loadCodec(name);
     if (!this.#codecs.includes(codec)) this.#codecs.push(codec);
   }
 
   /**
-   * Opens a batch at the partition's read position, unless the memory budget has no room to decompress it.
+   * Opens a batch for decoding from the partition's read position. Returns `'no-memory'` if the memory budget has no room to decompress it.
    * @throws {RecordBatchError} if the batch is corrupt.
    */
   open(
@@ -102,7 +105,8 @@ export class BatchReader {
       const records = new RecordReader(bytes, header, { codecs, maxDecompressedBytes }, read);
       return { records, from: first < readTo ? readTo : undefined, decompressedBytes };
     } catch (error) {
-      // Codecs report an exceeded limit in different ways. A corrupt batch fails again when there is room.
+      // Codecs report an exceeded size limit in different ways, so any error of a decompression with reduced room is taken for a lack of
+      // memory. If the batch is corrupt instead, it fails again once there is room, and that error is thrown.
       if (roomBytes >= maxDecompressedBytes || decompressedBytes > 0) throw error;
       buffer.exceeds(roomBytes);
       return 'no-memory';
@@ -110,11 +114,11 @@ export class BatchReader {
   }
 }
 
-/** A partly decoded batch. */
+/** A record batch whose messages are being decoded, a few at a time. */
 export interface OpenBatch {
   readonly records: RecordReader<ConsumerMessage>;
-  /** The read position, if it is in the middle of the batch: the broker returns whole ones. */
+  /** The first offset to deliver, if that is in the middle of the batch. Brokers return whole batches, so earlier records are dropped. */
   readonly from: number | undefined;
-  /** 0 for a batch without compression, whose messages are views of the fetched bytes. */
+  /** The memory that the decompressed records take. It is 0 for an uncompressed batch, whose messages are views of the fetched bytes. */
   readonly decompressedBytes: number;
 }

@@ -10,14 +10,14 @@ import { type Handling, isAheadTooFar, messagesPerPiece } from './handling.ts';
 
 /** A message that has started, or is queued behind an earlier one with its key. */
 interface InFlightMessage {
-  /** `null` once it has ended, so that its memory is freed. */
+  /** The message, or `null` once its handling has ended, so that its memory is freed. */
   message: ConsumerMessage | null;
   readonly key: string | null;
-  /** The pass in which it was read. */
+  /** The pass through the partition in which the message was read. A seek or revocation cancels the pass. */
   readonly pass: Pass;
-  /** The offset to commit once it is done. */
+  /** The offset that may be committed once this message and all earlier ones are done. */
   nextOffset: number;
-  /** The memory that is released once it and all earlier messages are done. */
+  /** The decompressed bytes that are released once this message and all earlier ones are done. */
   memoryBytes: number;
   isDone: boolean;
 }
@@ -34,21 +34,21 @@ interface Dependencies {
 }
 
 /**
- * Handles a partition's messages concurrently, keeping each key in order (rule H2). The committed
- * offset stops at the oldest unfinished message; if that one takes too long, the others wait.
+ * Handles up to `concurrency` messages of a partition at once, keeping each key in order (rule H2). The committed offset stops at the
+ * oldest unfinished message. If the others get too far ahead of that message, no more are started until it finishes.
  */
 export class ByKey implements Handling {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = false;
   readonly #deps: Dependencies;
-  /** Messages that are not committable yet, in log order. */
+  /** All messages from the oldest unfinished one on, in log order. Their offsets cannot be committed yet. */
   #open: InFlightMessage[] = [];
   #openBytes = 0;
   #unfinishedCount = 0;
   /** For each key with a running or ready message, the messages queued behind it. */
   readonly #waiting = new Map<string, InFlightMessage[]>();
-  /** Waiting only for a free handler slot. */
+  /** The messages that may start as soon as fewer than `concurrency` handlers are running. */
   readonly #ready: InFlightMessage[] = [];
   #running = 0;
   /** The offset after the furthest message that has started. */
@@ -66,7 +66,7 @@ export class ByKey implements Handling {
     const { partition, options, advanceTo } = this.#deps;
     const { pass } = partition;
     if (this.#open.length > 0 && this.#open[0]!.pass !== pass) await this.end();
-    // A seek may have moved back.
+    // A seek may have moved the partition back, so the offset from before it no longer applies.
     if (this.#open.length === 0) this.#startedTo = -1;
     for (const message of messages) {
       // A message that keeps failing must not let the others run ahead without bound.
@@ -91,7 +91,7 @@ export class ByKey implements Handling {
         this.#runReady();
       }
     }
-    // Transaction markers or compaction may leave a gap after the last message.
+    // Transaction markers or compaction may leave a gap after the last message, so finishing it advances to `nextOffset`.
     const last = this.#open.at(-1);
     if (last === undefined) return advanceTo(nextOffset);
     last.nextOffset = nextOffset;
@@ -127,7 +127,7 @@ export class ByKey implements Handling {
     const { key, pass } = inFlight;
     const message = inFlight.message!;
     const { partition, pipeline, firstAttempt, slicer, failureHandler, onInternalError } = this.#deps;
-    // Checked again after each wait: all slots of all partitions wake at once.
+    // The pause and the time slice are checked again after each wait, because the waiting messages of all partitions wake at once.
     for (;;) {
       if (partition.isPaused && !pass.isCancelled) await partition.wait();
       else if (slicer.isOver()) await slicer.next();
@@ -145,7 +145,7 @@ export class ByKey implements Handling {
     this.#running--;
     this.#unfinishedCount--;
     inFlight.message = null;
-    // Later messages with the key must not overtake an abandoned one.
+    // If a seek or revocation left this message unfinished, the later messages of its key are dropped, so that they cannot overtake it.
     if (key !== null && inFlight.isDone) this.#releaseKey(key);
     else if (key !== null) this.#waiting.delete(key);
     if (inFlight.isDone) this.#advance(pass);
@@ -154,8 +154,8 @@ export class ByKey implements Handling {
   }
 
   /**
-   * Whether to start it. During a revocation, messages before one that has started still run:
-   * otherwise that one could not be committed and would be redelivered. A pause still holds.
+   * Returns whether the message should start. During a revocation a message still starts if a later one has started: otherwise the later
+   * one could not be committed, and would be redelivered. Nothing starts while the partition is paused.
    */
   #isWanted({ pass, nextOffset }: InFlightMessage): boolean {
     const { partition } = this.#deps;
@@ -163,13 +163,14 @@ export class ByKey implements Handling {
     return partition.state === 'ending' && !partition.isPaused && nextOffset < this.#startedTo;
   }
 
-  /** The next message of the key may run. */
+  /** Makes the key's next queued message ready to run, or forgets the key if it has none. */
   #releaseKey(key: string): void {
     const next = this.#waiting.get(key)!.shift();
     if (next === undefined) this.#waiting.delete(key);
     else this.#ready.push(next);
   }
 
+  /** Moves the committable offset past the leading messages that are done. */
   #advance(pass: Pass): void {
     if (!pass.isCounted) return;
     let last: InFlightMessage | undefined;

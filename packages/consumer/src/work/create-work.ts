@@ -28,12 +28,12 @@ interface Dependencies {
   readonly skips: Skips;
   readonly partitions: ReadonlyMap<string, Partition>;
   readonly committer: Committer;
-  /** Called when buffer space is freed. */
+  /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
   readonly onRoom: () => void;
   readonly onInternalError: (error: unknown) => void;
 }
 
-/** How many messages a partition may have started beyond its position. */
+/** Returns how many messages a partition may have started beyond its committable offset. */
 export function inFlightMaxOf({
   handle,
   concurrency,
@@ -43,7 +43,10 @@ export function inFlightMaxOf({
   return Math.max(concurrency * aheadPerHandler, handle === undefined ? maxBatchMessages : messagesPerTransaction);
 }
 
-/** Builds the function that works on a partition until it is revoked and its handlers have finished. It never rejects. */
+/**
+ * Returns the function that handles one partition's messages, with the delivery strategy that the options select. That function resolves
+ * once the partition is revoked and its handlers have finished, and never rejects.
+ */
 export function createWork(deps: Dependencies): (partition: Partition) => Promise<void> {
   const { options, pipeline, observer, errors, unhandled, skips, committer, onRoom, onInternalError } = deps;
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
@@ -51,7 +54,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
   const work = async (partition: Partition): Promise<void> => {
     if (options.transactions !== undefined) partition.commits.useTransactions();
     const context = new DeliveryContext(partition, partition.triesBefore + 1);
-    /** What the first attempts of the partition's messages share. */
+    /** The template from which the `Delivery` of each message's first attempt is made. */
     const firstAttempt = {
       partition,
       messages: [],
@@ -61,7 +64,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       runShared: undefined,
     };
     const failureHandler = new FailureHandler(firstAttempt, { options, pipeline, observer, errors, unhandled, skips });
-    /** Records that every message before `offset` has an outcome, and has that committed. */
+    /** Records that every message before `offset` has an outcome, and schedules a commit. */
     const advanceTo = (offset: number): void => {
       partition.handling.handled(offset);
       committer.schedule();

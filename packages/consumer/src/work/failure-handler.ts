@@ -28,17 +28,21 @@ interface Dependencies {
   readonly skips: Skips;
 }
 
-/** Holds a failed message's key instead of its partition, until the retry may start. Resolves with false after a seek or revocation. */
+/**
+ * With `holdKeys`, waits for a failed message's retry while blocking only its key, not its partition. Resolves with true when the retry may
+ * start, and with false after a seek or revocation.
+ */
 export type KeyWait = (waitMs: number, error: SendonceError) => Promise<boolean>;
 
-/** A failure policy that takes longer is reported. */
+/** A call of the failure policy that takes longer than this is reported as blocking the partition. */
 const slowPolicyMs = 5_000;
-/** Short, so that consumption resumes soon after an outage. */
+/** The longest backoff during an outage. It is short, so that consumption resumes soon after the outage ends. */
 const longestWaitMs = 5_000;
 
 /**
- * Applies the failure policy to a failed message until it has an outcome, and reports it meanwhile
- * (rules H1, H3).
+ * Takes a partition's failed messages to an outcome (rules H1, H3). After each failure it asks the failure policy, which either moves or
+ * skips the message, or has it retried after a backoff. During an outage the policy is not asked, and the message just waits. A message
+ * that is still failing is reported as an ongoing error.
  */
 export class FailureHandler {
   readonly #partition: Partition;
@@ -54,8 +58,9 @@ export class FailureHandler {
   }
 
   /**
-   * Retries a message until it has an outcome. `thrown` is from its first attempt, and `pass` is the one in which it was read. Resolves with
-   * false if a seek or revocation made the outcome irrelevant.
+   * Retries a failed message until it has an outcome, and then resolves with true. Resolves with false if a seek or revocation made the
+   * outcome irrelevant, or if a commit's outcome is unknown. `thrown` is what the first attempt threw, and `pass` is the pass in which the
+   * message was read.
    */
   async settle(message: ConsumerMessage, thrown: unknown, pass: Pass, keyWait?: KeyWait): Promise<boolean> {
     const failure = AttemptFailure.of(thrown);
@@ -63,7 +68,7 @@ export class FailureHandler {
     if (this.#isInterrupted(pass, failure.error)) return false;
     if (keyWait === undefined) this.#blocking.add(message.offset);
     const isSettled = await this.#settle(message, failure, pass, keyWait);
-    // A seek resolves the error. A revocation does not: it passes to the next owner.
+    // After a seek the error is reported as resolved. After a revocation it is not, since the next owner gets the same message.
     this.#unblock(message, isSettled || this.#partition.isActive);
     return isSettled;
   }
@@ -72,7 +77,7 @@ export class FailureHandler {
     if (this.#blocking.delete(offset) && this.#blocking.size === 0 && isOver) this.recovered();
   }
 
-  /** Reports that the partition is blocked, and backs off. False if `pass` is cancelled. */
+  /** Reports that the partition is blocked, and waits for the backoff. Resolves with false if a seek or revocation cancelled `pass`. */
   async block(
     what: string,
     code: string,
@@ -86,12 +91,16 @@ export class FailureHandler {
     return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#deps.options.runtime), pass);
   }
 
-  /** Whether a transaction may have committed this partition's offset. A transaction that has none of its offsets is the handler's own matter. */
+  /**
+   * Returns whether `error` leaves it unknown if a Kafka transaction has committed this partition's offset. A handler's transaction that
+   * contains no offset of the partition does not count: its error is an ordinary failure.
+   */
   isOutcomeUnknown(error: unknown): boolean {
     if (this.#deps.options.transactions !== undefined) return isUnknownCommitOfConsumer(error);
     return this.#partition.commits.isInTransactions === true && isUnknownCommit(error);
   }
 
+  /** Reports that the partition is no longer blocked. */
   recovered(): void {
     this.#deps.errors.ended(sourceOf(this.#partition));
   }
@@ -109,11 +118,11 @@ export class FailureHandler {
       const isSkipped = skips.has(this.#partition, message);
       if (isSkipped) failure = new AttemptFailure(skippedError(failure.error));
       const { error, isOutage } = failure;
-      // Events count waits too. The handler and the policy do not.
+      // The attempt number in events includes waits for an outage. The handler and the policy get it without them: `attempt - waits`.
       const attempt = this.#partition.triesBefore + failures;
       if (this.isOutcomeUnknown(error)) {
-        // A retry could duplicate the effect. The group's offset shows whether the transaction
-        // committed.
+        // The transaction may have committed, so a retry could duplicate the effect. Restarting from the group's committed offset delivers
+        // the message again only if the transaction did not commit.
         this.#partition.resetToCommitted();
         return false;
       }
@@ -130,10 +139,11 @@ export class FailureHandler {
       if (result === null) return false;
       const valid = readAction(result.returned);
       const decided = valid ?? { outcome: 'retry' };
-      // The policy dead-letters a skipped message if it can.
+      // A message given up with `sendonce skip` goes to the policy, which may dead-letter it. If the policy asks for a retry, it is
+      // dropped.
       const action = isSkipped && decided.outcome === 'retry' ? ({ outcome: 'skipped' } as const) : decided;
       if (action.outcome !== 'retry') {
-        // A message that was moved during a revocation still counts, and need not be moved again.
+        // A message that was moved during a revocation still advances the offset, so that the next owner does not move it again.
         if (!pass.isCounted) return false;
         this.#partition.commits.checkpoint?.interrupt();
         if (action.outcome === 'delayed') {
@@ -156,7 +166,7 @@ export class FailureHandler {
         valid === null
           ? [`${what}. ${invalidActionText(result.returned)}`, 'INVALID_VERDICT']
           : [what, 'MESSAGE_FAILED'];
-      // Without a timer, a handler that keeps failing would starve the event loop.
+      // The wait is at least 1 ms: without a timer, a handler that keeps failing would starve the event loop.
       const waitMs = retryInMs || 1;
       if (keyWait === undefined || failure.isOfStore) {
         this.#failed(text, code, error, offset);
@@ -166,7 +176,7 @@ export class FailureHandler {
         if (!(await keyWait(waitMs, new SendonceError(text, { code, cause: error })))) return false;
       }
       if (skips.has(this.#partition, message)) {
-        // No attempt has been made since the last failure.
+        // An operator skipped the message during the backoff. The handler has not run again, so the next round must not count a failure.
         failures--;
         continue;
       }
@@ -181,8 +191,8 @@ export class FailureHandler {
   }
 
   /**
-   * A partition that is being revoked must not commit its position from before a transaction that
-   * may have succeeded.
+   * Returns whether a seek or revocation has cancelled the pass. If a transaction's outcome is unknown during a revocation, this also
+   * discards the partition's position: committing it would rewind the group if the transaction has succeeded.
    */
   #isInterrupted(pass: Pass, error: unknown): boolean {
     if (!pass.isCancelled) return false;
@@ -191,8 +201,8 @@ export class FailureHandler {
   }
 
   /**
-   * Calls the policy until it returns, since a dead-letter topic may be missing for a while. `null`
-   * if the partition was interrupted first.
+   * Calls the failure policy, and again after a backoff each time it throws, since a dead-letter topic may be missing for a while. Resolves
+   * with `null` if a seek, a revocation or a commit with an unknown outcome came first.
    */
   async #runPolicy(
     delivery: Delivery,
@@ -203,10 +213,10 @@ export class FailureHandler {
     const { options, pipeline } = this.#deps;
     const { offset } = delivery.messages[0]!;
     const failed = `The message at offset ${offset} failed (${reason})`;
-    // A producer retries for a minute or two before it reports a missing or unavailable topic.
+    // A producer retries for a minute or two before it reports a missing or unavailable topic, so a slow call is reported sooner.
     const slowCall = options.runtime.schedule(slowPolicyMs, () => {
       const what = `${failed} and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
-      // A revoked partition's errors are left to its next owner.
+      // Nothing is reported for a revoked partition: its errors are left to its next owner.
       if (this.#partition.isActive) this.#failed(what, 'NOT_PARKED', failure.error, offset);
     });
     for (let failures = 1; ; failures++) {
@@ -216,11 +226,11 @@ export class FailureHandler {
       } catch (thrown) {
         error = thrown;
       } finally {
-        // On later calls the cause has already been reported.
+        // Only the first call is timed. Once the policy has thrown, its error has been reported, which explains more.
         if (failures === 1) options.runtime.cancel(slowCall);
       }
       if (this.isOutcomeUnknown(error)) {
-        // The message may have been moved. The group's offset shows whether it was.
+        // The transaction that moves the message may have committed. The group's committed offset shows whether it has.
         if (!this.#isInterrupted(pass, error)) this.#partition.resetToCommitted();
         return null;
       }
@@ -231,12 +241,15 @@ export class FailureHandler {
 
   #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
     if (offset !== undefined) this.#blocking.add(offset);
-    // Of several failing messages, the first holds the commit. Only its skip shows as progress, so it is the one to report.
+    // If several messages fail at once, only the oldest is reported. It holds back the commit, so only skipping it advances the offset.
     if (offset !== undefined && [...this.#blocking].some((each) => each < offset)) return;
     this.#deps.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
   }
 
-  /** False if the partition was interrupted meanwhile. It ends early once `message` is skipped. */
+  /**
+   * Waits for `ms`, and for as long as the partition is paused. The wait ends early if an operator skips `message`. Resolves with false
+   * after a seek or revocation.
+   */
   async #pause(ms: number, pass: Pass, message?: ConsumerMessage): Promise<boolean> {
     const { runtime } = this.#deps.options;
     const endMs = runtime.monotonicMs() + ms;

@@ -3,20 +3,25 @@ import type { Strategy } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 
 /**
- * Large enough to amortize the overhead, and small enough that a hundred partitions fit the CPU
- * cache: 16 measured a fifth faster than 64.
+ * How many messages are decoded at a time for `handle`. The number is large enough to amortize the overhead, and small enough that the
+ * decoded messages of a hundred partitions fit the CPU cache: 16 measured a fifth faster than 64.
  */
 export const messagesPerPiece = 16;
 
 /**
- * How far the newest message may be ahead of the oldest unfinished one, per concurrent handler. This bounds what is redelivered if that one
- * is still unfinished when the partition is revoked.
+ * How many messages may be in flight from the oldest unfinished one on, per unit of `concurrency`. This bounds how many are redelivered if
+ * the oldest is still unfinished when the partition is revoked.
  */
 export const aheadPerHandler = 32;
-/** The limit for unfinished messages while memory is tight, since they cannot be evicted. */
+/**
+ * The limit for unfinished messages per unit of `concurrency` while the memory budget is nearly full, since their memory cannot be freed.
+ */
 const unfinishedPerHandler = 2;
 
-/** Whether a partition with `ahead` messages from its oldest unfinished one on, of which some have finished, must take no more. */
+/**
+ * Returns whether a partition must stop taking messages. `ahead` counts all messages from the oldest unfinished one on, and `unfinished`
+ * counts only those of them that have not finished.
+ */
 export function isAheadTooFar(ahead: number, unfinished: number, concurrency: number, { buffer }: Partition): boolean {
   return (
     ahead >= concurrency * aheadPerHandler ||
@@ -28,15 +33,15 @@ export function isAheadTooFar(ahead: number, unfinished: number, concurrency: nu
 export interface Handling extends Strategy {
   /** The maximum number of messages per `take`. */
   readonly wanted: number;
-  /** As many as one handler call takes. While memory is tight, more are read only if they are small. */
+  /** How many messages one handler call takes. While the memory budget is nearly full, more are decoded only if they are small. */
   readonly needed: number;
-  /** Messages that have no outcome although their `take` has resolved. */
+  /** The messages that have no outcome yet although the `take` that received them has resolved. */
   readonly unfinished?: readonly ConsumerMessage[];
   /**
-   * Takes messages in order, and resolves when more may be read. A cancelled pass drops the rest.
-   * `nextOffset` is the offset after them, and `memoryBytes` their decompressed size.
+   * Delivers messages, given in log order, and resolves when more may be read. After a seek or revocation the remaining ones are dropped.
+   * `nextOffset` is the offset after the messages, and `memoryBytes` is their decompressed size.
    */
   take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void>;
-  /** For handlers that outlive `take`: resolves once all have finished. */
+  /** Resolves once all handlers have finished. Only a strategy whose handlers keep running after `take` resolves needs this method. */
   end?(): Promise<void>;
 }

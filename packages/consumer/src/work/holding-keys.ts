@@ -1,7 +1,15 @@
 /**
- * Delivers a partition's messages with `holdKeys` (rule H2). Each key's messages run in order, in a lane. When one fails, its lane gives up its
- * slot and its place in the fetch buffer until the retry, and the other lanes go on. `key-lanes.ts` has the state, `slots.ts` decides who runs
- * next, and `held-keys.ts` tells the next owner what has finished.
+ * Delivers a partition's messages with `holdKeys` (rule H2). Without that option a failing message blocks its whole partition, and a retry
+ * topic lets later messages of the key overtake it. Here only the failing message's key waits.
+ *
+ * 1. Each message is appended to the *lane* of its key, a queue whose messages run one at a time (`partition/key-lanes.ts`).
+ * 2. For each attempt, a lane takes one of the partition's `concurrency` slots (`slots.ts`).
+ * 3. When an attempt fails, the lane is *held*: it releases its slot until the retry, and its messages are copied out of the fetch buffer,
+ *    so that the partition can be read further. The other lanes go on.
+ * 4. The committed offset stays at the oldest unfinished message, and the commit's metadata tells the next owner which later ones have
+ *    finished: see "Held keys" in docs/internals/mechanisms.md.
+ *
+ * Reading stops while too many keys wait, or while their messages take too much memory.
  */
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Delivery } from '../middleware/delivery.ts';
@@ -24,7 +32,10 @@ import type { FailureHandler, KeyWait } from './failure-handler.ts';
 import { type Handling, isAheadTooFar, messagesPerPiece } from './handling.ts';
 import { type AttemptKind, Slots } from './slots.ts';
 
-/** As many as fit in the commit's metadata. It also bounds the requests that a provider gets while every key fails. */
+/**
+ * The most keys of a partition that may wait for a retry, which is as many as fit in a commit's metadata. The limit also bounds the
+ * requests that a failing downstream service gets while every key fails.
+ */
 const maxWaitingKeys = 200;
 
 interface Dependencies {
@@ -36,27 +47,28 @@ interface Dependencies {
   readonly failureHandler: FailureHandler;
   readonly observer: Observer;
   readonly errors: OngoingErrors;
-  /** Logs waiting keys, which block nothing and so are not among `errors`. */
+  /** Logs the errors of waiting keys. They are kept apart from `errors` because they do not block the partition. */
   readonly keyErrors: OngoingErrors;
   readonly skips: Skips;
   readonly slicer: TimeSlicer;
   readonly advanceTo: (offset: number) => void;
-  /** Called when buffer space is freed. */
+  /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
   readonly onRoom: () => void;
   readonly onInternalError: (error: unknown) => void;
 }
 
-/** What the lanes of one pass share. */
+/** The state that the lanes share during one pass through the partition, that is, until a seek or revocation. */
 interface Run {
   readonly pass: Pass;
   readonly lanes: KeyLanes;
   readonly slots: Slots;
+  /** The lanes that wait for a retry, each with the condition that ends its wait early. */
   readonly sleeping: Map<Lane, Condition>;
-  /** How many lanes have not ended. */
+  /** How many lanes are still running their messages or waiting to. */
   active: number;
 }
 
-/** The slot that a lane has. */
+/** The `concurrency` slot that a lane holds: for which kind of attempt, and since when. */
 interface Slot {
   readonly kind: AttemptKind;
   readonly sinceMs: number;
@@ -68,6 +80,7 @@ export class HoldingKeys implements Handling {
   readonly isInOrder = false;
   readonly #deps: Dependencies;
   #run: Run | null = null;
+  /** The error that is reported while a limit on waiting keys stops the partition from being read. */
   #fullError: SendonceError | null = null;
 
   constructor(deps: Dependencies) {
@@ -97,10 +110,11 @@ export class HoldingKeys implements Handling {
       const lane = lanes.add(message);
       if (lane !== null) this.#runLane(run, lane).catch(onInternalError);
     }
-    // Messages that have finished or are held wait for nothing, and there may be millions.
+    // Yield to the event loop. Messages that had finished under the previous owner, or that join a held lane, are added without any wait,
+    // and there may be millions of them.
     if (slicer.isOver()) await slicer.next();
     if (pass.isCancelled) return;
-    // Transaction markers or compaction may leave a gap after the last message.
+    // Transaction markers or compaction may leave a gap after the last message, so the read position moves on to `nextOffset`.
     lanes.readTo = nextOffset;
     this.#advance(run);
   }
@@ -114,12 +128,14 @@ export class HoldingKeys implements Handling {
     for (const [lane, sleep] of this.#run?.sleeping ?? []) if (skips.has(partition, lane.messages[0]!)) sleep.notify();
   }
 
-  /** `null` if the pass was cancelled meanwhile. */
+  /**
+   * Waits for the lanes of the previous pass to end, and sets up the state for `pass`. Resolves with `null` if that is cancelled meanwhile.
+   */
   async #begin(pass: Pass): Promise<Run | null> {
     const { partition, options, skips, onInternalError } = this.#deps;
     const lanes = partition.handling.lanes!;
     await this.end();
-    // A skipped message that is read again must not run behind its successors.
+    // The operator's skips are loaded first. A skipped message that is read again must not run, since later messages of its key may have.
     if (!lanes.isConfirmed) await Promise.all([this.#confirm(lanes, pass), skips.refresh([partition])]);
     if (pass.isCancelled) return null;
     const slots = new Slots(options.concurrency, options.runtime, () => lanes.waitingCount < maxWaitingKeys);
@@ -128,7 +144,7 @@ export class HoldingKeys implements Handling {
     return this.#run;
   }
 
-  /** Asks the deduplicator's database whether it still has what the previous owner had finished, until it responds. */
+  /** Asks the deduplicator's database whether it still has the messages that the previous owner finished. Retries until it responds. */
   async #confirm(lanes: KeyLanes, pass: Pass): Promise<void> {
     const { partition, failureHandler } = this.#deps;
     const { concurrent } = partition.commits;
@@ -154,6 +170,7 @@ export class HoldingKeys implements Handling {
     this.#fullError = null;
   }
 
+  /** Runs a lane's messages one after another, until the lane is empty or a seek or revocation ends the pass. */
   async #runLane(run: Run, lane: Lane): Promise<void> {
     const { partition, pipeline, firstAttempt, failureHandler, skips, options } = this.#deps;
     const { pass, lanes, slots } = run;
@@ -164,7 +181,8 @@ export class HoldingKeys implements Handling {
     };
     const acquire = async (): Promise<boolean> => {
       const kind = lane.code === null ? 'first' : 'retry';
-      // The lane queues before it gives up its slot, or a retry would find no first attempt waiting, and take that slot.
+      // The lane queues for its next slot before it releases this one. Otherwise a retry would find no first attempt waiting, and take the
+      // slot.
       const acquiring = slots.acquire(kind);
       release(false);
       if (await acquiring) slot = { kind, sinceMs: options.runtime.monotonicMs() };
@@ -200,7 +218,7 @@ export class HoldingKeys implements Handling {
 
   async #mayStart(pass: Pass): Promise<boolean> {
     const { partition, slicer } = this.#deps;
-    // Checked again after each wait: all slots of all partitions wake at once.
+    // The pause and the time slice are checked again after each wait, because the waiting lanes of all partitions wake at once.
     for (;;) {
       if (partition.isPaused && !pass.isCancelled) await partition.wait();
       else if (slicer.isOver()) await slicer.next();
@@ -215,14 +233,17 @@ export class HoldingKeys implements Handling {
     this.#advance(run);
   }
 
-  /** `keyErrors` reports one key a minute, but an operator needs each one's error. A failure that its first retry resolves is not worth a line. */
+  /**
+   * Logs the error of one held key. `keyErrors` reports only one key a minute, but an operator needs the error of each. This is called at a
+   * message's second failure, since one that the first retry resolves is not worth a line.
+   */
   #logHeld(lane: Lane, error: SendonceError): void {
     const { topic, partition, offset } = lane.messages[0]!;
     const line = `A key of ${this.#deps.partition.name} is held. ${error.message}`;
     this.#deps.observer.warn(line, 'SENDONCE_CONSUMER_TROUBLE', { topic, partition, offset, err: error });
   }
 
-  /** Each lane has a timer of its own, since the partition's `wait` would wake all of them for every finished message. */
+  /** Waits for a lane's backoff. Each lane has its own timer, since `partition.wait` would wake all lanes for every finished message. */
   async #sleep({ sleeping, pass }: Run, lane: Lane, ms: number): Promise<void> {
     const { options, skips, partition } = this.#deps;
     if (pass.isCancelled) return;
@@ -244,7 +265,7 @@ export class HoldingKeys implements Handling {
     partition.wake();
   }
 
-  /** Whether a cap is reached. Until that ends, the partition is reported as blocked. */
+  /** Returns whether a limit on waiting keys is reached. For as long as one is, the partition is reported as blocked. */
   #checkCaps(lanes: KeyLanes): boolean {
     const { partition, errors } = this.#deps;
     const cap = this.#reachedCap(lanes);
@@ -262,7 +283,10 @@ export class HoldingKeys implements Handling {
     return cap !== null;
   }
 
-  /** The bytes are capped for the whole consumer, but a partition with less than its share of them goes on. */
+  /**
+   * Describes the limit on waiting keys that is reached, or returns `null`. The limit on bytes applies to the whole consumer, but does not
+   * stop a partition that holds less than an equal share of them.
+   */
   #reachedCap({ waitingCount, heldBytes }: KeyLanes): string | null {
     const { partitions, options } = this.#deps;
     const { fetchAheadBytes } = options;

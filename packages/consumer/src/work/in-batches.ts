@@ -19,13 +19,13 @@ interface Dependencies {
   readonly advanceTo: (offset: number) => void;
 }
 
-/** Delivers messages in batches, in log order. */
+/** Delivers messages to `handleBatch`, in log order. */
 export class InBatches implements Handling {
   readonly wanted: number;
   readonly needed: number;
   readonly isInOrder = true;
   readonly #deps: Dependencies;
-  /** The batch that is being handled, with the pass in which it was read. */
+  /** The batch that is being handled, and the pass through the partition in which it was read. */
   #current: { readonly messages: readonly ConsumerMessage[]; readonly pass: Pass } | null = null;
 
   constructor(deps: Dependencies) {
@@ -52,9 +52,9 @@ export class InBatches implements Handling {
   }
 
   /**
-   * Bisects a failed batch, so that the other messages succeed and the failing one is retried or
-   * dead-lettered alone. If the batch may have been committed, the group's offset decides instead.
-   * `ofWhole` is the failure of the batch of which `part` is a half.
+   * Handles a batch or a part of one, and resolves with false if that was interrupted. A failed batch is bisected, so that the other
+   * messages succeed and the failing one is retried or dead-lettered alone. A batch whose transaction may have committed is not bisected:
+   * the partition restarts from the group's offset. `batchFailure` is the failure of the batch of which `part` is a half.
    */
   async #work(part: readonly ConsumerMessage[], pass: Pass, ofWhole: AttemptFailure | null): Promise<boolean> {
     const { partition, failureHandler, slicer, advanceTo } = this.#deps;
@@ -71,7 +71,7 @@ export class InBatches implements Handling {
       }
       if (!(await failureHandler.settle(part[0]!, failure, pass))) return false;
     }
-    // Marks may have moved the position past this part of a bisected batch.
+    // The position must not move back: messages marked with `markDone` may already have moved it past this part of a bisected batch.
     const nextOffset = Math.max(Number(part.at(-1)!.offset) + 1, partition.handling.handledTo);
     if (pass.isCounted) advanceTo(nextOffset);
     return !pass.isCancelled;
@@ -89,13 +89,16 @@ export class InBatches implements Handling {
     }
   }
 
-  /** Moves the position past the finished messages that follow it, also during a revocation, so that the next owner does not repeat them. */
+  /**
+   * Moves the committable offset past the leading messages of the batch that are marked as done. This also happens during a revocation, so
+   * that the next owner does not repeat them.
+   */
   countMarked(): void {
     const { partition, firstAttempt, advanceTo } = this.#deps;
     const { handledTo } = partition.handling;
     const { done } = firstAttempt;
     if (!this.#current?.pass.isCounted || done.size === 0 || handledTo < 0) return;
-    // The handler's own Kafka transaction rolls back what it has marked.
+    // Marks do not count if the handler commits offsets in its own Kafka transaction, whose abort undoes the marked messages' effects.
     if (partition.commits.isInTransactions) return;
     const { messages } = this.#current;
     const next = messages.find(({ offset }) => offset >= handledTo && !done.has(offset));

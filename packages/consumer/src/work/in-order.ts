@@ -38,7 +38,8 @@ export class InOrder implements Handling {
     const { partition } = this.#deps;
     const { pass } = partition;
     let { changes } = partition;
-    // No iterator or closure here, and few variables: each await allocates or saves them, which shows in the time per message.
+    // This loop runs for every message, so it avoids iterators, closures and extra variables. Each `await` allocates or saves them, which
+    // measurably slows it.
     for (let index = 0; index < messages.length; index++) {
       if (partition.changes !== changes) {
         this.#isWaitingForResume = true;
@@ -64,10 +65,10 @@ export class InOrder implements Handling {
     return pipeline.runOne(messages[index]!, firstAttempt, following);
   }
 
-  /** Returns whether the time slice is used up. */
+  /** Records that the message has its outcome. Returns whether the worker has used up its time slice and should yield to the event loop. */
   #finish(message: ConsumerMessage, pass: Pass): boolean {
     const { committer, partition, slicer } = this.#deps;
-    // A message that finished during a revocation still counts, and need not be redelivered.
+    // A message that finished during a revocation still advances the offset, so that it is not redelivered.
     if (pass.isCounted) partition.handling.handledMessage(message);
     committer.schedule();
     return slicer.isOver();

@@ -22,16 +22,19 @@ interface Dependencies {
   readonly committer: Committer;
 }
 
-/** Delivers one message at a time, in log order, and lets those that are already fetched share a deduplication transaction. */
+/**
+ * Delivers one message at a time, in log order, and lets messages that are already fetched share a database transaction. This is the option
+ * `messagesPerTransaction`; `middleware/shared-transaction.ts` explains the mechanism.
+ */
 export class InSharedTransactions implements Handling {
   readonly wanted: number;
   readonly needed = 1;
-  /** A handler may end while the effects of earlier messages are still uncommitted. */
+  /** False, because a handler may end while the effects of earlier messages are still uncommitted. */
   readonly isInOrder = false;
   readonly #deps: Dependencies;
   readonly #sharing: TransactionSharing;
   readonly #claimSize = new ClaimSize();
-  /** The attempts of the next messages, which have run in the last shared transaction. */
+  /** The attempts that have run in the last shared transaction and have not been finished yet, in log order. */
   #pending: PendingAttempt[] = [];
   #isWaitingForResume = false;
 
@@ -52,10 +55,11 @@ export class InSharedTransactions implements Handling {
     for (const attempt of this.#pending.splice(0)) await attempt.finish(false).catch(() => {});
   }
 
-  /** False if a seek or revocation has left some of the messages without an outcome. */
+  /** Handles the messages. Resolves with false if a seek or revocation has left some of them without an outcome. */
   async #work(messages: readonly ConsumerMessage[], pass: Pass): Promise<boolean> {
     const { partition, pipeline, firstAttempt, failureHandler, slicer, committer } = this.#deps;
-    // Once a transaction has not committed, the rest go one by one, so that each handler runs at most once in vain.
+    // After a shared transaction fails to commit, each remaining message gets its own, so that sharing wastes at most one run of each
+    // handler.
     let isSharing = true;
     for (const [index, message] of messages.entries()) {
       if (isSharing && this.#pending.length === 0) {
@@ -64,7 +68,8 @@ export class InSharedTransactions implements Handling {
         this.#pending = shared.attempts;
         isSharing = shared.isCommitted;
       }
-      // A committed message gets its outcome also during a pause or a revocation.
+      // Only an uncommitted message waits for a pause or stops at a revocation. One whose shared transaction has committed is finished at
+      // once.
       if (!isSharing && !(await this.#mayStart(pass))) return false;
       try {
         await (this.#pending.shift()?.finish(true) ?? pipeline.runOne(message, firstAttempt, messages[index + 1]));

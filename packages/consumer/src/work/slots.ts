@@ -1,22 +1,23 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 
-/** While first attempts are waiting, retries that fail get this share of the slots' time. */
+/** While first attempts are waiting for a slot, retries that fail may use only this share of the slots' time. */
 const retryShare = 0.05;
 
 export type AttemptKind = 'first' | 'retry';
 
 /**
- * Shares a partition's `concurrency` between first attempts and the retries of waiting keys. A provider may take seconds to fail, so retries that
- * were served in order would starve healthy keys. With no share at all, a fixed key would never recover under a backlog.
+ * Shares a partition's `concurrency` between first attempts and the retries of held keys. A downstream service may take seconds to fail, so
+ * if slots were granted in the order of their requests, retries would starve the healthy keys. If first attempts always came first, a key
+ * whose problem is fixed would never recover under a backlog. Retries therefore get a small share.
  */
 export class Slots {
   readonly #size: number;
   readonly #runtime: Runtime;
-  /** Whether first attempts may start. */
+  /** Returns whether first attempts may start. */
   readonly #isOpen: () => boolean;
   readonly #waiting: Record<AttemptKind, ((hasSlot: boolean) => void)[]> = { first: [], retry: [] };
   readonly #running: Record<AttemptKind, number> = { first: 0, retry: 0 };
-  /** Until then, retries have used up their share. */
+  /** Until this time retries have used up their share, and start only if no first attempt is waiting. */
   #retriesFromMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
 
@@ -26,7 +27,7 @@ export class Slots {
     this.#isOpen = isOpen;
   }
 
-  /** Resolves to false once the slots are closed. */
+  /** Resolves with true when a slot is granted, or with false once the slots are closed. */
   acquire(kind: AttemptKind): Promise<boolean> {
     if (this.#isClosed) return Promise.resolve(false);
     return new Promise((resolve) => {
@@ -35,7 +36,7 @@ export class Slots {
     });
   }
 
-  /** `failedMs` is how long the attempt took if it failed, and otherwise 0. */
+  /** Frees a slot. `failedMs` is how long the attempt took if it failed, and otherwise 0. */
   release(kind: AttemptKind, failedMs: number): void {
     this.#running[kind]--;
     if (kind === 'retry' && failedMs > 0)
@@ -59,7 +60,7 @@ export class Slots {
 
   #next(): AttemptKind | null {
     const hasFirst = this.#waiting.first.length > 0 && this.#isOpen();
-    // One slot stays free for a message that arrives while retries run.
+    // Even if no first attempt is waiting, retries leave one of several slots free, for a new message that arrives while they run.
     const maxRetries = Math.max(1, hasFirst ? Math.floor(this.#size * retryShare) : this.#size - 1);
     const mayRetry = this.#waiting.retry.length > 0 && this.#running.retry < maxRetries;
     if (mayRetry && (!hasFirst || this.#runtime.monotonicMs() >= this.#retriesFromMs)) return 'retry';

@@ -1,4 +1,15 @@
-/** Runs the suspects of `partition/crashes.ts` alone. */
+/**
+ * Runs *suspects* alone. A message that kills its process never reports a failure, so it would crash one owner after another. After
+ * repeated crashes at one position, the next messages are suspected of that; `partition/crashes.ts` explains how crashes are counted. A
+ * crash can be blamed on a message only if nothing else was starting, so for each suspect:
+ *
+ * 1. A gate closes, which keeps all consumers of the process from starting other attempts.
+ * 2. An offset commit records one more crash for the suspect, in advance, since a dying process cannot record anything.
+ * 3. The handler runs.
+ * 4. If the process survives, a second commit takes that crash back, and the gate opens.
+ *
+ * A suspect that has crashed often enough does not run, but fails with `HANDLER_CRASHED`, and the failure policy decides.
+ */
 import { type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/common';
 import { AttemptFailure, type Delivery } from '../middleware/delivery.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
@@ -9,19 +20,23 @@ import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { Skips } from '../partition/skips.ts';
 
-/** A suspect that hangs holds up the process's other handlers for this long. */
+/** The longest that a suspect keeps the process's other handlers from starting, in case it hangs. */
 const aloneMaxMs = 60_000;
-/** Without a response to its commit, a suspect runs anyway, and a crash may go uncounted. */
+/** How long a suspect waits for the commit of its crash count. After that it runs anyway, and a crash may go uncounted. */
 const commitMaxMs = 2_000;
 
-/** Keeps the attempts of a process's consumers from starting while a suspect runs or waits to. */
+/** Keeps all consumers of a process from starting other attempts while a suspect is running or waiting to run. */
 class Gate {
-  /** How many suspects run or wait. */
+  /** How many suspects are running or waiting to run. */
   suspects = 0;
+  /** Whether a suspect is running. */
   isTaken = false;
   readonly #waiting = new Set<Partition>();
 
-  /** @throws {SendonceError} after a seek or a revocation. What an interrupted partition's handler throws is no failure. */
+  /**
+   * Waits for as long as `isClosed` returns true.
+   * @throws {SendonceError} after a seek or a revocation. The caller then ignores any error, so this does not count as a failure.
+   */
   async waitWhile(isClosed: () => boolean, partition: Partition, pass: Pass): Promise<void> {
     while (isClosed() && !pass.isCancelled) {
       this.#waiting.add(partition);
@@ -39,17 +54,21 @@ class Gate {
   }
 }
 
-/** By runtime, of which a process has one. A message of one group kills the handlers of the others too. */
+/**
+ * The gates by runtime. A process normally has one runtime, so its consumers share a gate: a message of one group that kills the process
+ * also kills the handlers of the other groups.
+ */
 const gates = new WeakMap<Runtime, Gate>();
 
 interface Dependencies {
   readonly committer: Committer;
   readonly skips: Skips;
   readonly runtime: Runtime;
-  /** The runtime as it was given, which consumers share. */
+  /** The runtime from the options, which identifies the process. `runtime` cannot, since it is this consumer's own wrapper around it. */
   readonly sharedRuntime: Runtime;
 }
 
+/** Wraps a pipeline so that suspects run alone, and other attempts wait for them. */
 export function withSuspectsAlone(
   pipeline: Pipeline,
   { committer, skips, runtime, sharedRuntime }: Dependencies,
@@ -104,7 +123,7 @@ export function withSuspectsAlone(
     const count = crashes.crashesOf(offset);
     try {
       if (!crashes.takeFailure(offset)) return await runAlone(delivery, crashes, offset);
-      // The next attempt may end the process before the periodic check finds a skip.
+      // Load the operator's skips now: the retry may kill the process before the periodic check finds that the message was skipped.
       await skips.refresh([partition]);
       throw crashed(count);
     } catch (thrown) {

@@ -12,7 +12,7 @@ import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
 
-/** The backoff after a failed commit that messages are waiting for. */
+/** The backoff after a failed commit of the start offset, and the longest wait for the commit that counts a start. */
 const commitPauseMs = 1_000;
 
 const oneMessage = { wanted: 1, needed: 1 };
@@ -29,10 +29,10 @@ interface Unreadable {
   readonly error: unknown;
 }
 
-/** A batch that is decoded incrementally. */
+/** The record batch that is being decoded, a few messages at a time. */
 interface CurrentBatch {
   readonly batch: FetchedBatch;
-  /** `null` if it has no messages to deliver. */
+  /** The batch's reader, or `null` if the batch has no messages to deliver. */
   readonly open: OpenBatch | null;
 }
 
@@ -52,7 +52,7 @@ interface Dependencies {
   readonly strategy: Handling;
   readonly failureHandler: FailureHandler;
   readonly committer: Committer;
-  /** Called when buffer space is freed. */
+  /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
   readonly onRoom: () => void;
 }
 
@@ -62,14 +62,14 @@ interface Dependencies {
  */
 export class Worker implements PartitionWorker {
   readonly #deps: Dependencies;
-  /** The pass in which the fields below were set. */
+  /** The pass through the partition to which `#current` and `#unreadable` belong. Both are discarded after a seek or revocation. */
   #pass: Pass | null = null;
   #current: CurrentBatch | null = null;
   /** A decoding error that is deferred until the messages before it are handled. */
   #unreadable: Unreadable | null = null;
-  /** Consecutive failures to read a batch. */
+  /** How many times in a row reading a batch has failed. */
   #failures = 0;
-  /** What it waits for: the messages that are being taken, or none while an unreadable batch blocks it. */
+  /** The messages that the strategy is handling. It is empty while an unreadable batch blocks the worker, and `null` between deliveries. */
   #delivering: readonly ConsumerMessage[] | null = null;
   readonly #stall = new StallTimer();
 
@@ -94,7 +94,10 @@ export class Worker implements PartitionWorker {
     await this.strategy.end?.();
   }
 
-  /** Works until no batch is due. It does not wait for more: a suspended function keeps its last messages alive. */
+  /**
+   * Delivers messages until no batch is due. The wait for more is left to `run`, because a suspended async function keeps its variables,
+   * and so its last messages, in memory.
+   */
   async #deliver(): Promise<void> {
     const { partition, strategy, failureHandler, onRoom } = this.#deps;
     const { commits, handling } = partition;
@@ -108,22 +111,23 @@ export class Worker implements PartitionWorker {
       let batch = this.#next;
       if (batch === undefined) return;
       const error = this.#current === null ? await this.#prepare(batch) : null;
-      // The start position cannot be committed once a transaction is open. If that transaction
-      // failed, a successor would start at a later log end.
+      // With transactions, the start position is committed before the first message, since that is impossible once a transaction is open.
+      // If the first transaction failed with nothing committed, the next owner would start at a later log end, and skip messages.
       if (commits.isInTransactions && commits.committedTo < 0 && !(await this.#commitStart(pass))) {
         if (!pass.isCancelled) await partition.wait(commitPauseMs);
         continue;
       }
-      // A crash is counted only if the start was committed before it.
+      // The start is committed before the first message runs. Otherwise a crash that this message causes would not be counted.
       if (commits.crashes?.noteDelivery()) await this.#deps.committer.commitStarts(commitPauseMs);
       while (commits.holdsMessages && !pass.isCancelled) await partition.wait();
-      // It may have been paused meanwhile.
+      // The partition may have been paused, moved or revoked during the waits above.
       if (pass.isCancelled || this.#next !== batch) continue;
       const read = error === null ? this.#read() : unreadable(batch, error);
-      // This frame must not keep an evicted batch alive.
+      // The variable is cleared so that it does not keep the batch in memory, if that is evicted during the waits below.
       batch = undefined;
       if (read === null) {
-        // Only with nothing else to do: a partition that is first in the queue and in a handler would stall all others.
+        // The partition queues for memory to decompress only when it has nothing else to do. If it reached the head of that queue while in
+        // a handler, it would stall all partitions behind it.
         partition.buffer.budget.waitToDecompress(partition.buffer.account);
         onRoom();
         await partition.wait();
@@ -151,7 +155,10 @@ export class Worker implements PartitionWorker {
     }
   }
 
-  /** Resolves with whether it succeeded. A cancelled pass stops waiting, or a revocation would take the commit for a running handler. */
+  /**
+   * Commits the partition's start position, and resolves with whether that succeeded. The wait ends when the pass is cancelled, because a
+   * revocation would otherwise wait for this commit as for a running handler.
+   */
   async #commitStart(pass: Pass): Promise<boolean> {
     const { committer, partition } = this.#deps;
     const committing = committer.commit([partition]);
@@ -161,7 +168,10 @@ export class Worker implements PartitionWorker {
     }
   }
 
-  /** Keeps only what its unfinished messages pin. The rest is fetched again once it can take more. */
+  /**
+   * If the partition has stalled while holding more than its share of memory, frees all but what its unfinished messages keep alive. The
+   * freed records are fetched again once the partition can take more messages.
+   */
   evictIfStalled(nowMs: number): void {
     const { partition } = this.#deps;
     const { buffer } = partition;
@@ -173,7 +183,7 @@ export class Worker implements PartitionWorker {
     this.#current = null;
     this.#unreadable = null;
     partition.fetching.refetch(readTo);
-    // After a seek, nothing would release it.
+    // Pinned memory is released when the position passes it. After a seek no read message is unfinished, so nothing would release it.
     if (readTo > passedTo) buffer.pin(readTo, pinnedBytes);
     partition.fetching.suspend();
     partition.wake();
@@ -186,7 +196,7 @@ export class Worker implements PartitionWorker {
     return this.#deps.partition.isPaused ? undefined : (this.#current?.batch ?? this.#deps.partition.next);
   }
 
-  /** Loads the batch's codec on first use. */
+  /** Loads the batch's compression codec if it is not loaded yet. Resolves with the error if that fails, and otherwise with `null`. */
   async #prepare(batch: FetchedBatch): Promise<unknown> {
     const missing = batch.isSkipped ? null : this.#deps.reader.missingCodec(batch);
     if (missing === null) return null;
@@ -199,8 +209,8 @@ export class Worker implements PartitionWorker {
   }
 
   /**
-   * Decodes only as many messages as are wanted, from one batch or several: decoded messages take
-   * many times their wire size. `null` if the next batch has to wait for memory.
+   * Decodes as many messages as the strategy wants, from one batch or several, and no more: decoded messages take many times their wire
+   * size. Returns `null` if the next batch has to wait for memory.
    */
   #read(): Read | Unreadable | null {
     const { partition } = this.#deps;
@@ -216,7 +226,7 @@ export class Worker implements PartitionWorker {
     let memoryBytes = 0;
     let tightBytes = 0;
     while (messages.length < wanted && memoryBytes < this.#deps.reader.maxDecompressedBytes) {
-      // What is read cannot be evicted, so it must fit in the partition's share.
+      // Decoded messages cannot be evicted, so while the memory budget is nearly full they must fit in the partition's share of it.
       if (messages.length >= needed && tightBytes > budget.shareBytes / 2) break;
       const batch = this.#current?.batch ?? partition.next;
       if (batch === undefined) break;
@@ -236,7 +246,7 @@ export class Worker implements PartitionWorker {
         if (open?.from !== undefined) more = more.filter(({ offset }) => offset >= open.from!);
         if (isTight) tightBytes += sizeOf(more);
         memoryBytes += (open?.records.memoryBytes ?? 0) - countedBytes;
-        // With many small batches, a new array for each would dominate the cost.
+        // The array is extended in place: with many small batches, a new array for each would dominate the cost.
         if (messages.length === 0) messages = more;
         else for (const message of more) messages.push(message);
         const isAtEnd = open?.records.isAtEnd ?? true;
@@ -246,14 +256,15 @@ export class Worker implements PartitionWorker {
         if (isAtEnd) this.#current = null;
       } catch (error) {
         if (nextOffset < 0) return unreadable(batch, error);
-        // The messages before it are handled first.
+        // The error is deferred, so that the messages before the unreadable batch are handled first.
         this.#unreadable = unreadable(batch, error);
         break;
       }
     }
     partition.handling.read(nextOffset);
     messages = messagesFor(this.#deps.groupId, messages);
-    // A message cannot be taken back from a handler, so only a copy lets its batch be evicted.
+    // A message is a view of its batch, and a handler may hold it for long. While memory is short it is copied, so that the batch can be
+    // evicted.
     const copies = budget.isTight ? detached(messages) : null;
     if (copies !== null) partition.buffer.pin(nextOffset, sizeOf(copies));
     return { messages: copies ?? messages, nextOffset, memoryBytes };
@@ -263,14 +274,17 @@ export class Worker implements PartitionWorker {
 const firstStallMs = 2_000;
 const longestStallMs = 60_000;
 
-/** Decides when a partition has stalled. The limit doubles after each stall, so that a slow handler does not cost a fetch per message. */
+/**
+ * Decides when a partition has stalled, that is, has kept one position for longer than a limit. A stall evicts its fetched records, so the
+ * limit doubles after each one: otherwise a slow handler would cost a fetch per message.
+ */
 class StallTimer {
   #limitMs = firstStallMs;
   #position = -1;
   #sinceMs = 0;
   #hasExpired = false;
 
-  /** True once per limit while the position stays the same. */
+  /** Returns true each time the position has stayed the same for another period of the limit. */
   expires(position: number, nowMs: number): boolean {
     if (position !== this.#position) {
       if (this.#hasExpired) this.#limitMs = Math.min(longestStallMs, 2 * this.#limitMs);
