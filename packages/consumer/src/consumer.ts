@@ -40,8 +40,8 @@ import { withSuspectsAlone } from './work/suspects.ts';
 
 export interface CloseOptions {
   /**
-   * The most that `close` takes. Running handlers get all but a fifth of it, or all but 2 s if that is less; the rest is for the last commit
-   * and for leaving the group. With 0, handlers are not waited for, and those two steps take at most 2 s.
+   * The longest that `close` may take. A fifth of this time, but at most 2 s, is reserved for the last commit and for leaving the group;
+   * running handlers get the rest. With 0, handlers are not waited for, and those two steps take at most 2 s.
    * @defaultValue the consumer's `drainTimeoutMs`
    */
   readonly timeoutMs?: number | undefined;
@@ -54,7 +54,7 @@ export interface SeekTarget extends TopicPartition {
 }
 
 const leaveMaxMs = 4_000;
-/** How long a caller waits for a commit that is only a precaution. */
+/** How long `ready` and `close` wait for a commit that is only a precaution against a crash. */
 const commitMaxMs = 2_000;
 /** How often `close` checks whether a handler has begun to await it. */
 const callerCheckMs = 250;
@@ -90,7 +90,9 @@ export class Consumer implements AsyncDisposable {
   #isClosed = false;
   readonly #running: Promise<unknown>;
 
-  /** @internal Use `createConsumer`. Without `commits`, offsets are committed by transactions alone. */
+  /**
+   * @internal Use `createConsumer`. With `commits: false`, the consumer makes no offset commits of its own, so only transactions commit.
+   */
   constructor(
     given: ResolvedOptions,
     { commits = true, driver }: { readonly commits?: boolean; readonly driver?: Driver } = {},
@@ -182,7 +184,7 @@ export class Consumer implements AsyncDisposable {
       committer: this.#committer,
       budget: this.#fetcher.budget,
       work: (partition) => this.#trace.around(driver?.work(new PartitionFeed(partition, onRoom)) ?? work(partition)),
-      // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
+      // The work that `resume` or `seek` triggers is the consumer's own, so it must not inherit their caller's async context.
       onChange: coalesced(() => outsideCallers(() => supervisor.call(wake))),
     });
     this.#seeker = new Seeker({ ...options, cluster, errors, assigned: this.#assigned });
@@ -215,7 +217,7 @@ export class Consumer implements AsyncDisposable {
       skips,
     });
     options.hooks.started({ groupId, health: () => this.health() });
-    // Progress within a driver's batch is not visible here.
+    // A driver delivers messages itself, so the consumer cannot see progress within its batches, and does not watch for stalls.
     const watches = driver === undefined ? [() => this.#progress.run(), () => this.#storeWatch.run()] : [];
     const loops = [...this.#group.loops, ...watches];
     this.#running = Promise.all(loops.map((loop) => supervisor.keepRunning(loop)));
@@ -250,8 +252,8 @@ export class Consumer implements AsyncDisposable {
       if (this.#closing !== null) throw closedError();
       await this.#changes.wait();
     }
-    // Uncommitted, a start at the log end would be lost in a crash, and the commit's transaction
-    // would collide with the caller's next one.
+    // Some start offsets are committed before this resolves. An uncommitted start at the log end would be lost in a crash. And with
+    // `transactions`, a later commit's transaction would collide with the caller's next one.
     const uncommitted = this.#assigned.list.filter(
       ({ commits: { committedTo, initialCount } }) =>
         committedTo < 0 && (initialCount !== null || this.#options.transactions),
@@ -262,8 +264,9 @@ export class Consumer implements AsyncDisposable {
   }
 
   /**
-   * Running handlers finish; no new ones start. Without arguments it lasts until `resume()`, and includes partitions that are assigned later.
-   * The pause of listed partitions also ends when they are revoked.
+   * Pauses the listed partitions, or without arguments the whole consumer. Running handlers finish, and no new ones start. A pause of the
+   * whole consumer lasts until `resume()`, and includes partitions that are assigned later. The pause of a listed partition also ends when
+   * it is revoked.
    * @throws {SendonceError} `NOT_ASSIGNED` if a listed partition is not assigned to this consumer.
    */
   pause(partitions?: readonly TopicPartition[]): void {
@@ -296,19 +299,16 @@ export class Consumer implements AsyncDisposable {
     return committedOf(lookup, this.#subscription.topics);
   }
 
-  /**
-   * Like {@link committed}, plus the end offset and lag. Omits partitions whose leader returns no
-   * offsets.
-   */
+  /** Returns what {@link committed} does, plus each partition's end offset and lag. Omits partitions whose leader returns no offsets. */
   async lag(): Promise<PartitionLag[]> {
     const { transport, isolation } = this.#options;
     return lagOf({ transport, isolation, cluster: this.#cluster }, await this.committed());
   }
 
   /**
-   * Shuts down gracefully: starts no new handlers, waits for running ones, commits their offsets,
-   * leaves the group and closes the transport. Never rejects. A further call can shorten the timeout.
-   * If a handler or `onFailure` awaits it, it resolves early, and the shutdown completes once that has returned.
+   * Shuts down gracefully: starts no new handlers, waits for running ones, commits their offsets, leaves the group and closes the
+   * transport. Never rejects. A further call can shorten the timeout. If a handler or `onFailure` awaits `close`, the call resolves early,
+   * and the shutdown completes once that function has returned.
    */
   async close(options: CloseOptions = {}): Promise<void> {
     const deadlines = this.#assigned.closeDeadlines;
@@ -316,14 +316,15 @@ export class Consumer implements AsyncDisposable {
     if (!Number.isNaN(limitMs)) deadlines.limitTo(limitMs);
     else if (this.#closing === null) deadlines.limitDrainTo(this.#options.drainTimeoutMs);
     if (this.#closing === null) {
-      // Set first: hooks and abort listeners run during the first step, and may call close() again.
+      // `#closing` is set before the shutdown starts, since hooks and abort listeners run during its first step and may call close() again.
       const closed = Promise.withResolvers<void>();
       this.#closing = closed.promise;
       closed.resolve(outsideCallers(() => this.#close()));
     }
     for (let waitMs = 0; !(await within(waitMs, this.#closing, this.#options.runtime)); waitMs = callerCheckMs) {
       if (!this.#trace.isAwaitingCaller()) continue;
-      // The handler may go on to exit the process.
+      // A handler is awaiting this call, so waiting for the shutdown would deadlock. Commit before returning: it may go on to exit the
+      // process.
       const committing = outsideCallers(() => this.#committer.commit(this.#assigned.list));
       await deadlines.drain.wait(committing, commitMaxMs);
       return;
@@ -337,11 +338,11 @@ export class Consumer implements AsyncDisposable {
   get #state(): ConsumerState {
     if (this.#isClosed) return 'closed';
     if (this.#closing !== null) return 'closing';
-    // During a cooperative rebalance it keeps working on the partitions that it retains.
+    // During a cooperative rebalance the consumer is still ready, since it keeps working on the partitions that it retains.
     return this.#membership.current.state === 'stable' || this.#partitions.size > 0 ? 'ready' : 'joining';
   }
 
-  /** Every partition state change wakes all of them: one that missed a change could stall for ever. */
+  /** Wakes all background tasks. This happens on every change of a partition's state, since a task that missed one could stall for ever. */
   #wakeAll(): void {
     this.#supervisor.watch(this.#starts.locate());
     this.#fetcher.wake();
@@ -349,7 +350,9 @@ export class Consumer implements AsyncDisposable {
     this.#changes.notify();
   }
 
-  /** NaN if none is given. An invalid option is only logged, since it must not prevent a shutdown. */
+  /**
+   * Returns the `timeoutMs` of `close`, or NaN if none is given. An invalid option is only logged, since it must not prevent a shutdown.
+   */
   #timeoutOf(options: CloseOptions): number {
     try {
       checkFields('consumer.close', options, ['timeoutMs']);
@@ -396,7 +399,7 @@ export function createConsumer<
   Transaction extends OffsetTransaction = never,
   Value = Buffer | null,
 >(options: ConsumerOptions<Claim, BatchClaim, Transaction, Value, FailureAction>): Promise<Consumer>;
-/** Without `decode`. As the last signature, it keeps values as bytes in `Parameters<typeof createConsumer>`. */
+/** Starts a consumer without `decode`. This overload comes last so that `Parameters<typeof createConsumer>` types values as bytes. */
 export function createConsumer<Claim = unknown, BatchClaim = unknown, Transaction extends OffsetTransaction = never>(
   options: ConsumerOptions<Claim, BatchClaim, Transaction>,
 ): Promise<Consumer>;
@@ -410,7 +413,8 @@ export async function startConsumer(resolved: ResolvedOptions): Promise<Consumer
   const { transport, waitForBrokersMs, runtime } = resolved;
   const observer = new Observer(resolved);
   for (const warning of paddedIdWarnings(resolved)) observer.warn(warning, 'SENDONCE_PADDED_ID');
-  // Otherwise every handler would inherit the caller's async context, such as a start-up span or the request that created the consumer.
+  // The consumer starts outside the caller's async context. Otherwise every handler would inherit that context, such as a start-up span or
+  // the request that created the consumer.
   return await outsideCallers(async () => {
     await connect(transport, waitForBrokersMs, runtime, observer);
     void missingTopicWarnings(transport, resolved.onFailure).then((warnings) => {

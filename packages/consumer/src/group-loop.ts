@@ -32,11 +32,11 @@ interface Dependencies
   readonly onJoined: () => void;
 }
 
-/** Errors that end sooner, as in a coordinator change, are not reported. */
+/** A heartbeat error that ends within this time, as in a coordinator change, is not reported. */
 const graceMs = 10_000;
-/** Maximum backoff for errors that need an operator. */
+/** The longest backoff after an error that needs an operator. */
 const longestPauseMs = 30_000;
-/** Maximum backoff for transient errors. */
+/** The longest backoff after a transient error. */
 const longestRetryMs = 2_000;
 
 /**
@@ -49,11 +49,11 @@ export class GroupLoop {
   readonly #wakeUp: Condition;
   #isClosing = false;
   /**
-   * Once fenced, the member stays out: rejoining would fence the other instance, and so on for
-   * ever.
+   * The error with which the coordinator fenced this member. A fenced member stays out of the group: rejoining would fence the other
+   * instance, which would rejoin in turn, for ever.
    */
   #fencedBy: GroupError | null = null;
-  /** A rebalance is in progress, or is needed. */
+  /** Whether the member has to join again, because a rebalance is in progress or is needed. */
   #isRejoinDue = false;
   /** When the coordinator last confirmed this membership. */
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
@@ -64,7 +64,7 @@ export class GroupLoop {
     this.#wakeUp = new Condition(deps.runtime);
   }
 
-  /** Each ends once this and the supervisor are closed, and can be run again after an error. */
+  /** The background loops to run. Each ends once this object and the supervisor are closed, and can be restarted after an error. */
   get loops(): readonly (() => Promise<void>)[] {
     return [() => this.#sendHeartbeats(), () => this.#topics.run(), () => this.#stayInGroup()];
   }
@@ -100,7 +100,10 @@ export class GroupLoop {
     this.#wakeUp.notify();
   }
 
-  /** A closing member still completes a join that it has begun: until then it sends no heartbeats, and its commits may be rejected. */
+  /**
+   * Whether the member may join. A closing member still completes a join that it has begun, because until that is complete it sends no
+   * heartbeats, and its last commits may be rejected.
+   */
   get #mayJoin(): boolean {
     const { membership, partitions } = this.#deps;
     const { state } = membership.current;
@@ -130,25 +133,29 @@ export class GroupLoop {
     this.#topics.confirmAssignment(assignment);
     // With KIP-848 the assignment may be the first sign that a topic now exists.
     for (const { topic } of added) if (cluster.faultOf(topic) === null) errors.ended(topicSourceOf(topic));
-    // Likewise, a revocation may be the first sign that it was deleted.
+    // With KIP-848 a revocation may be the first sign that a topic was deleted.
     if (revoked.length > 0 && groupProtocol === 'consumer') this.#topics.refreshSoon();
     if (added.length > 0) observer.event({ type: 'partitions-assigned', partitions: added, generation, groupProtocol });
     await assigned.release(revoked, drainTimeoutMs);
-    // Revoked partitions are reassigned only once the coordinator knows that they were released. KIP-848 acknowledges added ones too.
+    // The member rejoins to acknowledge the change: revoked partitions are reassigned only once the coordinator knows that they were
+    // released. KIP-848 expects an acknowledgement of added partitions too.
     if (revoked.length > 0 || (added.length > 0 && groupProtocol === 'consumer')) this.#isRejoinDue = true;
     if (membership.current.mustRejoin) this.#isRejoinDue = true;
   }
 
-  /** Without a time limit: a driver's handlers commit by themselves, and must not do that in a later generation. */
+  /**
+   * Releases all partitions and waits until the driver is ready to join. There is no time limit, because a driver's handlers commit offsets
+   * themselves, and must not do that in a later generation.
+   */
   async #awaitDriver(driver: Driver): Promise<void> {
     const { assigned } = this.#deps;
     await assigned.release(assigned.list, Number.POSITIVE_INFINITY);
     await driver.beforeJoin();
-    // Heartbeats have kept reporting the rebalance that it is about to join.
+    // Heartbeats during the wait have reported the rebalance that this join takes part in, so they call for no further join.
     this.#isRejoinDue = false;
   }
 
-  /** Sends heartbeats, independently of handlers. */
+  /** Sends heartbeats until the supervisor closes, however long handlers take. */
   async #sendHeartbeats(): Promise<void> {
     const { assigned, drainTimeoutMs, errors, heartbeatIntervalMs, membership, runtime, sessionTimeoutMs, supervisor } =
       this.#deps;
@@ -160,8 +167,8 @@ export class GroupLoop {
       const lateMs = runtime.monotonicMs() - dueMs;
       if (supervisor.isClosed) return;
       if (membership.current.state !== 'stable') {
-        // During a rebalance the coordinator does not respond until the other members have revoked
-        // their partitions.
+        // During a rebalance the coordinator does not respond until the other members have revoked their partitions, so the membership may
+        // go unconfirmed for `drainTimeoutMs` longer before the partitions stop.
         if (this.#isUnconfirmedFor(drainTimeoutMs + sessionTimeoutMs)) this.#hold();
         continue;
       }
@@ -174,24 +181,24 @@ export class GroupLoop {
         if (membership.current.groupProtocol === 'consumer') this.#updateEpoch();
         for (const partition of assigned.list) partition.releaseHold();
         errors.ended(groupSource);
-        // The outage may be over, and a paused consumer has no other reason to request metadata.
+        // A successful heartbeat suggests that the cluster's outage is over. A paused consumer has no other reason to request metadata.
         if (errors.find(clusterSource) !== undefined) this.#topics.refreshSoon();
         failures = 0;
       } catch (error) {
         failures++;
         this.#handleGroupError(error);
-        // A member that must rejoin reports the result of that instead.
+        // If the member must rejoin, the heartbeat's error is not reported: the join reports its own.
         if (!this.#isRejoinDue) errors.failed(groupSource, error, graceMs);
-        // The partitions may have been reassigned, and every message would be handled twice until
-        // the coordinator responds.
+        // After a session timeout the partitions may have been reassigned. They stop, or both owners would handle every message until the
+        // coordinator responds.
         if (this.#isUnconfirmedFor(sessionTimeoutMs)) this.#hold();
       }
     }
   }
 
   /**
-   * The member epoch rises whenever any member joins or leaves, without a rejoin, and transactions
-   * with the old epoch are rejected.
+   * Passes the current member epoch to the partitions. With KIP-848 the epoch rises without a rejoin whenever any member joins or leaves,
+   * and a transaction that commits offsets with the old epoch is rejected.
    */
   #updateEpoch(): void {
     const generationId = this.#deps.membership.current.generation;
@@ -203,6 +210,7 @@ export class GroupLoop {
     return this.#deps.runtime.monotonicMs() - this.#confirmedAtMs >= ms;
   }
 
+  /** Stops all partitions from starting messages until a heartbeat confirms the membership. */
   #hold(): void {
     for (const partition of this.#deps.assigned.list) partition.hold();
   }

@@ -8,8 +8,10 @@ import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from '
 import { quotaReason, type StandstillCause } from './progress/standstill.ts';
 
 /**
- * - `joining`: joining the group, or the coordinator is unreachable.
- * - `ready`: a member of the group, with or without partitions.
+ * The state of a consumer.
+ * - `joining`: it is joining the group, or the coordinator is unreachable.
+ * - `ready`: it is a member of the group, with or without partitions.
+ * - `closing`, `closed`: it is shutting down, or has finished that.
  */
 export type ConsumerState = 'joining' | 'ready' | 'closing' | 'closed';
 
@@ -28,13 +30,13 @@ export interface ConsumerHealth {
   /** Why `canHandle` is false; otherwise `null`. */
   readonly reason: string | null;
   /**
-   * Readable messages in the assigned partitions that are not handled yet, apart from those of waiting keys; `null` while unknown,
-   * as before the first assignment.
+   * How many readable messages in the assigned partitions are not handled yet, not counting those of waiting keys; `null` while unknown, as
+   * before the first assignment.
    */
   readonly lag: number | null;
-  /** Set while the consumer has no partitions, or has records and no partition advances. */
+  /** Why the consumer handles nothing. It is set while the consumer has no partitions, or has records and no partition advances. */
   readonly standstill: Standstill | null;
-  /** Names the quota while a broker throttles the consumer; otherwise `null`. */
+  /** A text that names the quota while a broker throttles the consumer; otherwise `null`. */
   readonly throttled: string | null;
   /** Ongoing errors and stalls, oldest first. Other partitions may still be working. */
   readonly blocked: readonly BlockedSource[];
@@ -46,9 +48,9 @@ export interface ConsumerHealth {
   readonly partitions: readonly PartitionHealth[];
 }
 
-/** Records are available, or may be, and none has been handled for five seconds or more. */
+/** A period of five seconds or more in which no record has been handled, although some are available or may be. */
 export interface Standstill {
-  /** Later releases may add causes. */
+  /** Why nothing is being handled. Later releases may add causes. */
   readonly cause: StandstillCause;
   readonly since: string;
   readonly reason: string;
@@ -67,7 +69,7 @@ export type BlockedPlace = BlockedSource;
 
 /** A problem that is over. */
 export interface Incident {
-  /** As in {@link BlockedSource}, or `the event loop`. */
+  /** The incident's source: a name as in {@link BlockedSource}, or `the event loop`. */
   readonly name: string;
   readonly at: string;
   readonly reason: string;
@@ -76,50 +78,51 @@ export interface Incident {
 export interface PartitionHealth {
   readonly topic: string;
   readonly partition: number;
-  /** `waiting`: the partition belongs to a retry topic, and its next messages are not due yet. */
+  /** The partition's state. `waiting` means that it belongs to a retry topic, and its next messages are not due yet. */
   readonly state: PartitionState | 'paused' | 'blocked' | 'waiting';
   /** The offset of the next message to handle; `null` while unknown. */
   readonly offset: string | null;
   /**
-   * Offsets left to handle, including compaction gaps and transaction markers; `null` while
-   * unknown, or if the leader has not confirmed the end offset for 20 seconds.
+   * How many offsets are left to handle, including compaction gaps and transaction markers; `null` while unknown, or if the leader has not
+   * confirmed the end offset for 20 seconds.
    */
   readonly lag: number | null;
-  /** Further offsets that are not readable until an open transaction ends; `null` while unknown. */
+  /** How many further offsets are not readable until an open transaction ends; `null` while unknown. */
   readonly behindTransaction: number | null;
   readonly standstill: Standstill | null;
-  /** Only with `holdKeys`: the keys whose first message has failed and waits for a retry, oldest first. `lag` leaves out their messages. */
+  /** With `holdKeys`, the keys whose first message has failed and waits for a retry, oldest first. `lag` does not count their messages. */
   readonly waitingKeys?: readonly WaitingKey[];
 }
 
 export interface WaitingKey {
-  /** As text, or as `0x…` if it is not printable UTF-8; `null` for a message without a key. */
+  /** The record key as text, or as `0x…` if it is not printable UTF-8; `null` for a message without a key. */
   readonly key: string | null;
   /** The offset of the failed message. */
   readonly offset: string;
-  /** That message's timestamp, from which the topic's retention counts. */
+  /** The failed message's timestamp, from which the topic's retention counts. */
   readonly since: string;
-  /** The code or class of its error. */
+  /** The code or class name of the failed message's error. */
   readonly code: string;
-  /** How many messages of the key have been read and wait, including that one. */
+  /** How many messages of the key have been read and are waiting, including the failed one. */
   readonly messages: number;
 }
 
 export interface HealthFacts extends ProgressSample {
   readonly state: ConsumerState;
-  /** Set if an internal error has stopped the consumer. */
+  /** Why an internal error has stopped the consumer, if one has. */
   readonly stopReason?: string | null;
-  /** Excludes retry topics. */
+  /** The subscribed topics, without retry topics. */
   readonly topics: readonly string[];
   readonly errors: readonly OngoingError[];
   readonly incidents: readonly PastIncident[];
   readonly wallClockMs: number;
 }
 
-/** Partitions that wait for shared resources are not stuck while another has freed some this recently. */
+/** Partitions that wait for a shared resource count as stuck only if no partition has advanced, and so freed some, for this long. */
 const starvedAfterMs = 60_000;
+/** The causes that mean a wait for a resource that all partitions share. */
 const sharedCauses: readonly StandstillCause[] = ['handler-limit', 'memory-budget', 'transaction-queue'];
-/** Intended, or a consequence of another partition's standstill. */
+/** The causes that are intended, or that follow from another partition's standstill. */
 const secondaryCauses: readonly StandstillCause[] = ['paused', 'retry-delay', ...sharedCauses];
 
 function stateOf(partition: PartitionSample, nowMs: number): PartitionHealth['state'] {
@@ -128,15 +131,16 @@ function stateOf(partition: PartitionSample, nowMs: number): PartitionHealth['st
   return partition.dueInMs > 0 ? 'waiting' : partition.state;
 }
 
-/** Why no new message can be handled in any partition; `undefined` if one can. */
+/** Returns why no partition can handle a new message, or `undefined` if one can. */
 function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefined {
-  // An open transaction ends by itself, and taking every member out of service would not help.
+  // A partition behind an open transaction does not count: the transaction ends by itself, and taking members out of service would not
+  // help.
   const isStopped = (each: PartitionSample): boolean =>
     each.hasLastingError || (isBlocked(each, nowMs) && each.standstill?.cause !== 'open-transaction');
   const isStarved = ({ standstill }: PartitionSample): boolean =>
     standstill !== null && sharedCauses.includes(standstill.cause);
   const isMoving = partitions.some(({ movedAtMs }) => nowMs - movedAtMs < starvedAfterMs);
-  // New messages do not arrive in retry topics, whose errors matter only if they starve the others.
+  // Retry topics are left out, since new messages do not arrive in them. Their errors matter only if they starve the other partitions.
   const forNew = partitions.filter(({ isOfRetryTopic }) => !isOfRetryTopic);
   if (forNew.length === 0 || !forNew.every((each) => isStopped(each) || (isStarved(each) && !isMoving))) return;
   const stopped = forNew.find(isStopped) ?? partitions.find(isStopped);
@@ -145,7 +149,7 @@ function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefi
   return errors.find(({ source }) => sources.includes(source))?.reason ?? stopped.standstill?.reason;
 }
 
-/** Why no new message can be handled; `null` if one can. */
+/** Returns why the consumer cannot handle a new message, or `null` if it can. */
 function reasonOf(facts: HealthFacts): string | null {
   const { state, topics, errors, standstill, nowMs } = facts;
   const lasting = new Map(errors.filter(({ graceEndMs }) => nowMs >= graceEndMs).map((each) => [each.source, each]));
@@ -159,7 +163,10 @@ function reasonOf(facts: HealthFacts): string | null {
   return cause ?? errors[0]?.reason ?? standstill?.reason ?? `The consumer is ${state}.`;
 }
 
-/** The consumer stands still if every partition with records does. The longest unintended standstill speaks for them. */
+/**
+ * Returns the standstill of the consumer as a whole, which it has if no partition with records advances. The longest unintended standstill
+ * of a partition is the one that is shown.
+ */
 function standstillOf({ standstill, partitions, nowMs }: HealthFacts): StandstillSample | null {
   if (partitions.length === 0) return standstill;
   if (partitions.some(({ movedAtMs }) => nowMs - movedAtMs < standstillAfterMs)) return null;
@@ -168,7 +175,7 @@ function standstillOf({ standstill, partitions, nowMs }: HealthFacts): Standstil
 }
 
 function totalLag({ state, standstill, partitions }: HealthFacts): number | null {
-  // Only a spare member is known to have nothing to do.
+  // Without partitions, the lag is known to be 0 only if the group has no partition for this member. One that is joining may yet get some.
   if (partitions.length === 0) return state === 'ready' && standstill?.cause === 'unassigned' ? 0 : null;
   return partitions.reduce<number | null>((sum, { lag }) => (sum === null || lag === null ? null : sum + lag), 0);
 }
@@ -179,14 +186,14 @@ function waitingKeyOf({ messages, code }: Lane, nowMs: number): WaitingKey {
   return {
     key: key === null ? null : isText ? String(key) : `0x${key.toString('hex')}`,
     offset: String(offset),
-    // A producer may set any timestamp.
+    // A producer may set any timestamp, so a negative or future one is replaced by the current time.
     since: new Date(timestamp >= 0 && timestamp < nowMs ? timestamp : nowMs).toISOString(),
     code: code!,
     messages: messages.length,
   };
 }
 
-/** Decides on the consumer's health from its progress. Errors only explain a lack of it, or announce one. */
+/** Computes the consumer's health. Progress decides it; errors only explain why there is none, or show that there will be none. */
 export function healthOf(facts: HealthFacts): ConsumerHealth {
   const { state, partitions, errors, incidents, nowMs, wallClockMs } = facts;
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();

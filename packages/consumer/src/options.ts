@@ -40,7 +40,7 @@ import type { StartPosition } from './model/topic-partition.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 import type { ConsumerLogger } from './observe/events.ts';
 
-/** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. `Action` is that of {@link FailurePolicy}. */
+/** The options of `createConsumer`. Durations are in milliseconds, sizes in bytes. `Action` is the type that `onFailure` returns. */
 export interface ConsumerOptions<
   Claim = unknown,
   BatchClaim = unknown,
@@ -61,13 +61,14 @@ export interface ConsumerOptions<
    */
   readonly topics: string | RegExp | readonly (string | RegExp)[];
   /**
-   * Decodes and validates each value, and sets its type for the handler: a Standard Schema, which gets the value parsed as JSON, or a
+   * Decodes and validates each value, and sets its type for the handler. Pass a Standard Schema, which gets the value parsed as JSON, or a
    * function of the bytes. An invalid value is dead-lettered without retries; during an outage of a schema registry the message waits.
    * @defaultValue none: values are bytes
    */
   readonly decode?: Decoder<Value> | undefined;
   /**
-   * For a topic from `defineTopic`: whether an event of a type that it does not list waits for a release that knows it, or is skipped.
+   * What happens to an event whose type is not listed in its topic's `defineTopic` definition: `'wait'` keeps it waiting until you deploy a
+   * version that knows the type, and `'skip'` skips it.
    * @defaultValue `'wait'`
    */
   readonly unknownTypes?: 'wait' | 'skip' | undefined;
@@ -91,9 +92,9 @@ export interface ConsumerOptions<
    */
   readonly concurrency?: number | undefined;
   /**
-   * With `handle`: a message that fails holds back only the later messages of its key, and the other keys go on, at any `concurrency`. It is
-   * retried as `onFailure` says, and its key then continues in order. Messages without a key hold back nothing. A partition blocks once 200
-   * of its keys wait, or once waiting messages take `fetchAheadBytes`.
+   * With `handle`, makes a failed message hold back only the later messages of its key, while the other keys go on, at any `concurrency`.
+   * The message is retried as `onFailure` decides, and its key then continues in order. Messages without a key hold back nothing. A
+   * partition blocks once 200 of its keys wait, or once waiting messages take `fetchAheadBytes`.
    * @defaultValue `false`
    */
   readonly holdKeys?: boolean | undefined;
@@ -112,9 +113,10 @@ export interface ConsumerOptions<
    */
   readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
   /**
-   * With `handle` and a Postgres `dedup`: under a backlog, up to this many already fetched messages of a partition share one database
-   * transaction. It never waits to fill one. Locks are held until the last of them ends, and if one fails, the handlers of the others run
-   * again in their own transactions, which counts as no attempt. Excludes `concurrency`.
+   * With `handle` and a Postgres `dedup`, lets up to this many already fetched messages of a partition share one database transaction under
+   * a backlog. The consumer never waits for messages to fill a transaction. Locks are held until the last message ends. If one message
+   * fails, the handlers of the others run again in their own transactions, which does not count as an attempt. Cannot be combined with
+   * `concurrency`.
    * @defaultValue `1`
    */
   readonly messagesPerTransaction?: number | undefined;
@@ -147,7 +149,7 @@ export interface ConsumerOptions<
    */
   readonly onRemovedMessages?: 'continue' | 'block' | 'go-on' | undefined;
   /**
-   * `isolation.level`. `'read_committed'` waits for open transactions and skips aborted ones.
+   * The isolation level (`isolation.level`). `'read_committed'` waits for open transactions and skips aborted ones.
    * @defaultValue `'read_committed'`
    */
   readonly isolation?: 'read_committed' | 'read_uncommitted' | undefined;
@@ -259,7 +261,7 @@ export interface ConsumerOptions<
   /** Callbacks for the consumer's events and attempts, such as `telemetry.consumerHooks`. */
   readonly hooks?: ConsumerHooks | undefined;
   /**
-   * pino, winston, `console`, Nest's `Logger`, or your own.
+   * Where the consumer logs: pino, winston, `console`, Nest's `Logger`, or a logger of your own.
    * @defaultValue none: warnings go to `process.emitWarning`
    */
   readonly logger?: ConsumerLogger | AnyLogger | undefined;
@@ -275,7 +277,7 @@ export type InTransaction<Transaction> = [Transaction] extends [never] ? unknown
 
 /** Options with every default filled in. */
 export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> {
-  /** The client's. */
+  /** Set by the sendonce client, which makes each call of the handler through this function. */
   readonly runHandler?: RunHandler;
   readonly hooks: HookCaller;
   /** The topics that are subscribed to by name. */
@@ -288,13 +290,13 @@ export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> 
 type WithDefaults = Resolved<ConsumerOptions<unknown, unknown, never, Buffer | null, FailureAction>>;
 type GivenOptions = Omit<WithDefaults, keyof RetypedOptions> & RetypedOptions;
 
-/** Those that have no default, or are read into another type. */
+/** The options whose resolved type differs from the given one, because they have no default or are converted when they are read. */
 interface RetypedOptions {
   readonly topics: readonly (string | RegExp)[];
   readonly serverAssignor: string | undefined;
   readonly decode: DecodeFunction<unknown> | undefined;
   readonly dedup: MessageDeduplicator<object, object> | undefined;
-  /** Exactly one of the two is set. */
+  /** Exactly one of `handle` and `handleBatch` is set. */
   readonly handle: MessageHandler | undefined;
   readonly handleBatch: BatchHandler | undefined;
   readonly transactions: TransactionRunner | undefined;
@@ -304,7 +306,7 @@ interface RetypedOptions {
   readonly logger: AnyLogger | undefined;
 }
 
-/** Brokers close a connection that is idle for ten minutes. */
+/** The upper limit of `fetchMaxWaitMs`. It stays well below the ten minutes after which brokers close an idle connection. */
 const longestFetchWaitMs = 300_000;
 
 const timer = (byDefault: number, minMs: number) => duration(byDefault, { minMs, maxMs: longestTimerMs });
@@ -312,7 +314,7 @@ const timer = (byDefault: number, minMs: number) => duration(byDefault, { minMs,
 const startPosition: FieldReader<StartPosition> = (given = 'earliest', field) => {
   const name = typeof given === 'string' ? unquoted(given).toLowerCase() : '';
   if (name === 'earliest' || name === 'latest') return name;
-  // Without a time zone, the same setting would mean different times on different machines.
+  // A time must have a time zone, or the same setting would mean different times on different machines.
   const time = /^\d{4}-\d\d-\d\dt[\d:.]+(z|[+-]\d\d:\d\d)$/.test(name) ? new Date(name.toUpperCase()) : given;
   if (time instanceof Date && !Number.isNaN(time.getTime())) return time;
   return fail(field, '"earliest", "latest" or a Date (as a string, ISO 8601 with a time zone)', given);
@@ -418,8 +420,8 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
       ['topics', 'onFailure'],
     );
   }
-  // With KIP-848 the broker sets the session timeout, and the successor of a crashed static member
-  // has to wait for it to expire.
+  // These two options keep the classic protocol by default. With KIP-848 the broker sets the session timeout, and the successor of a
+  // crashed static member has to wait for it to expire.
   const reliesOnClassic = options.sessionTimeoutMs !== undefined || options.groupInstanceId !== undefined;
   const groupProtocol = options.groupProtocol === undefined && reliesOnClassic ? 'classic' : resolved.groupProtocol;
   const hooks = new HookCaller(resolved.hooks);
@@ -439,7 +441,7 @@ function checkConflicts(options: GivenOptions): void {
     options;
   const isConcurrent = options.concurrency > 1;
   const isSharing = options.messagesPerTransaction > 1;
-  // Each option is written as the error quotes it.
+  // `one` and `other` are written as the error message quotes them, some with their value after a colon.
   const conflicts: readonly (readonly [applies: boolean, one: string, other: string, why: string])[] = [
     [
       handleBatch !== undefined && isConcurrent,
@@ -541,7 +543,7 @@ function holdKeysConflicts(options: GivenOptions): (readonly [applies: boolean, 
   ];
 }
 
-/** An id is never trimmed, since offsets may already be committed under it. */
+/** Returns a warning for each ID with white space or quotes around it. IDs are never trimmed, since offsets may be committed under them. */
 export function paddedIdWarnings({ groupId, groupInstanceId = '' }: ResolvedOptions): string[] {
   return Object.entries({ groupId, groupInstanceId })
     .filter(([, id]) => id !== unquoted(id))

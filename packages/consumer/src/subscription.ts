@@ -16,10 +16,13 @@ interface Dependencies
 /** The topics that the consumer reads: those that it names, its retry topics, and those that currently match its patterns. */
 export class Subscription implements SubscribedTopics {
   readonly #deps: Dependencies;
-  /** Dead-letter topics, which no pattern matches. */
+  /** The dead-letter topics, which are not subscribed to even if a pattern matches them. */
   readonly #excluded = new Set<string>();
   #matched: ReadonlySet<string> = new Set();
-  /** The matches to which the option `from` applies. Others are new to the group. `null` until the first update. */
+  /**
+   * The matched topics to which the option `from` applies, or `null` until the first update. Other matches are new to the group, and are
+   * read from their beginning.
+   */
   #initial: ReadonlySet<string> | null = null;
   #updating: Promise<void> | null = null;
 
@@ -45,7 +48,7 @@ export class Subscription implements SubscribedTopics {
     return !this.hasPatterns || this.#initial !== null;
   }
 
-  /** Whether only a pattern subscribes to the topic. */
+  /** Whether the topic is subscribed to only through a pattern, and not by name. */
   isMatched(topic: string): boolean {
     return !this.#deps.topics.includes(topic);
   }
@@ -83,8 +86,9 @@ export class Subscription implements SubscribedTopics {
   }
 
   /**
-   * If the group has committed before this consumer joins, a match without commits was created since it started, perhaps while no member was
-   * running. That cannot be determined later, since the members of a new group commit one topic after another.
+   * Returns the matched topics to which `from` applies. If the group already has commits, a topic without any was created after the group
+   * started, perhaps while no member was running, so it is left out. This must be decided before the consumer joins, since the members of a
+   * new group commit one topic after another.
    */
   async #initialOf(found: readonly string[]): Promise<readonly string[]> {
     const { coordinator, from, groupId } = this.#deps;

@@ -24,14 +24,14 @@ interface Dependencies extends Pick<ResolvedOptions, 'runtime' | 'metadataMaxAge
   readonly rejoin: () => void;
 }
 
-/** Errors that end sooner are not reported. */
+/** A metadata error that ends within this time is not reported. */
 const graceMs = 10_000;
 /** The metadata refresh interval while a topic is missing or the cluster is unreachable. */
 const missingTopicMs = 5_000;
-/** How long a rebalance waits for the list of topics. */
+/** How long a join waits for the patterns to be matched against the cluster's topics. */
 const matchMaxMs = 1_000;
 
-/** Follows the topics' metadata, and has the member rejoin or partitions replaced when topics or the cluster change. */
+/** Follows the topics' metadata. When a topic or the cluster changes, it makes the member rejoin or replaces the affected partitions. */
 export class TopicWatch {
   readonly #deps: Dependencies;
   readonly #due: Condition;
@@ -46,7 +46,10 @@ export class TopicWatch {
     deps.supervisor.onClose(() => this.#due.notify());
   }
 
-  /** Another member may have started the rebalance for a new topic. Subscribing to it now saves a second one. */
+  /**
+   * Matches the patterns before a join. Another member may have started the rebalance because of a new topic, and subscribing to that topic
+   * now saves a second rebalance.
+   */
   async matchBeforeJoin(): Promise<void> {
     const { cluster, runtime, subscription } = this.#deps;
     const updating = subscription.update();
@@ -56,7 +59,10 @@ export class TopicWatch {
     if (subscription.topics.some((topic) => !known.has(topic))) this.#due.notify();
   }
 
-  /** Refreshes at once if a topic is missing, or may have changed since the assignment that a static leader inherited. */
+  /**
+   * Follows the metadata of the topics that this member has assigned as the group's leader. It is refreshed at once if a topic is missing,
+   * or has another partition count than in the assignment, which a static leader may have inherited from before its restart.
+   */
   watchGroupTopics(): void {
     const { cluster, membership } = this.#deps;
     const { assignedCounts } = membership.current;
@@ -98,7 +104,7 @@ export class TopicWatch {
     this.#due.notify();
   }
 
-  /** Call after each join, with the member's full assignment. */
+  /** Lets the partitions of recreated topics start once the group has assigned them. Call it after each join, with the full assignment. */
   confirmAssignment(assignment: readonly TopicPartition[]): void {
     for (const each of assignment) this.#deps.partitions.get(nameOf(each))?.confirmAssignment();
     this.#compare();
@@ -108,7 +114,7 @@ export class TopicWatch {
   #reportTopicErrors(): boolean {
     const { cluster, errors, subscription } = this.#deps;
     const { faults } = cluster;
-    // A deleted topic no longer matches a pattern.
+    // The error of a topic that is no longer subscribed to ends, as when a deleted topic no longer matches a pattern.
     const subscribed = new Set(subscription.topics);
     for (const topic of this.#unreadable) if (!subscribed.has(topic)) errors.ended(topicSourceOf(topic));
     this.#unreadable = faults.filter(({ fault }) => fault !== null).map(({ topic }) => topic);
@@ -119,7 +125,10 @@ export class TopicWatch {
     return this.#unreadable.length > 0;
   }
 
-  /** Binds each assigned partition to one incarnation of its topic, and replaces it when the topic or the cluster is another one. */
+  /**
+   * Compares each assigned partition with the current metadata. If its topic was recreated or the cluster is another one, the topic has a
+   * new *incarnation*, and the partition is replaced by one that belongs to that.
+   */
   #compare(): void {
     const { assigned, cluster, membership, rejoin } = this.#deps;
     const from = this.#clusterId;
@@ -128,7 +137,8 @@ export class TopicWatch {
       const current = cluster.incarnationOf(partition.topic);
       partition.bindTo(current);
       if (partition.incarnation === current) continue;
-      // KIP-848 assigns topic IDs, so the new topic may go to another member. Another cluster does not know this member at all.
+      // The replacement may have to be assigned again. KIP-848 assigns topic IDs, so the new topic may go to another member, and another
+      // cluster does not know this member at all.
       const needsAssignment =
         membership.current.groupProtocol === 'consumer' || partition.incarnation?.clusterId !== current?.clusterId;
       assigned.replace(partition, current!, needsAssignment);

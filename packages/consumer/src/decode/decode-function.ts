@@ -7,26 +7,27 @@ import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { longNumbersIn, withExactNumbers } from './long-numbers.ts';
 import { isOutage } from './outage.ts';
 
-/** A schema registry's JSON serializer writes a zero byte and a schema id of four bytes first. */
+/** The length of the prefix that a schema registry's JSON serializer writes: a zero byte and a schema ID of four bytes. */
 const frameBytes = 5;
-// Fatal, since a replacement character would pass for the sender's text. Each drops its byte order mark.
+// The decoders throw on invalid bytes, since a replacement character would pass for the sender's text. Each drops a byte order mark.
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 const utf16le = new TextDecoder('utf-16le', { fatal: true });
 const utf16be = new TextDecoder('utf-16be', { fatal: true });
 
 /**
- * By the context of a call, which reaches a schema through any function around it. A schema notes `exact` if the value has long numbers,
- * and the caller can ask for them `rounded`.
+ * Lets a schema's decode function and the decoding step communicate about long numbers (see `long-numbers.ts`). The function sets `exact`
+ * if the value has some, and the step can then set `rounded` and decode again. The key is the call's context object, because that reaches
+ * the function even if the application wraps it in its own.
  */
 export const longNumberModes: WeakMap<DecodeContext, 'exact' | 'rounded'> = new WeakMap();
 
-/** Likewise: the rules of the topic definition that has decoded the value. */
+/** The rules of the topic definition that decoded a value, by the context object of that call. The decoding step reads them here. */
 export const rulesByContext: WeakMap<DecodeContext, object> = new WeakMap();
 
-/** Thrown for a record that no handler is to get. */
+/** Thrown by a topic definition's decoder for a tombstone that the definition skips. The decoding step then drops the message. */
 export const skippedTombstone: Error = new Error("The topic's definition skips tombstones. Let this error propagate.");
 
-/** Reads the `decode` option. Some libraries' schemas are functions too, so a schema is looked for first. */
+/** Reads the `decode` option. Some libraries' schemas are also functions, so the test for a schema comes before the test for a function. */
 export const decodeFunction: FieldReader<DecodeFunction<unknown>> = (given, field) => {
   const format = recordFormatIn(given);
   if (format !== null) return inFormat(format);
@@ -37,17 +38,17 @@ export const decodeFunction: FieldReader<DecodeFunction<unknown>> = (given, fiel
 };
 
 /**
- * A schema or function for the option `decode`, as a function. With it, one `decode` can choose a schema by topic.
- * @throws {ConfigError} if it is neither.
+ * Turns a schema or function that the option `decode` accepts into a function. Use it to write a `decode` that chooses a schema by topic.
+ * @throws {ConfigError} if `decoder` is neither a schema nor a function.
  */
 export function decodeFunctionOf<Value>(decoder: Decoder<Value>): DecodeFunction<Value> {
   return decodeFunction(decoder, 'decode') as DecodeFunction<Value>;
 }
 
-/** The error for a value that a decoder has rejected by throwing. */
+/** Returns the error to report for a value that a decoder has rejected by throwing. */
 export function invalidValueError(thrown: unknown): UnprocessableError {
   if (thrown instanceof UnprocessableError) return thrown;
-  // The message of a ZodError is a JSON document, and that of a ValiError has no path.
+  // A schema error's `issues` read better than its message, which is a JSON document in Zod, and lacks the field's path in Valibot.
   const issues = fieldOf(thrown, 'issues');
   return invalid(`is invalid: ${Array.isArray(issues) ? issuesText(issues) : messageOf(thrown)}`, thrown);
 }
@@ -86,7 +87,10 @@ function validating({ '~standard': schema }: ValueSchema<unknown>): DecodeFuncti
   };
 }
 
-/** @throws {UnprocessableError} */
+/**
+ * Parses a value as JSON in UTF-8 or UTF-16, after a schema registry's prefix if it has one.
+ * @throws {UnprocessableError} if the value is not valid text or not JSON.
+ */
 export function parsedJson(value: Buffer): { readonly text: string; readonly json: unknown } {
   const bytes = value[0] === 0 ? value.subarray(frameBytes) : value;
   const mark = bytes.length < 2 ? 0 : bytes.readUInt16BE();

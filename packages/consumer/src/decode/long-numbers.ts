@@ -1,3 +1,13 @@
+/**
+ * `JSON.parse` silently rounds a *long number*, one with more digits than a JavaScript number holds, such as a 64-bit ID. The schema should
+ * get such a number as text or as a bigint, but only if its field takes that, and a Standard Schema does not reveal its fields' types. So
+ * the schema is probed: it validates the value several times, with each field's long numbers in different forms.
+ *
+ * 1. All numbers are passed rounded.
+ * 2. Each field that the schema rejects is tried as text, and then as a bigint. If that does not help, the first result is returned.
+ * 3. Each field that accepts a rounded number is also tried in both exact forms, and keeps the first that it really takes.
+ */
+
 import {
   type FieldPath,
   holderOf,
@@ -13,18 +23,19 @@ export interface LongNumber {
   readonly digits: string;
 }
 
-/** How a schema is given a number. */
+/** Converts a number's digits to the form in which the schema gets it: a rounded number, text or a bigint. */
 type Form = (digits: string) => unknown;
 
 const asBigint: Form = (digits) => integerOf(digits) ?? digits;
 const exactForms: readonly Form[] = [String, asBigint];
+/** A value that no typed field accepts. If a schema accepts it, the field takes anything. */
 const marker = Symbol('sendonce probe');
-/** Further fields are tried together, which bounds the validations of one message. */
+/** The most fields that are probed one by one. Further ones are probed together, which bounds the validations of one message. */
 const fieldsMax = 32;
-/** A few bytes of exponent must not become a huge bigint. */
+/** The largest exponent that is expanded, so that a few bytes of JSON cannot become a huge bigint. */
 const exponentMax = 1000;
 
-/** @param text valid JSON */
+/** Returns the long numbers in `text`, which must be valid JSON. */
 export function longNumbersIn(text: string): LongNumber[] {
   if (!text.match(/(?<![\w".])\d([\d.]{15,}(e[+-]?\d+)?|[\d.]*e[+-]?\d{3,})/gi)?.some(isLong)) return [];
   const reviver = (_: string, value: unknown, context?: { readonly source: string }): unknown =>
@@ -40,7 +51,7 @@ function isInteger(digits: string): boolean {
   return /^-?\d+$/.test(digits);
 }
 
-/** Also of an integer that is written with a fraction or an exponent, as Java's `BigDecimal` does. */
+/** Returns the integer that `digits` denotes, or `null`. It may be written with a fraction or an exponent, as Java's `BigDecimal` does. */
 function integerOf(digits: string): bigint | null {
   const [, whole, fraction = '', exponent = '0'] = /^(-?\d+)(?:\.(\d+))?(?:e(.+))?$/i.exec(digits)!;
   const shift = Number(exponent) - fraction.length;
@@ -53,11 +64,11 @@ function isLong(digits: string): boolean {
   const value = Number(digits);
   if (isInteger(digits)) return !Number.isSafeInteger(value);
   const significant = (text: string): string => /[1-9](\d*[1-9])?/.exec(text.replace(/e.*|\./gi, ''))?.[0] ?? '';
-  // Some languages write every double with 17 digits.
+  // A fraction is not long if it equals the double's shortest form or its form with 17 digits, which some languages write for every double.
   return ![String(value), value.toPrecision(17)].map(significant).includes(significant(digits));
 }
 
-/** The same for all items of a list. */
+/** Returns the dotted name of a number's field. Array indexes become `*`, so that all items of a list count as one field. */
 export function fieldNameOf({ path }: LongNumber): string {
   return path.map((name) => (typeof name === 'number' ? '*' : name)).join('.');
 }
@@ -75,7 +86,7 @@ export function* withExactNumbers(text: string, numbers: readonly LongNumber[]):
   let forms = fields.map((): Form => Number);
   const rounded = yield inputWith(forms);
   let result = rounded;
-  // First the fields that reject a number.
+  // First, each field that the schema rejects moves on to its next exact form, until the value is valid.
   while (result.issues !== undefined) {
     const rejected = new Set(Array.from(result.issues, ({ path }) => pathId(path)));
     const isRejected = ({ path }: LongNumber): boolean =>
@@ -91,7 +102,8 @@ export function* withExactNumbers(text: string, numbers: readonly LongNumber[]):
     for (const form of forms[index] === Number ? exactForms : []) {
       const exact = yield inputWith(forms.with(index, form));
       if (exact.issues !== undefined) continue;
-      // A field that accepts anything may be untyped, where handlers expect a number, or may replace text with a fallback.
+      // That the schema accepts the exact form is not enough. The field may be untyped, where handlers expect a number, or may replace text
+      // with a fallback value. A control run with a marker tells these cases apart from a field that takes the exact form.
       const control = yield inputWith(forms.with(index, () => marker));
       const isTaken =
         control.issues !== undefined ||
@@ -104,11 +116,14 @@ export function* withExactNumbers(text: string, numbers: readonly LongNumber[]):
   return result;
 }
 
+/** Counts the values in a schema's output that contain the digits of the field's first number. */
 function mentions({ value }: ProbeResult, [first]: readonly LongNumber[]): number {
   return primitivesIn(value).filter((part) => String(part).includes(first!.digits)).length;
 }
 
-/** Those that a decoded value holds rounded, also if it has converted them afterwards. */
+/**
+ * Returns those of `numbers` that the decoded value contains in rounded form, even if they were converted to text or a bigint afterwards.
+ */
 export function roundedIn(decoded: unknown, numbers: readonly LongNumber[]): LongNumber[] {
   const parts = new Set(primitivesIn(decoded));
   const written = new Set(numbers.flatMap(({ digits }) => [digits, String(asBigint(digits))]));

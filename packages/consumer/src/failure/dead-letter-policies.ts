@@ -18,15 +18,12 @@ import { type RedactOptions, redactor } from './reason.ts';
 
 export interface RetryThenDeadLetterOptions extends RetryBackoff, RedactOptions {
   /**
-   * Attempts before a message is dead-lettered. With the default backoff, 10 attempts take 50 s,
-   * which outlasts a restart of a dependency.
+   * How many attempts a message gets before it is dead-lettered. With the default backoff, 10 attempts take 50 s, which outlasts a restart
+   * of a dependency.
    * @defaultValue `10`
    */
   readonly attempts?: number | undefined;
-  /**
-   * Writes to the dead-letter topic. Use an idempotent producer, so that each message is written
-   * once.
-   */
+  /** The producer that writes to the dead-letter topic. Use an idempotent one, so that each message is written once. */
   readonly producer: DeadLetterProducer;
   /** The dead-letter topic. It must exist. */
   readonly topic: string;
@@ -72,10 +69,7 @@ export interface RetryTopicsThenDeadLetterOptions extends RedactOptions {
    * `afterMs`, and be used by this group only. The consumer subscribes to them.
    */
   readonly delays: readonly RetryTopic[];
-  /**
-   * Writes to the retry and dead-letter topics. Use an idempotent producer, so that each message is
-   * written once.
-   */
+  /** The producer that writes to the retry and dead-letter topics. Use an idempotent one, so that each message is written once. */
   readonly producer: DeadLetterProducer;
   /** The dead-letter topic, for messages that also fail after the last delay. It must exist. */
   readonly topic: string;

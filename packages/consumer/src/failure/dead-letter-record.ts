@@ -29,18 +29,18 @@ import {
 import { joinedReasons } from './reason.ts';
 
 /**
- * Prefixes of the provenance headers in dead-letter and retry topics. They differ because a message
- * consumed from a dead-letter topic can itself go to a retry topic, and must then name both
- * origins: its deduplication key is scoped to the topic it was read from.
+ * The prefixes of the headers that say where and why a message failed, in dead-letter topics and in retry topics. They differ because a
+ * message that is consumed from a dead-letter topic can itself go to a retry topic. It must then name both origins, since its deduplication
+ * key is scoped to the topic it was read from.
  */
 export const deadLetterPrefix = 'parked-';
 export const retryPrefix = 'delayed-';
-/** Long enough to identify the error. */
+/** The most characters of an error's text or code in a header, which is enough to identify the error. */
 const errorTextMax = 1_000;
 
 /**
- * Where a message was before it moved to one of the retry topics in `delays`, or else where it is. Headers are trusted only in a retry
- * topic; elsewhere any producer could forge them.
+ * Returns where a message was before it moved to one of the retry topics in `delays`. For a message in any other topic, returns its own
+ * position: there the retry headers are not trusted, since any producer could forge them.
  */
 export function originalPositionOf(
   message: ConsumerMessage<unknown>,
@@ -50,14 +50,15 @@ export function originalPositionOf(
   const origin = originIn(message, retryPrefix);
   const offset = numberIn(message, `${retryPrefix}offset`);
   if (origin === null || offset === null) return message;
-  // Shortened headers have no timestamp.
+  // A record whose headers were shortened to fit a size limit has no timestamp header.
   const timestamp = numberIn(message, `${retryPrefix}timestamp`) ?? message.timestamp;
   return { ...origin, offset: BigInt(offset), timestamp };
 }
 
 /**
- * The message with added headers for its origin and its error, and then with ever shorter ones. The last has only what a replay or a retry
- * topic's consumer needs.
+ * Returns the records to try, in order, for moving a failed message to `topic`. The first has the full headers for its origin and its
+ * error. Each further one has shorter headers, in case the one before is too large. The last has only what a replay or a retry topic's
+ * consumer needs.
  */
 export function movedRecords(topic: string, failure: Failure, reasons: readonly string[]): MovedRecord[] {
   const { message, error, attempt, groupId, delays } = failure;
@@ -77,7 +78,7 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
     error: joinedReasons(reasons, errorTextMax),
     'error-code': typeof code === 'string' ? code.slice(0, errorTextMax) : undefined,
   };
-  // The innermost message, without the error's name.
+  // The message of the error's innermost cause, without a name such as "TypeError: ".
   const rootReason = (reasons.at(-1) ?? '').replace(/^\w*Error: /, '');
   const own = headersToKeep(message, from !== message, isDelayed);
   const positions = from === message ? positionsAfter(message, failure.topicId) : positionsKept(message);
@@ -92,40 +93,41 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
     recordWith(positions, { ...full, error: joinedReasons(reasons, 100) }),
     recordWith([], { ...least, error: joinedReasons(reasons, 100), 'error-code': full['error-code'] }),
     recordWith([], { ...least, error: joinedReasons([rootReason], 30) }),
-    // Its first clause.
+    // This record keeps only the first clause of the root cause.
     recordWith([], { ...least, error: joinedReasons(rootReason.split(/[:.,;] /, 1), 30) }),
     recordWith([], least),
-    // Its replay is then for every group.
+    // As a last resort a dead letter omits its group, so that its replay goes to every group. A retry topic's consumer needs the group.
     ...(isDelayed ? [] : [recordWith([], { ...least, group: undefined })]),
   ];
 }
 
+/** Whether a header is copied to a moved record. The positions and the addressee of a replay apply only to the record that has them. */
 const outlastsMove = ([name]: Headers[number]): boolean => name !== positionsHeader && name !== replayFor;
 
-/** Leaves out the headers that this move replaces. */
+/** Returns the message's headers that a move copies, without those that the move replaces. */
 function headersToKeep(message: ConsumerMessage, isFromRetryTopic: boolean, isToRetryTopic: boolean): Headers {
   let kept: Headers = message.headers.filter(outlastsMove);
   if (isFromRetryTopic || hasProvenance(message, retryPrefix)) kept = withoutProvenance(kept, retryPrefix);
   if (!isToRetryTopic && hasProvenance(message, deadLetterPrefix)) kept = withoutProvenance(kept, deadLetterPrefix);
   const has = (name: string): boolean => message.headers.get(name) !== undefined;
-  // A replay adds the positions with its count.
+  // Our replays add the positions header together with the replay count. A count without it was set by the sender, and is marked as such.
   const isSendersCount = has(returnedTimes) && !has(positionsHeader) && !has(notReturned) && !isFromRetryTopic;
   return isSendersCount ? [...kept, [notReturned, null]] : kept;
 }
 
-/** The origin of a dead-lettered message; `null` if its headers name none, or it has been copied back there with them. */
+/** Returns the partition in which a dead letter failed, or `null` if its headers name none or it has been copied back to that topic. */
 export function originOf(message: ConsumerMessage): TopicPartition | null {
   const origin = originIn(message, deadLetterPrefix);
   return origin?.topic === message.topic ? null : origin;
 }
 
-/** Where a dead letter's event was first published, however often it has been replayed; `null` if its headers do not say. */
+/** Returns where a dead letter's event was first published, however often it has been replayed, or `null` if its headers do not say. */
 export function firstPositionOf(letter: ConsumerMessage): LogPosition | null {
   const failedAt = positionIn(letter, deadLetterPrefix, () => undefined);
   return failedAt && (recordedPositionIn(letter, failedAt.topic) ?? failedAt);
 }
 
-/** The position that the headers with this prefix name. They have no topic ID, so `topicIdOf` supplies the current one. */
+/** Returns the position that the message's headers with `prefix` name, or `null`. They have no topic ID, so `topicIdOf` supplies one. */
 export function positionIn(
   message: ConsumerMessage,
   prefix: string,
@@ -148,27 +150,28 @@ function numberIn({ headers }: ConsumerMessage<unknown>, name: string): number |
   return /^-?\d{1,15}$/.test(text) ? Number(text) : null;
 }
 
-/** The group that has yet to handle a dead letter; `null` if that is unknown. */
+/** Returns the group that has yet to handle a dead letter, or `null` if that is unknown. */
 export function failedGroupOf({ headers }: ConsumerMessage): string | null {
-  // The group that wrote this one had found it in its retry topic.
+  // With `OTHER_GROUP`, the header names the group that found the message in its retry topic, not the group in which it failed.
   if (headers.get(`${deadLetterPrefix}error-code`)?.toString() === 'OTHER_GROUP') return null;
   return headers.get(`${deadLetterPrefix}group`)?.toString() || null;
 }
 
-/** Where a dead letter is replayed to, and for whom. */
+/** Where a dead letter is replayed to, and for which group. */
 export interface ReplayRoute {
   readonly origin: TopicPartition;
   readonly originTopicId: string | undefined;
   readonly target: TopicMetadata;
-  /** `null` for every group. */
+  /** The only group that should handle the replay, or `null` for every group. */
   readonly group: string | null;
-  /** For a record that has no room for its first timestamp. */
+  /** Leaves out the header with the event's first timestamp, for a record that would be too large with it. */
   readonly omitsTimestamp?: boolean;
 }
 
 /**
- * The record to replay: the original message, plus its replay count, group, and first position and timestamp. Its own timestamp is new, or
- * retention could remove it unread. Outside its own topic it has the headers of a retry topic, by which it keeps its deduplication key.
+ * Returns the record that replays a dead letter: the original message, plus headers for its replay count, its group, and its first position
+ * and timestamp. The record gets a new timestamp, because with the old one retention could remove it unread. If it goes to another topic
+ * than its original one, it also gets the headers of a retry topic, which let it keep its deduplication key.
  */
 export function recordBack(
   message: ConsumerMessage,
@@ -191,7 +194,7 @@ export function recordBack(
     [returnedTimes, times],
     ...addressedTo(group, { topic, key, value }, times),
   ];
-  // A recreated topic may have fewer partitions.
+  // The record returns to its original partition if that still exists: a recreated topic may have fewer partitions.
   if (topic === origin.topic)
     return {
       topic,
@@ -211,7 +214,7 @@ export function recordBack(
   return { topic, partition, key, value, headers: withProvenance(headers, retryPrefix, provenance) };
 }
 
-/** A copy of the message for the end of its own partition. */
+/** Returns a copy of the message that is to be appended to its own partition. */
 export function recordAgain(message: ConsumerMessage, topicId: string | undefined): MovedRecord {
   const { topic, partition, key, value, headers } = message;
   const own = headers.filter(([name]) => name !== positionsHeader);

@@ -3,31 +3,34 @@ import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/ka
 import type { LogPosition } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 
-// A move appends the position that was really read, so a forged entry never stands for the topic it came from. The digest keeps another
-// message that copies the headers from being taken for this one.
+// Writes the header that lists a moved message's earlier positions. A deduplication key may be made from a message's position, which
+// changes with every move, so the header lets a replayed message keep its key.
+//
+// Any producer can write the header. So a move appends the position at which the message was really read, and a forged entry is never taken
+// for its position in that topic. A digest of the value keeps another message that copies the headers from being taken for this one.
 
 const maxEntries = 8;
 
 type Headers = (readonly [name: string, value: string])[];
 
-/** The header for a message that leaves the position at which it was read. */
+/** Returns the positions header for a message that is moved out of its topic: its earlier positions, followed by its position there. */
 export function positionsAfter(message: ConsumerMessage, topicId: string | undefined): Headers {
   return headerOf(withOwnPosition(message, topicId), '');
 }
 
-/** The header for a message that leaves a retry topic, which adds no entry. */
+/** Returns the positions header for a message that leaves a retry topic. Positions in retry topics are not listed, so no entry is added. */
 export function positionsKept(message: ConsumerMessage): Headers {
   return headerOf(read(message).entries, '');
 }
 
-/** The header for a message that is written to the end of its own partition. */
+/** Returns the positions header for a copy of the message that is appended to its own partition. */
 export function positionsAgain(message: ConsumerMessage, topicId: string | undefined): Headers {
   return headerOf(withOwnPosition(message, topicId), `;${digestOf(message)}`);
 }
 
 /**
- * The header for a message that is replayed to `topic`. `deadLetteredFrom` is for one that was
- * dead-lettered without this header.
+ * Returns the positions header for a message that is replayed to `topic`. `deadLetteredFrom` is used as the only entry if the dead letter
+ * lists no position in that topic, as when it was written without this header.
  */
 export function positionsBack(message: ConsumerMessage, topic: string, deadLetteredFrom: LogPosition | null): Headers {
   const { entries } = read(message);
@@ -35,12 +38,12 @@ export function positionsBack(message: ConsumerMessage, topic: string, deadLette
   return headerOf(kept.length > 0 || deadLetteredFrom === null ? kept : [deadLetteredFrom], `;${digestOf(message)}`);
 }
 
-/** Where a record was first published in its topic: for a replay, the position that it failed at, and otherwise its own. */
+/** Returns where a record was first published in its topic: for a replay, the position at which it failed, and otherwise its own. */
 export function firstPositionIn(message: ConsumerMessage, topicId: string | undefined): LogPosition {
   return withOwnPosition(message, topicId).at(-1)!;
 }
 
-/** Where a moved message was first published in `topic`; `undefined` if its header does not say. */
+/** Returns where a moved message was first published in `topic`, or `undefined` if its positions header does not say. */
 export function recordedPositionIn(message: ConsumerMessage, topic: string): LogPosition | undefined {
   return read(message).entries.findLast((entry) => entry.topic === topic);
 }

@@ -2,13 +2,13 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import type { FailureAction, FailurePolicy } from '../model/failure-policy.ts';
 
-/** The topic does not exist, or its name is invalid. */
+/** The error codes which mean that a topic does not exist, or that its name is invalid. */
 const missingTopicCodes: readonly number[] = [
   protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
   protocolErrorCodes.INVALID_TOPIC_EXCEPTION,
 ];
 
-/** Those of the topics that exist, by name. */
+/** Returns the metadata of those of `topics` that exist, by topic name. */
 export async function existingTopics(
   transport: ProtocolTransport,
   topics: Iterable<string>,
@@ -18,7 +18,10 @@ export async function existingTopics(
   return new Map(existing.map((each) => [each.topic, each]));
 }
 
-/** A warning for each of a policy's topics that does not exist. Never rejects: the first write reports what this cannot find out. */
+/**
+ * Returns a warning for each retry or dead-letter topic of the policy that does not exist. Never rejects: if the lookup fails, the first
+ * write to a missing topic reports the problem.
+ */
 export async function missingTopicWarnings(
   transport: ProtocolTransport,
   { deadLetterTopic, delays = [] }: FailurePolicy<FailureAction>,

@@ -6,7 +6,9 @@ import { causesOf, fieldOf } from '../model/thrown.ts';
 import { movedRecords } from './dead-letter-record.ts';
 import { reasonsOf } from './reason.ts';
 
-/** At most this much for a batch's header and a record's own fields, and for the lengths of a header. */
+/**
+ * Upper bounds for what a record takes beyond its data: the batch header and the record's own fields, and the length fields of a header.
+ */
 const recordOverheadBytes = 100;
 const headerOverheadBytes = 10;
 
@@ -37,7 +39,10 @@ export async function moveTo(
   );
 }
 
-/** The `type` is KafkaJS's, whose producer may be behind a {@link DeadLetterProducer}. */
+/**
+ * Returns whether a send failed because the record is too large. KafkaJS says so in `type`, and a `DeadLetterProducer` may wrap its
+ * producer.
+ */
 export function isTooLarge(thrown: unknown): boolean {
   return [thrown, ...causesOf(thrown)].some(
     (error) => fieldOf(error, 'code') === 'RECORD_TOO_LARGE' || fieldOf(error, 'type') === 'MESSAGE_TOO_LARGE',

@@ -4,15 +4,15 @@ import { fieldOf } from '../model/thrown.ts';
 const isDuration = (value: unknown): value is number => typeof value === 'number' && value >= 0;
 
 /**
- * Validates what a failure policy returned; `null` if it is invalid. Only an explicit outcome lets
- * a partition move past a record.
+ * Validates what a failure policy returned, and returns `null` if it is invalid. Only an explicit outcome lets a partition move past a
+ * record.
  */
 export function readAction(returned: unknown): FailureAction | null {
   const outcome = fieldOf(returned, 'outcome');
   if (outcome === 'parked') return { outcome: 'dead-lettered' };
   if (outcome === 'dead-lettered' || outcome === 'skipped') return { outcome };
   const afterMs = fieldOf(returned, 'afterMs');
-  // The record is in the retry topic already, and `afterMs` is only reported.
+  // An invalid `afterMs` is tolerated here: the record is already in the retry topic, and the value is only reported in an event.
   if (outcome === 'delayed') return { outcome, afterMs: isDuration(afterMs) ? afterMs : 0 };
   if (outcome !== 'retry') return null;
   const pauses: { afterMs?: number; retryBackoffMs?: number; retryBackoffMaxMs?: number } = {};

@@ -16,7 +16,7 @@ export const redactor: FieldReader<Redactor | undefined> = optional(callback<Red
 
 const separator = '; caused by: ';
 
-/** The redacted texts of an error and its causes, without those that a wrapper has quoted. */
+/** Returns the redacted texts of an error and its causes. A cause is left out if an outer error already quotes its message. */
 export async function reasonsOf(thrown: unknown, redact: Redactor = (text) => text): Promise<string[]> {
   const texts: string[] = [];
   const redacted = new Set<string>();
@@ -29,21 +29,24 @@ export async function reasonsOf(thrown: unknown, redact: Redactor = (text) => te
       if (typeof text !== 'string') return ['The reason is withheld: redact returned no string.'];
       if (text !== '') redacted.add(text);
     } catch {
-      // Its error may quote the text.
+      // The redactor's own error is not shown, since it may quote the unredacted text.
       return ['The reason is withheld: redact threw.'];
     }
   }
   return [...redacted];
 }
 
-/** A handler's error as one line, for logs and health. */
+/** Returns a handler's error as one redacted line, for logs and `health()`. */
 export async function loggedReasonOf(thrown: unknown, redact: Redactor | undefined): Promise<string> {
   return textOf(redact === undefined ? thrown : joinedReasons(await reasonsOf(thrown, redact), reasonMax));
 }
 
-/** Joins reasons within `max` characters. The longest are shortened first, so that a quoted query does not push out its cause. */
+/**
+ * Joins the texts of an error and its causes within `max` characters. The longest are shortened first, so that an error that quotes a long
+ * query does not push out its cause.
+ */
 export function joinedReasons(reasons: readonly string[], max: number): string {
-  // Where there is no room for all, the outermost and the innermost say most.
+  // If there is no room for all texts, the outermost error and the innermost cause are kept, since they say most.
   const kept =
     reasons.length * (separator.length + 10) > max
       ? reasons.filter((_, at) => at === 0 || at === reasons.length - 1)

@@ -1,23 +1,30 @@
 import { fieldOf } from '../model/thrown.ts';
 
-// A commit that got no response is resolved by reading the group's offset, not by the failure policy. An `outcome` field alone does not
-// identify one: a payment gateway's error may have it too, and so may the error of an unrelated producer that the handler uses.
+// Recognizes the error of a Kafka transaction whose commit got no response. The transaction may have committed, so the consumer reads the
+// group's offset to find out, and does not ask the failure policy. The field `outcome: 'unknown'` alone does not identify such an error: a
+// payment gateway's error may have it too, and so may the error of an unrelated producer that the handler uses.
 
+/** The errors of the consumer's own transactions whose commits have an unknown outcome. */
 const ofConsumer = new WeakSet<object>();
-/** Also ends a chain that is circular. */
+/** The most causes that are followed, which also ends a circular chain. */
 const causesMax = 8;
 
-/** To be called with what a transaction of the option `transactions` rejected with, after its work succeeded. */
+/** Call this with the error of a transaction that the consumer ran for the option `transactions`, if it failed after its work succeeded. */
 export function noteCommitFailure(error: unknown): void {
   if (fieldOf(error, 'outcome') === 'unknown') ofConsumer.add(error as object);
 }
 
-/** Whether it is, or wraps, an unknown commit of the option `transactions`. */
+/**
+ * Returns whether `thrown` or one of its causes is a commit with an unknown outcome that the consumer made for the option `transactions`.
+ */
 export function isUnknownCommitOfConsumer(thrown: unknown): boolean {
   return chainOf(thrown).some((error) => ofConsumer.has(error as object));
 }
 
-/** Whether it is, or wraps, an unknown commit of any producer: for handlers that commit offsets in their own transactions. */
+/**
+ * Returns whether `thrown` or one of its causes is any producer's commit with an unknown outcome. This is the test for handlers that commit
+ * offsets in their own transactions.
+ */
 export function isUnknownCommit(thrown: unknown): boolean {
   return chainOf(thrown).some(
     (error) => fieldOf(error, 'name') === 'TransactionError' && fieldOf(error, 'outcome') === 'unknown',

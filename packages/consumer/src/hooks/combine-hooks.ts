@@ -3,8 +3,8 @@ import type { AttemptWatch } from '../model/watch.ts';
 import type { ConsumerHooks, ConsumerWatch } from './hooks.ts';
 
 /**
- * Combines several sets of hooks, called in the given order: `hooks: combineConsumerHooks(telemetry.consumerHooks, own)`. Each is called even
- * if another throws. A later `run` runs inside an earlier one.
+ * Combines several sets of hooks, which are called in the given order: `hooks: combineConsumerHooks(telemetry.consumerHooks, own)`. Each
+ * hook is called even if another throws. The `run` of a later set runs inside that of an earlier one.
  */
 export function combineConsumerHooks(...all: readonly ConsumerHooks[]): ConsumerHooks {
   return {
@@ -32,7 +32,7 @@ function joinAttemptWatches(watches: readonly AttemptWatch[]): AttemptWatch | un
   };
 }
 
-/** Returns the results of those that have one. */
+/** Calls `call` for each item, ignoring errors, and returns the results that are not `undefined`. */
 function callEach<T, Result>(all: readonly T[], call: (each: T) => Result | undefined): Result[] {
   return all.map((each) => guarded(() => call(each))).filter((result) => result !== undefined);
 }

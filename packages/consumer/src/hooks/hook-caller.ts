@@ -3,7 +3,7 @@ import type { AttemptInfo, AttemptWatch } from '../model/watch.ts';
 import type { ConsumerEvent } from '../observe/events.ts';
 import type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks.ts';
 
-/** Calls one consumer's hooks and the watch that they returned for it. Never throws. */
+/** Calls one consumer's hooks, and the `ConsumerWatch` that `onConsumerStarted` returned for that consumer. Never throws. */
 export class HookCaller {
   readonly #hooks: ConsumerHooks;
   #watch: ConsumerWatch | undefined;
@@ -12,7 +12,7 @@ export class HookCaller {
     this.#hooks = hooks;
   }
 
-  /** Known before the consumer starts, so that handlers are left unwrapped otherwise. */
+  /** Whether a hook may want to follow attempts. This is known before the consumer starts, so the pipeline can otherwise omit that step. */
   get mayWatch(): boolean {
     return this.#hooks.onConsumerStarted !== undefined;
   }

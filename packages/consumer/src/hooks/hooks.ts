@@ -2,7 +2,10 @@ import type { ConsumerHealth } from '../health.ts';
 import type { AttemptInfo, AttemptWatch } from '../model/watch.ts';
 import type { ConsumerEvent } from '../observe/events.ts';
 
-/** Called synchronously, so keep them short. Their errors are ignored. One object may serve several consumers. */
+/**
+ * Callbacks that observe a consumer. They are called synchronously, so keep them short, and their errors are ignored. One object may serve
+ * several consumers.
+ */
 export interface ConsumerHooks {
   onEvent?: ((event: ConsumerEvent) => void) | undefined;
   /** Called once per consumer, when it is connected and before it joins its group. */
@@ -15,7 +18,7 @@ export interface ConsumerInfo {
   health(): ConsumerHealth;
 }
 
-/** Returned by `onConsumerStarted` to follow one consumer. */
+/** What the `onConsumerStarted` hook returns to follow one consumer. */
 export interface ConsumerWatch {
   onEvent?(event: ConsumerEvent): void;
   /** Called before each attempt, first attempts and retries alike. */

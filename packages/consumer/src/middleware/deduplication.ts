@@ -89,7 +89,7 @@ async function runClaimed(next: Step, given: Delivery, messages: Delivery['messa
   const { partition, context } = delivery;
   const { signal: claimSignal } = claim as { readonly signal?: AbortSignal };
   // The partition may have been revoked while the call waited for a connection, a lease or earlier messages, and then the handler is not
-  // started. A leased batch is the exception: a lease store would report its failure as repeated effects.
+  // started. A leased batch is the exception: the deduplicator would report its failure as effects that may be repeated.
   if (claimSignal === undefined || messages.length === 1) context.signal.throwIfAborted();
   partition.handling.enter('handler');
   try {

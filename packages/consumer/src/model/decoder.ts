@@ -1,8 +1,8 @@
 import type { MessageHeaders } from './message.ts';
 
-/** The rest of the record whose value is decoded. */
+/** What a decoder is told about the record whose value it decodes. */
 export interface DecodeContext {
-  /** For a message in a retry topic, its original topic. */
+  /** The record's topic or, for a message in a retry topic, its original topic. */
   readonly topic: string;
   readonly key: Buffer | null;
   readonly headers: MessageHeaders;

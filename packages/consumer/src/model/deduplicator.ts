@@ -1,10 +1,10 @@
 import type { ConsumerMessage } from './message.ts';
 import type { TopicPartition } from './topic-partition.ts';
 
-/** The part of a deduplicator's outcome that the consumer uses. */
+/** The result of passing one message to a deduplicator, reduced to the fields that the consumer uses. */
 export type DedupOutcome =
   | { readonly status: 'processed' }
-  /** Already processed, as the message at `source`. */
+  /** The event was already processed, as the message at `first.source`. */
   | {
       readonly status: 'duplicate';
       readonly first: {
@@ -22,82 +22,90 @@ export type DedupOutcome =
       readonly error: unknown;
     };
 
-/** A message's current or earlier position in a log. */
+/** The position of a record in a topic: where a message is, or where it was before it was moved. */
 export interface LogPosition extends TopicPartition {
   readonly offset: bigint;
   readonly topicId: string | undefined;
 }
 
-/** The partition from which messages were read. */
+/** The partition from which messages were read, and what else the consumer tells a deduplicator about them. */
 export interface ReadPosition extends TopicPartition {
-  /**
-   * The topic ID, if the cluster has IDs. It distinguishes a recreated topic, and offsets are
-   * scoped to it.
-   */
+  /** The topic ID, if the cluster has IDs. It distinguishes a recreated topic from the old one, and stored offsets are scoped to it. */
   readonly topicId: string | undefined;
-  /**
-   * In a retry topic: the header that names the message's original topic, to which its key is
-   * scoped.
-   */
+  /** Set in a retry topic: the header that names a message's original topic, to which its deduplication key is scoped. */
   readonly originalTopic: { readonly header: string } | undefined;
-  /**
-   * In a retry topic: the message's original position, from the headers that every release writes.
-   */
+  /** Set in a retry topic: returns a message's original position, from the headers that every release writes. */
   originalPosition?(message: ConsumerMessage): LogPosition | null;
-  /** If the deduplicator stores offsets: a reader ID to store with them. */
+  /** If the deduplicator stores offsets: an ID of this consumer's pass through the partition, to be stored with each offset. */
   readonly reader: string | undefined;
   /**
-   * If the deduplicator stores offsets: the offset that it is known to have stored. See
-   * `checksOffsets`.
+   * If the deduplicator stores offsets: the offset that it is known to have stored. A lower one means that its database has lost
+   * transactions; see `checksOffsets`.
    */
   readonly expectedOffset?: bigint | undefined;
-  /** For a deduplicator that declares `shareTransaction`: the message that is likely to be submitted next, not yet decoded. It must not be changed. */
+  /**
+   * The message that is likely to be submitted next, not yet decoded. It must not be modified. Only a deduplicator that declares
+   * `shareTransaction` gets this field.
+   */
   readonly next?: ConsumerMessage | undefined;
-  /** For the same: each handler call gets its own copy of the message. */
+  /** Says that each handler call gets its own copy of the message. Only a deduplicator that declares `shareTransaction` gets this field. */
   readonly isCopied?: true | undefined;
-  /** Set by the client for a handler that can make external calls: an object that changes with each assignment of the partition. */
+  /**
+   * An object that changes with each assignment of the partition. It is set only for a handler of the sendonce client that can make
+   * external calls.
+   */
   readonly assignment?: object | undefined;
-  /** For a deduplicator that declares `createCheckpoint`: the partition's. */
+  /** The partition's checkpoint, if the deduplicator declares `createCheckpoint`. */
   readonly checkpoint?: DedupCheckpoint | undefined;
-  /** Instead, with `concurrency`: the transaction must store no offset. */
+  /** The partition's checkpoint with `concurrency`, set instead of `checkpoint`. The message's transaction must then store no offset. */
   readonly concurrent?: ConcurrentDedupCheckpoint | undefined;
 }
 
-/** Remembers the keys that a partition's concurrent transactions have committed or found. */
+/**
+ * Stores the offset of a partition whose messages are handled concurrently. It remembers the keys that their transactions have committed or
+ * found as duplicates, to check that the database still has them.
+ */
 export interface ConcurrentDedupCheckpoint {
-  /** Stores `offset` if the database has all of them, and `mayReplace` accepts its row. `lostFrom` is the first offset whose key is lost. */
+  /**
+   * Stores `offset` if the database has all remembered keys and `mayReplace` accepts the offset that is stored now. In the result,
+   * `lostFrom` is the first offset whose key the database has lost, or `null`.
+   */
   store(
     offset:
       | (EffectOffset & { readonly processedFrom: bigint | null; readonly expectedOffset?: bigint | undefined })
       | null,
     mayReplace: (stored: EffectOffset | null) => boolean,
   ): Promise<{ readonly isStored: boolean; readonly lostFrom: bigint | null }>;
-  /** The partition is read again from `offset`. */
+  /** Tells the checkpoint that the partition is read again from `offset`. */
   restart(offset: bigint): void;
   /**
-   * With `holdKeys`: from now on, checkpoints count the partition's transactions in the database, and forget their keys. Resolves to whether the
-   * database has the count `previous`. Rejects unless `mayReplace` accepts the stored offset.
+   * Called with `holdKeys`. From then on, checkpoints store a count of the partition's transactions in the database, and forget their keys.
+   * Resolves with whether the database has reached `previous`, the previous owner's count. Rejects unless `mayReplace` accepts the stored
+   * offset.
    */
   startCounting?(
     partition: Pick<EffectOffset, 'topic' | 'partition' | 'topicId'>,
     previous: CommitCount | null,
     mayReplace: (stored: EffectOffset | null) => boolean,
   ): Promise<boolean>;
-  /** After `startCounting`: the count of all transactions so far, which the next `store` writes. */
+  /** The count of all transactions so far, which the next `store` writes. It is set after `startCounting`. */
   readonly commitCount?: CommitCount | null;
 }
 
-/** How many of a partition's transactions a deduplicator's database has. Counts of different series cannot be compared. */
+/** How many of a partition's transactions a deduplicator's database contains. Counts with different `series` cannot be compared. */
 export interface CommitCount {
   readonly series: number;
   readonly count: number;
 }
 
-/** Holds the offset that a partition's transactions have reached and not stored. */
+/** Remembers the offset that a partition's transactions have reached but not stored themselves, so that it can be stored once for many. */
 export interface DedupCheckpoint {
-  /** Called before each commit to Kafka and each comparison with `offsets`. Stores the offset, unless the database has lost one of those transactions. */
+  /**
+   * Stores the offset, unless the database has lost one of the transactions that reached it. The consumer calls this before each commit to
+   * Kafka, and before it compares its position with the deduplicator's `offsets`.
+   */
   store(): Promise<void>;
-  /** A message was skipped or moved: the next transaction must store its own offset. */
+  /** Tells the checkpoint that a message was skipped or moved to another topic. The next transaction must then store its own offset. */
   interrupt(): void;
 }
 
@@ -111,35 +119,43 @@ export interface EffectOffset extends TopicPartition {
   readonly reader: string | null;
 }
 
-/** The checks return an error while another group uses the deduplicator's namespace, and otherwise `null`. */
+/**
+ * Detects that another consumer group uses the deduplicator's namespace. Both checks return an error while one does, and otherwise `null`.
+ */
 export interface DedupGroupWatch {
-  /** Called every five seconds, with the topics that the consumer reads, except retry topics. */
+  /** The periodic check. It is called every five seconds with the topics that the consumer reads, except retry topics. */
   check(topics: readonly string[]): Promise<Error | null>;
-  /** Called after each duplicate, so it must not use the store. */
+  /** The quick check. It is called after each duplicate, so it must not query the store. */
   checkProcess(): Error | null;
   close(): void;
 }
 
-/** Why handlers should not share transactions: one used the `pool`, changed its `settings` or `blocked`, or there was a `deadlock`. */
+/**
+ * Why handlers should not share transactions: a handler used the `pool`, changed `settings`, made an external `call` or was `blocked`, or
+ * the transaction ended in a `deadlock`.
+ */
 export type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock' | 'call';
 
-/** A transaction that holds the keys of several messages. */
+/** A database transaction that has claimed the keys of several messages. */
 export interface SharedDedupTransaction<Claim> {
-  /** How many leading messages can run: those before the first conflict or unreadable key. */
+  /** How many of the leading messages can run: all before the first one whose key conflicts or cannot be read. */
   readonly count: number;
-  /** Once it is set, no further message should run. Final when the transaction has ended. */
+  /**
+   * Why handlers should not share this transaction. Once it is set, no further message should run. It is final when the transaction has
+   * ended.
+   */
   readonly hazard?: SharingHazard | null;
-  /** Runs the next message, unless it is a duplicate. Resolves when the handler has ended or has blocked, also if it failed. */
+  /** Runs `handler` for the next message, unless that is a duplicate. Resolves when the handler has returned, failed or blocked. */
   run(handler: (message: ConsumerMessage, claim: Claim) => unknown): Promise<SharedDedupCall>;
 }
 
 /** A message that has run in a {@link SharedDedupTransaction}. */
 export interface SharedDedupCall {
-  /** The transaction will roll back. */
+  /** Whether the handler's run has failed, so that the transaction will roll back. */
   readonly hasFailed: boolean;
   /**
-   * Called once, after the transaction has ended. If that did not commit, the message is processed in its own, as by `process`; with
-   * `null` it fails instead.
+   * Returns the message's outcome. Call it once, after the shared transaction has ended. If that did not commit, the message is processed
+   * in a transaction of its own, as by `process`, or fails if `at` is `null`.
    */
   finish(at: ReadPosition | null): Promise<DedupOutcome>;
 }
@@ -156,41 +172,41 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
     handler: (message: ConsumerMessage, claim: Claim) => unknown,
     at: ReadPosition,
   ): Promise<DedupOutcome>;
-  /**
-   * `handler` gets the messages that were not processed before. Returns one outcome per message, in
-   * order.
-   */
+  /** Processes a batch. `handler` gets only the messages that were not processed before. Returns one outcome per message, in order. */
   processBatch(
     messages: readonly ConsumerMessage[],
     handler: (messages: readonly ConsumerMessage[], claim: BatchClaim) => void,
     options: { readonly at: ReadPosition },
   ): Promise<readonly DedupOutcome[]>;
   /**
-   * For `messagesPerTransaction`. Claims the keys, calls `work` at most once, and then commits every message that ran or none. Returns one
-   * outcome per message that ran.
+   * Runs several messages in one transaction, for `messagesPerTransaction`. Claims their keys, calls `work` at most once, and then commits
+   * every message that ran, or none. Returns one outcome per message that ran.
    */
   shareTransaction?(
     messages: readonly ConsumerMessage[],
     at: ReadPosition,
     work: (transaction: SharedDedupTransaction<Claim>) => Promise<void>,
   ): Promise<readonly DedupOutcome[]>;
-  /** Whether it stores each partition's next offset in the transaction of the effects. Then it must have `offsets`. */
+  /** Whether the deduplicator stores each partition's next offset in the transaction of the effects. If so, it must implement `offsets`. */
   readonly commitsOffsets?: boolean | undefined;
   /**
-   * Whether messages fail, with the reason `store` and an error of the code `STORE_BEHIND`, when the stored offset is below both
-   * `at.expectedOffset` and their own. Otherwise the consumer calls `offsets` before each transaction. Default: false.
+   * Whether the deduplicator itself detects lost transactions: it fails a message, with the reason `store` and the error code
+   * `STORE_BEHIND`, if the stored offset is below both `at.expectedOffset` and the message's offset. Otherwise the consumer calls `offsets`
+   * before each transaction. Default: false.
    */
   readonly checksOffsets?: boolean | undefined;
   /**
-   * The namespace of its keys and offsets. Offsets that are missing after a rename do not count as
-   * lost.
+   * The namespace of the deduplicator's keys and offsets. Offsets that are missing after the namespace was renamed do not count as lost.
    */
   readonly namespace?: string | undefined;
+  /** Returns the stored offsets of these topics' partitions. */
   offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
-  /** Called once for each assigned partition. The checkpoint must not replace an offset for which `isSuperseded` is true. */
+  /** Creates the checkpoint of one assigned partition. The checkpoint must not replace a stored offset for which `isSuperseded` is true. */
   createCheckpoint?(isSuperseded: (stored: EffectOffset) => boolean): DedupCheckpoint;
-  /** Called instead with `concurrency`, which needs it if offsets are stored. */
+  /**
+   * Called instead of `createCheckpoint` with `concurrency`. A deduplicator that stores offsets needs this method to support that option.
+   */
   createConcurrentCheckpoint?(): ConcurrentDedupCheckpoint;
-  /** Starts to watch for other groups that use its namespace; `null` if that is allowed. */
+  /** Starts to watch for other groups that use the deduplicator's namespace. Returns `null` if groups are allowed to share it. */
   watchGroup?(groupId: string, topics: readonly string[]): DedupGroupWatch | null;
 }

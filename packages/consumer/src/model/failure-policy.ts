@@ -2,25 +2,22 @@ import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
 import type { RetryTopic } from './retry-topic.ts';
 
-/** A message whose handler threw. */
+/** What a {@link FailurePolicy} is told about a message whose handler threw. */
 export interface Failure {
-  /** With its original bytes, also with the `decode` option. */
+  /** The failed message. Its value is the original bytes, even with the `decode` option. */
   readonly message: ConsumerMessage;
   /** What the handler threw. */
   readonly error: unknown;
-  /**
-   * The number of attempts so far, including this one and those before it moved to a retry topic.
-   */
+  /** The number of attempts so far, including this one and those made before the message moved to a retry topic. */
   readonly attempt: number;
   readonly groupId: string;
-  /** The id of the message's topic, where the cluster has ids. A position key includes it. */
+  /**
+   * The ID of the message's topic, if the cluster has topic IDs. A deduplication key that is made from the message's position includes it.
+   */
   readonly topicId?: string | undefined;
   /** The retry topics that the consumer subscribes to. */
   readonly delays: readonly RetryTopic[];
-  /**
-   * Set with the `transactions` option: atomically writes a record and commits the message's
-   * offset.
-   */
+  /** Writes a record and commits the failed message's offset in one Kafka transaction. It is set only with the `transactions` option. */
   readonly move?: ((record: MovedRecord) => Promise<void>) | undefined;
   /** Aborted when the partition is revoked or the consumer closes. Pass it to a write that may wait, such as `producer.send`. */
   readonly signal?: AbortSignal | undefined;
@@ -42,13 +39,12 @@ export interface RetryBackoff {
 
 /**
  * What a {@link FailurePolicy} decides for a failed message.
- * - `retry`: retry in place, blocking the partition to preserve order. Without `afterMs`, the
- *   backoff doubles from `retryBackoffMs` (100) to `retryBackoffMaxMs` (30,000), with ±20% jitter.
- * - `delayed`: the policy has written it to a retry topic, from which it returns after `afterMs`.
- *   The partition continues.
- * - `dead-lettered`: the policy has written it to a dead-letter topic. The partition continues.
- *   The built-in policies return the older spelling, `parked`, which their wrappers compare with.
- * - `skipped`: drop it permanently.
+ * - `retry`: retry the message in place, blocking the partition to preserve order. Without `afterMs`, the backoff doubles from
+ *   `retryBackoffMs` (100) to `retryBackoffMaxMs` (30,000), with ±20% jitter.
+ * - `delayed`: the policy has written the message to a retry topic, from which it returns after `afterMs`. The partition continues.
+ * - `dead-lettered`: the policy has written the message to a dead-letter topic. The partition continues. The built-in policies return the
+ *   older spelling, `parked`, because existing code that wraps them compares the outcome with that.
+ * - `skipped`: drop the message permanently.
  *
  * Return `delayed` and `dead-lettered` only after the write is acknowledged.
  */
@@ -63,27 +59,28 @@ export type FailureAction =
 export type Verdict = Exclude<FailureAction, { readonly outcome: 'dead-lettered' }>;
 
 /**
- * Decides what happens to a failed message (rule H3). If it throws or rejects, the partition stays
- * blocked and it is called again. If it returns anything but a {@link FailureAction}, the message is
- * retried and the mistake is reported as `INVALID_VERDICT`.
+ * Decides what happens to a failed message (rule H3). If the policy throws or rejects, the partition stays blocked and the policy is called
+ * again. If it returns anything but a {@link FailureAction}, the message is retried and the mistake is reported as `INVALID_VERDICT`.
  *
- * Declare your own as `FailurePolicy<FailureAction>`. The default lacks `dead-lettered`, so that an
- * exhaustive switch over an existing policy's outcomes keeps compiling.
+ * Declare your own policy as `FailurePolicy<FailureAction>`. The default type argument lacks `dead-lettered`, so that an exhaustive switch
+ * over an existing policy's outcomes keeps compiling.
  */
 export interface FailurePolicy<Action extends FailureAction = Verdict> {
   (failure: Failure): Action | Promise<Action>;
   /**
-   * The retry topics that it writes to, in attempt order. The consumer subscribes to them and
-   * handles each message when it is due.
+   * The retry topics that the policy writes to, in attempt order. The consumer subscribes to them and handles each message when it is due.
    */
   readonly delays?: readonly RetryTopic[] | undefined;
-  /** The dead-letter topic that it writes to. The consumer warns at its start if that does not exist, and no pattern matches it. */
+  /**
+   * The dead-letter topic that the policy writes to. The consumer warns at its start if the topic does not exist, and never subscribes to
+   * it through a pattern.
+   */
   readonly deadLetterTopic?: string | undefined;
-  /** The consumer applies it to the errors of messages that it quotes in logs and in `health()`. */
+  /** Removes sensitive data from the errors of failed messages, before the consumer quotes them in logs and in `health()`. */
   readonly redact?: Redactor | undefined;
 }
 
-/** Returns what may be written of an error's text. */
+/** Takes the text of an error, and returns it without the data that must not be written to headers or logs. */
 export type Redactor = (text: string, error: unknown) => string | Promise<string>;
 
 /**

@@ -9,7 +9,7 @@ export interface GroupMetadata {
   readonly memberId: string;
   readonly generationId: number;
   readonly groupInstanceId: string | null;
-  /** To be committed with the offsets of the handler's partition; `tx.consumed` does so. Absent with `from: 'earliest'`. */
+  /** The metadata to commit with the offsets of the handler's partition, as `tx.consumed` does. It is absent with `from: 'earliest'`. */
   readonly offsetMetadata?: string | undefined;
 }
 
@@ -21,11 +21,11 @@ export interface MessageContext {
    * With `transactions`, also aborted when the transaction can no longer commit.
    */
   readonly signal: AbortSignal;
-  /** 1 the first time, 2 for the first retry, and so on. */
+  /** The number of this attempt: 1 the first time, 2 for the first retry, and so on. */
   readonly attempt: number;
   /**
-   * For `tx.consumed(group, messages)`, which commits the offsets atomically with the transaction's
-   * records. A member that has lost the partition is fenced.
+   * This member's identity. Pass it to `tx.consumed(group, messages)`, which commits the offsets atomically with the transaction's records.
+   * A member that has lost the partition is fenced.
    */
   readonly group: GroupMetadata;
 }

@@ -25,7 +25,7 @@ export class MessageHeaders extends Array<readonly [name: string, value: Buffer 
   }
 }
 
-/** Faster than `MessageHeaders.from`. */
+/** Builds `MessageHeaders` from pairs, faster than `MessageHeaders.from` does. */
 export function headersOf(pairs: readonly (readonly [string, Buffer | null])[]): MessageHeaders {
   const headers = new MessageHeaders();
   for (const pair of pairs) headers.push(pair);
@@ -34,40 +34,53 @@ export function headersOf(pairs: readonly (readonly [string, Buffer | null])[]):
 
 /** A consumed record, the same for every transport (rule H6). `JSON.stringify` accepts it, and writes the offset as a string. */
 export interface ConsumerMessage<Value = Buffer | null> {
-  /** Where it was read, which may be a retry topic. To tell kinds of messages apart, use `sourceTopic`. */
+  /** The topic from which the message was read, which may be a retry topic. To tell kinds of messages apart, use `sourceTopic`. */
   readonly topic: string;
-  /** The topic that it was published to, also when it is read from a retry topic. A consumer always sets it. */
+  /** The topic that the message was published to, even if it is read from a retry topic. A consumer always sets this field. */
   readonly sourceTopic?: string | undefined;
   readonly partition: number;
   readonly offset: bigint;
-  /** Epoch of the leader that appended it; -1 where unknown. `tx.consumed` commits it with the offset, so that log truncation is detected. */
+  /**
+   * The epoch of the leader that appended the record, or -1 if unknown. `tx.consumed` commits it with the offset, so that log truncation is
+   * detected.
+   */
   readonly leaderEpoch?: number | undefined;
   /**
-   * Milliseconds since the Unix epoch: the producer's timestamp, or the broker's if the topic uses
-   * LogAppendTime. A replay, or a move to a retry topic, gives the event a new one.
+   * The record's timestamp in milliseconds since the Unix epoch: the producer's, or the broker's if the topic uses LogAppendTime. A replay,
+   * or a move to a retry topic, gives the event a new timestamp.
    */
   readonly timestamp: number;
-  /** The timestamp that it was published with, also in a retry topic and after a replay. Use it to order events. A consumer always sets it. */
+  /**
+   * The timestamp that the event was first published with, even in a retry topic or after a replay. Use it to order events. A consumer
+   * always sets this field.
+   */
   readonly sourceTimestamp?: number | undefined;
   /**
-   * With `onFailure`, `dedup` or `transactions`, each handler call gets its own copy of the bytes. Otherwise this is a view of the fetch
-   * response, and a retry sees what the handler overwrote in it.
+   * The record key. With `onFailure`, `dedup` or `transactions`, each handler call gets its own copy of the bytes. Otherwise they are a
+   * view of the fetch response, and a retry sees what the handler overwrote in them.
    */
   readonly key: Buffer | null;
-  /** As `key`; `null` is a tombstone. With the `decode` option, a handler gets the decoded value instead. */
+  /**
+   * The record value, or `null` for a tombstone. Its bytes are copied or shared like those of `key`. With the `decode` option, a handler
+   * gets the decoded value instead.
+   */
   readonly value: Value;
   readonly headers: MessageHeaders;
 }
 
-/** With the `decode` option, the steps between the decoder and the handler see the value in both forms. */
+/** A message between the decoding step and the handler. With the `decode` option, it has both the bytes and the decoded value. */
 export interface DecodedMessage extends ConsumerMessage {
   decodedValue?: unknown;
-  /** What the handler gets if the value has long numbers. They are rounded in `decodedValue`, since stored keys and fingerprints derive from it. */
+  /**
+   * The value for the handler, if it has numbers that are too long for a JavaScript number. In `decodedValue` they are rounded, since the
+   * deduplicator's stored keys and fingerprints derive from that form.
+   */
   exactValue?: unknown;
-  /** From the topic's definition, for the deduplicator. */
+  /** The rules of the topic's `defineTopic` definition, which are passed on to the deduplicator. */
   topicRules?: object | undefined;
 }
 
+/** Returns the decoded value that the handler gets. */
 export function handledValueOf(message: DecodedMessage): unknown {
   return 'exactValue' in message ? message.exactValue : message.decodedValue;
 }
@@ -86,7 +99,7 @@ class Message<Value> implements ConsumerMessage<Value> {
   declare readonly headers: MessageHeaders;
 
   constructor(message: ConsumerMessage, key: Buffer | null, value: Value, headers: MessageHeaders) {
-    // Spelled out, since a spread is slower and this runs for each record.
+    // The fields are assigned one by one, since a spread is slower and this runs for each record.
     this.topic = message.topic;
     this.sourceTopic = message.sourceTopic ?? message.topic;
     this.partition = message.partition;
@@ -102,7 +115,7 @@ class Message<Value> implements ConsumerMessage<Value> {
     if (headers.length > 0) markReceivedKey(headers);
   }
 
-  /** JSON has no bigint, so the offset and any in a decoded value become strings. Buffers keep their own JSON form, which loses nothing. */
+  /** JSON has no bigint, so the offset and any bigint in a decoded value become strings. Buffers keep their own, lossless JSON form. */
   toJSON(): object {
     const fields = Object.entries(this).map(([name, field]) => {
       const isBytes = name === 'headers' || field instanceof Uint8Array;
@@ -112,12 +125,12 @@ class Message<Value> implements ConsumerMessage<Value> {
   }
 }
 
-/** Shares headers and bytes with the original. */
+/** Returns a copy of the message that shares its headers and bytes with the original. */
 export function shallowCopyOf(message: ConsumerMessage): ConsumerMessage {
   return new Message(message, message.key, message.value, message.headers);
 }
 
-/** As {@link shallowCopyOf}, with the decoded value if there is one. */
+/** Returns a shallow copy of the message that also has the results of decoding, if there are any. */
 export function copyWithDecodedValue(message: DecodedMessage): DecodedMessage {
   const copy: DecodedMessage = shallowCopyOf(message);
   if ('decodedValue' in message) copy.decodedValue = message.decodedValue;
@@ -126,12 +139,18 @@ export function copyWithDecodedValue(message: DecodedMessage): DecodedMessage {
   return copy;
 }
 
-/** Shares no bytes with the original. Keeps what a deduplicator's key function has added or decoded for the handler. */
+/**
+ * Returns a copy of the message that shares no bytes with the original. Fields that a deduplicator's key function has added or decoded for
+ * the handler are kept.
+ */
 export function deepCopyOf(message: ConsumerMessage): ConsumerMessage {
   return deepCopyWith(message, copied(message.value));
 }
 
-/** As {@link deepCopyOf}, with the decoded value as its value. It is typed for bytes; `ConsumerOptions` pairs the handler with its decoder. */
+/**
+ * Returns a deep copy of the message whose `value` is the decoded value. The result is typed as if it had bytes; `ConsumerOptions` ensures
+ * that the handler's value type matches the decoder's.
+ */
 export function decodedCopyOf(message: DecodedMessage): ConsumerMessage {
   return deepCopyWith(message, handledValueOf(message)) as ConsumerMessage;
 }

@@ -1,7 +1,7 @@
-/** A record for a retry or dead-letter topic, or for a replay. */
+/** A record that is written to a retry or dead-letter topic, or replayed from a dead-letter topic. */
 export interface MovedRecord {
   readonly topic: string;
-  /** If absent, the key's hash chooses. */
+  /** The partition to write to. If it is absent, the hash of the key chooses one. */
   readonly partition?: number | undefined;
   readonly key: Buffer | null;
   readonly value: Buffer | null;
@@ -10,7 +10,7 @@ export interface MovedRecord {
 
 /** The part of a producer that writes to retry and dead-letter topics. */
 export interface DeadLetterProducer {
-  /** `signal` ends a wait for a missing topic, which would otherwise hold up a shutdown. */
+  /** Writes a record. `signal` ends a wait for a missing topic, which would otherwise hold up a shutdown. */
   send(record: MovedRecord, options?: { readonly signal?: AbortSignal | undefined }): Promise<unknown>;
 }
 

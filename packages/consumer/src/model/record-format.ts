@@ -1,18 +1,18 @@
 import type { DecodeContext, ValueSchema } from './decoder.ts';
 import { fieldOf } from './thrown.ts';
 
-/** What a topic definition knows beyond its schema. */
+/** What a topic definition from `defineTopic` tells the consumer about reading its records. */
 export interface RecordFormat {
-  /** They travel with each message to the deduplicator, which knows the other fields. */
+  /** The topic's rules. The consumer reads only `tombstones`, and passes all of them to the deduplicator with each message. */
   readonly rules: { readonly tombstones: 'skip' | 'handle' | undefined; readonly [field: string]: unknown };
-  /** Without `parse`, the value is JSON. */
+  /** Returns how to parse and validate one record's value. If the result has no `parse`, the value is parsed as JSON. */
   readerFor(
     bytes: Buffer | null,
     context: DecodeContext,
   ): { readonly parse?: () => unknown; readonly validate: ValueSchema<unknown>['~standard']['validate'] };
 }
 
-/** `null` for any other decoder than a topic definition, and for the definitions of earlier releases. */
+/** Returns the format of a topic definition, or `null` if `decoder` is something else or is a definition made by an earlier release. */
 export function recordFormatIn(decoder: unknown): RecordFormat | null {
   const format: unknown = Object(decoder)[Symbol.for('sendonce.topic-definition')];
   return fieldOf(format, 'rules') === undefined ? null : (format as RecordFormat);

@@ -1,13 +1,12 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { arrayOf, checkFields, duration, type FieldReader, text } from '@sendonce/kafka-protocol/option-reader';
 
-// Each delay has its own retry topic, so messages fall due in log order. A message dated over an hour ahead is handled
-// at once.
+// A message is due `afterMs` after its timestamp. One whose timestamp is more than an hour in the future is handled at once.
 
 /** A retry topic: failed messages wait in it until their next attempt. */
 export interface RetryTopic {
   readonly topic: string;
-  /** How long a message waits, from the time it was written. */
+  /** How long a message waits, counted from the time it was written to the retry topic. */
   readonly afterMs: number;
 }
 
@@ -23,7 +22,7 @@ const retryTopic: FieldReader<RetryTopic> = (given, field) => {
   };
 };
 
-/** Each delay needs its own topic, so that a topic's messages become due in log order. */
+/** Reads a list of retry topics. Each delay needs its own topic, so that a topic's messages become due in log order. */
 export const retryTopics: FieldReader<readonly RetryTopic[]> = (given, field) => {
   const delays = arrayOf('retry topics with their delays', retryTopic)(given, field);
   const twice = delays.find(({ topic }, index) => delays.findIndex((each) => each.topic === topic) < index);

@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
 
-// A replay is a new record with a new timestamp, so it carries the event's first one in a header. Every release keeps that header when it
-// moves the event. Other clients also copy it to new events, so a digest ties it to the topic, key and value.
+// Finds the timestamp that an event was first published with. A replay is a new record with a new timestamp, so it carries the first one in
+// a header, which every release keeps when it moves the event. Other clients also copy the header to new events, where it would be wrong.
+// So it contains a digest of the topic, key and value, and is ignored if that does not match.
 
-/** `DIGEST:MILLISECONDS` */
+/** The header with a replayed event's first timestamp. Its value has the form `DIGEST:MILLISECONDS`. */
 export const timestampHeader = 'sendonce-timestamp';
 
 interface Content {
@@ -20,12 +21,12 @@ function prefixOf(topic: string, { key, value }: Content): string {
 
 const millisecondsIn = (text = ''): number | null => (/^-?\d{1,15}$/.test(text) ? Number(text) : null);
 
-/** The header for the replay of an event that was published to `topic`. */
+/** Returns the timestamp header for the replay of an event that was published to `topic`. */
 export function timestampHeaderOf(topic: string, event: Content, timestamp: number): readonly [string, string] {
   return [timestampHeader, prefixOf(topic, event) + timestamp];
 }
 
-/** The timestamp with which an event was published to `topic`; `null` unless it has been replayed since. */
+/** Returns the timestamp with which a replayed event was first published to `topic`, or `null` if the event is no replay. */
 export function timestampBeforeReplay(topic: string, event: Content): number | null {
   const text = event.headers.get(timestampHeader)?.toString();
   if (text === undefined) return null;
@@ -33,7 +34,10 @@ export function timestampBeforeReplay(topic: string, event: Content): number | n
   return text.startsWith(prefix) ? millisecondsIn(text.slice(prefix.length)) : null;
 }
 
-/** Falls back on the record's own timestamp if a move had no room for the first one. */
+/**
+ * Returns the timestamp that a message was first published with. That is the record's own timestamp if the message was never moved, or if
+ * the moved record had no room for the header.
+ */
 export function sourceTimestampOf(
   message: Content & { readonly topic: string; readonly timestamp: number },
   sourceTopic: string,

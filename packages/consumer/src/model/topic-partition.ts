@@ -6,7 +6,7 @@ export interface TopicPartition {
   readonly partition: number;
 }
 
-/** A unique, readable name: `payments-3`. */
+/** Returns a partition's unique, readable name, such as `payments-3`. */
 export function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}-${partition}`;
 }
@@ -35,5 +35,8 @@ export function sanitizedPartitions(received: readonly ByTopic<number>[]): Topic
   return [...byTopic].flatMap(([topic, known]) => Array.from(known, (partition) => ({ topic, partition })));
 }
 
-/** The oldest message, the next message to be produced, or the first message at or after a time. */
+/**
+ * Where to start reading a partition: at the oldest message, at the next message to be produced, or at the first message at or after a
+ * time.
+ */
 export type StartPosition = 'earliest' | 'latest' | Date;

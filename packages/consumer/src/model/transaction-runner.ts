@@ -2,7 +2,10 @@ import type { GroupMetadata } from './handler.ts';
 import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
 
-/** A message whose offset is committed. One that only stands for a position, as after a seek, has `nextOffset` and no content, and may have `offset` -1. */
+/**
+ * A message whose offset a transaction commits. To commit a bare position, as after a seek, the consumer passes a placeholder that has
+ * `nextOffset` and no content, and whose `offset` may be -1.
+ */
 type ConsumedMessage = ConsumerMessage & {
   readonly nextOffset?: bigint | undefined;
 };
@@ -18,13 +21,13 @@ export interface OffsetTransaction {
 /** The part of a transactional producer, or a pool of them, that the consumer uses. */
 export interface TransactionRunner<Transaction extends OffsetTransaction = OffsetTransaction> {
   /**
-   * Rejects with an error whose `outcome` is `unknown` if the commit got no response. A single producer gets `background` for a
-   * transaction that only commits offsets.
+   * Runs `work` in a transaction and commits it. Rejects with an error whose `outcome` is `unknown` if the commit got no response. A single
+   * producer is passed `background` for a transaction that only commits offsets.
    */
   transaction(work: (tx: Transaction) => Promise<void>, options?: { readonly background?: boolean }): Promise<unknown>;
   /**
-   * Present on a single producer, which runs one transaction at a time. Absent on a pool, which
-   * runs several.
+   * The consumer only checks whether this member exists. A single producer, which runs one transaction at a time, has it. A pool, which
+   * runs several, does not.
    */
   readonly begin?: unknown;
 }

@@ -1,32 +1,34 @@
+/**
+ * An error's *source* names the part of the consumer that is failing. Ongoing errors are tracked per source. All these names are public, as
+ * `source` and `place` in events, and must not change.
+ */
+
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 
-/**
- * Errors of joins and heartbeats. All these names are public, as `place` in events, and must not
- * change.
- */
+/** The source of errors in joins and heartbeats. */
 export const groupSource = 'the group';
-/** A long wait for partitions. */
+/** The source under which a long wait for partitions is reported. */
 export const assignmentSource = 'the assignment';
-/** Errors of metadata requests. */
+/** The source of errors in metadata requests. */
 export const clusterSource = 'the cluster';
-/** Errors of start offset lookups. */
+/** The source of errors in start offset lookups. */
 export const startSource = 'finding out where partitions begin';
-/** Internal errors. */
+/** The source of internal errors. */
 export const consumerSource = 'the consumer';
-/** A blocked event loop. */
+/** The source under which a blocked event loop is reported. */
 export const eventLoopSource = 'the event loop';
 
-/** Messages that fail, cannot be decoded or were deleted. */
+/** Returns the source for a partition's messages that fail, cannot be decoded or were deleted. */
 export function sourceOf(partition: TopicPartition): string {
   return `partition ${nameOf(partition)}`;
 }
 
-/** Failed messages that hold only their keys. */
+/** Returns the source for a partition's failed messages that block only their keys, with `holdKeys`. */
 export function keysSourceOf(partition: TopicPartition): string {
   return `waiting keys of ${nameOf(partition)}`;
 }
 
-/** Errors of a partition's fetches. */
+/** Returns the source of errors in a partition's fetches. */
 export function fetchSourceOf(partition: TopicPartition): string {
   return `fetching from ${nameOf(partition)}`;
 }
@@ -35,7 +37,7 @@ export function topicSourceOf(topic: string): string {
   return `topic ${topic}`;
 }
 
-/** The topic and partition that a source's name was made from, for log fields. */
+/** Returns the topic and partition that a source's name was made from, for log fields. */
 export function locationOf(source: string): Partial<TopicPartition> {
   const [, topic, partition] =
     /^(?:partition|fetching from|waiting keys of) (.+)-(\d+)$/.exec(source) ?? /^topic (.+)$/.exec(source) ?? [];

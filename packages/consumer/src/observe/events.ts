@@ -9,7 +9,7 @@ export type ConsumerEvent =
       /** The protocol in use: see the `groupProtocol` option. */
       readonly groupProtocol: 'classic' | 'consumer';
     }
-  /** Revoked gracefully: handled messages are committed. */
+  /** The partitions were revoked gracefully, and their handled messages are committed. */
   | { readonly type: 'partitions-revoked'; readonly partitions: readonly TopicPartition[] }
   /**
    * The member was removed from the group. The next owners handle its uncommitted messages again.
@@ -25,7 +25,7 @@ export type ConsumerEvent =
       readonly retryInMs: number;
       readonly error: unknown;
     } & TopicPartition)
-  /** `dedup` skipped a duplicate of the message at `first`, whose unknown fields are `null`. */
+  /** The deduplicator skipped a duplicate. `first` is the position of the original message; its unknown fields are `null`. */
   | ({
       readonly type: 'message-duplicate';
       readonly offset: bigint;
@@ -36,8 +36,8 @@ export type ConsumerEvent =
       };
     } & TopicPartition)
   /**
-   * With a lease store in `dedup`, `handleBatch` threw and had marked no message as done. The `count` messages from offset `from` to `to`, both
-   * included, are tried again one at a time: each effect that it had finished happens once more.
+   * With a lease store in `dedup`, `handleBatch` threw and had marked no message as done. The `count` messages from offset `from` to `to`,
+   * both included, are tried again one at a time, so each effect that the handler had completed happens once more.
    */
   | ({
       readonly type: 'batch-repeated';
@@ -71,9 +71,11 @@ export type ConsumerEvent =
    */
   | ({ readonly type: 'log-truncated'; readonly from: bigint; readonly to: bigint } & TopicPartition)
   /**
-   * The database of `dedup` has lost offsets, and so maybe effects: it had `had`, and has `has` (`null`: none). The partition is read again
-   * from `rewoundTo`. That is `null` when a partition is assigned, has no stored offset and nothing shows that one was lost, as with a renamed
-   * namespace: it continues at the group's offset.
+   * The deduplicator's database has lost offsets, and so maybe effects. Its stored offset was `had` and is now `has`, or `null` if there is
+   * none. The partition is read again from `rewoundTo`.
+   *
+   * `rewoundTo` is `null` if a newly assigned partition has no stored offset but nothing shows that one was lost, as with a renamed
+   * namespace. The partition then continues at the group's offset.
    */
   | ({
       readonly type: 'store-behind';
@@ -85,7 +87,7 @@ export type ConsumerEvent =
   | { readonly type: 'throttled'; readonly brokerId: number; readonly throttleMs: number }
   /** The topic was deleted and recreated. The partition is read from its beginning. */
   | ({ readonly type: 'topic-recreated' } & TopicPartition)
-  /** The brokers belong to another cluster than before, in which the consumer's positions and membership are void. */
+  /** The brokers now belong to another cluster, in which the consumer's positions and group membership are not valid. */
   | { readonly type: 'cluster-changed'; readonly from: string; readonly to: string }
   /**
    * An ongoing error, emitted when it starts and every minute while it lasts; `trouble-ended`
@@ -94,7 +96,7 @@ export type ConsumerEvent =
    */
   | {
       readonly type: 'trouble';
-      /** Always set by the consumer. Not enumerable, so a copy of the event has only `place`. */
+      /** The error's source. The consumer always sets it, but it is not enumerable, so a copy of the event has only `place`. */
       readonly source?: string;
       /** @deprecated Use `source`. */
       readonly place: string;
@@ -104,7 +106,7 @@ export type ConsumerEvent =
     }
   | {
       readonly type: 'trouble-ended';
-      /** As in `trouble`. */
+      /** The source of the error that has ended. As in the `trouble` event, it is always set but not enumerable. */
       readonly source?: string;
       /** @deprecated Use `source`. */
       readonly place: string;

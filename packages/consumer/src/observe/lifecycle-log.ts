@@ -10,9 +10,9 @@ function listed(partitions: readonly TopicPartition[]): string {
   return `${partitions.slice(0, namesShown).map(nameOf).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
 }
 
-/** Decides which events are worth a log line although they are no problem: rebalances, and reading handled messages again. */
+/** Chooses the events that get an informational log line: rebalances, and the start of reading handled messages again. */
 export class LifecycleLog {
-  /** The last redelivered offset of each partition, so that a rewind gets one line. */
+  /** The last redelivered offset of each partition, so that a rewind is logged once and not for each message. */
   readonly #redelivered = new Map<string, bigint>();
   readonly #loggedAtMs = new Map<string, number>();
   readonly #runtime: Runtime;
@@ -35,7 +35,7 @@ export class LifecycleLog {
     this.#redelivered.set(name, offset);
     if (last !== undefined && offset > last) return null;
     const nowMs = this.#runtime.monotonicMs();
-    // With `concurrency`, offsets also go back without a rewind.
+    // A partition gets at most one such line a minute, because with `concurrency` offsets also go back without a rewind.
     if (nowMs - (this.#loggedAtMs.get(name) ?? Number.NEGATIVE_INFINITY) < repeatAfterMs) return null;
     this.#loggedAtMs.set(name, nowMs);
     return `Skipping messages of ${name} from offset ${offset} that were already handled, as after a crash or a rewind. To handle them again, see "Handle events again" in the runbook.`;

@@ -7,7 +7,7 @@ const lineMax = 2_000;
 interface ObserverOptions {
   readonly groupId: string;
   readonly runtime: Runtime;
-  /** Never throws. */
+  /** The application's hooks, wrapped so that they never throw. */
   readonly hooks: { onEvent(event: ConsumerEvent): void };
   readonly logger: AnyLogger | undefined;
 }
@@ -20,7 +20,7 @@ export class Observer {
   readonly #options: ObserverOptions;
   readonly #lifecycle: LifecycleLog | null;
 
-  /** A driver logs its own joins and stops. */
+  /** With `hasDriver`, rebalances and shutdown are not logged: a `Driver`, such as the KafkaJS alias, logs those itself. */
   constructor(options: ObserverOptions, hasDriver = false) {
     this.#options = options;
     this.#lifecycle = hasDriver ? null : new LifecycleLog(options.runtime);
@@ -40,7 +40,7 @@ export class Observer {
     this.#log('info', message, details);
   }
 
-  /** Without a logger, warnings go to `process.emitWarning`. */
+  /** Logs a warning. Without a logger, it goes to `process.emitWarning`. */
   warn(message: string, code: string, details: LogDetails = {}): void {
     this.#log('warn', message, { code, ...details });
   }

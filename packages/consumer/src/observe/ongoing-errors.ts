@@ -9,19 +9,19 @@ import type { Observer } from './observer.ts';
 /** An ongoing error is reported again at this interval. */
 const repeatAfterMs = 60_000;
 
-/** Not enumerable, so that events still equal what released programs compare them with. */
+/** Adds `source` to an event. The field is not enumerable, so that existing programs that compare whole events still find them equal. */
 const withSource = (event: ConsumerEvent & { readonly place: string }): ConsumerEvent =>
   Object.defineProperty(event, 'source', { value: event.place });
 
-/** A source that has failed since its last success. */
+/** The current error of a source that has failed and not succeeded since. `error-sources.ts` lists the sources. */
 export interface OngoingError {
   readonly source: string;
   readonly sinceMs: number;
   readonly reason: string;
   readonly error: unknown;
-  /** Of the failing message. */
+  /** The offset of the failing message, if the error belongs to one. */
   readonly offset?: bigint | undefined;
-  /** An error that is resolved before then is not reported. */
+  /** The end of the grace period. An error that is resolved before this time is not reported. */
   readonly graceEndMs: number;
 }
 
@@ -43,13 +43,13 @@ export interface Incident {
 }
 
 /**
- * Tracks failures by source until a success resolves them, and reports them at the start and
- * periodically (rule H1).
+ * Tracks the error of each source until a success resolves it. An error is reported when it starts and once a minute while it lasts (rule
+ * H1).
  */
 export class OngoingErrors {
   readonly #deps: Dependencies;
   readonly #known = new Map<string, Known>();
-  /** The latest per source, oldest first. */
+  /** The latest incident of each source, oldest first. */
   readonly #incidents = new Map<string, Incident>();
 
   constructor(deps: Dependencies) {
@@ -57,14 +57,14 @@ export class OngoingErrors {
   }
 
   /**
-   * An error that is resolved within `graceMs`, as in a leader change, is not reported. `offset` is
-   * the failing message's; by default the partition's position is logged.
+   * Records a failure of `source`. If it is resolved within `graceMs`, as in a leader change, it is not reported. `offset` is the offset of
+   * the failing message; without it, the partition's position is logged.
    */
   failed(source: string, error: unknown, graceMs = 0, offset?: bigint): void {
     this.#note(source, error, this.#known.get(source)?.sinceMs ?? this.#deps.runtime.monotonicMs(), graceMs, offset);
   }
 
-  /** As {@link failed}, for a problem that began before it was noticed. */
+  /** Records a problem that began at `sinceMs`, before it was noticed, and reports it at once. */
   stalled(source: string, error: unknown, sinceMs: number): void {
     this.#note(source, error, sinceMs, 0, undefined);
   }
@@ -74,7 +74,7 @@ export class OngoingErrors {
     const ongoing: Known = {
       source,
       sinceMs,
-      // The error of a failed message quotes its causes already, after redaction.
+      // The causes are not appended to a failed message's error, which already quotes them in redacted form.
       reason: offset === undefined ? withCauses(messageOf(error), error) : messageOf(error),
       error,
       offset,
@@ -85,7 +85,7 @@ export class OngoingErrors {
     if (this.isLasting(source)) this.#report(ongoing);
   }
 
-  /** `outcome` replaces the report of a recovery, where the work was given up. */
+  /** Ends the error of `source`, and reports the recovery. If the work was given up instead, `outcome` says so in the log line. */
   ended(source: string, outcome?: string): void {
     const { observer, runtime } = this.#deps;
     const known = this.#known.get(source);
@@ -117,12 +117,12 @@ export class OngoingErrors {
     for (const ongoing of this.#known.values()) if (ongoing.reportedAtMs !== null) this.#report(ongoing);
   }
 
-  /** The oldest first. */
+  /** All ongoing errors, oldest first. */
   get all(): readonly OngoingError[] {
     return [...this.#known.values()].sort((one, other) => one.sinceMs - other.sinceMs);
   }
 
-  /** The newest first. */
+  /** The latest incident of each source, newest first. */
   get incidents(): readonly Incident[] {
     return [...this.#incidents.values()].reverse();
   }
@@ -131,7 +131,7 @@ export class OngoingErrors {
     return this.#known.get(source);
   }
 
-  /** Whether the error has outlasted its grace period. */
+  /** Returns whether `source` has an error that has outlasted its grace period. */
   isLasting(source: string): boolean {
     const known = this.#known.get(source);
     return known !== undefined && this.#deps.runtime.monotonicMs() >= known.graceEndMs;

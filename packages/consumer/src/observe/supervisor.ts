@@ -6,28 +6,28 @@ import { textOf } from './error-text.ts';
 import type { OngoingErrors } from './ongoing-errors.ts';
 
 const longestPauseMs = 2_000;
-/** An internal error that has not recurred for this long is over. */
+/** An internal error counts as resolved once it has not recurred for this long. */
 const quietMs = 10_000;
 
 interface Dependencies {
   readonly runtime: Runtime;
   readonly errors: OngoingErrors;
-  /** Starts whatever work is due. */
+  /** Starts whatever work of the consumer is due. */
   wake(): void;
   stop(): void;
 }
 
 /**
- * Keeps an internal error from ending the process (rule H1). It is reported, and the work is resumed after a backoff. Where resuming could
- * skip a message, the consumer is stopped instead. Closing it ends all background work.
+ * Keeps an internal error from ending the process (rule H1). The error is reported, and the work is resumed after a backoff. If resuming
+ * could skip a message, the consumer is stopped instead. Closing the supervisor ends all background work.
  */
 export class Supervisor {
-  /** For all of the consumer's parts: an error in one of its callbacks is reported, and the consumer is woken again. */
+  /** The runtime for all parts of the consumer. If one of its timer callbacks throws, the error is reported and the work is resumed. */
   readonly runtime: Runtime;
   readonly #deps: Dependencies;
   readonly #closing: Condition;
   readonly #closeListeners: (() => void)[] = [];
-  /** Errors since the last quiet period. */
+  /** How many internal errors have occurred since the last `quietMs` without any. */
   #failures = 0;
   #quietTimer: TimerHandle | null = null;
   #isWakeDue = false;
@@ -48,7 +48,7 @@ export class Supervisor {
     this.#closing = new Condition(runtime);
   }
 
-  /** Why the consumer has stopped itself; `null` if it has not. */
+  /** Why the consumer has stopped itself, or `null` if it has not. */
   get stopReason(): string | null {
     return this.#stopReason;
   }
@@ -57,7 +57,7 @@ export class Supervisor {
     return this.#isClosed;
   }
 
-  /** Resolves after `ms`, or when it closes. */
+  /** Resolves after `ms`, or when the supervisor closes. */
   sleep(ms: number): Promise<void> {
     return this.#closing.wait(ms);
   }
@@ -66,12 +66,15 @@ export class Supervisor {
     this.#closeListeners.push(listener);
   }
 
-  /** For a task that nobody awaits. It must reset its "is running" flags in `finally`, so that the next wake-up can start it again. */
+  /**
+   * Catches the error of a task that nobody awaits, reports it, and wakes the consumer after a backoff. The task must reset its "is
+   * running" flags in `finally`, so that this wake-up can start it again.
+   */
   watch(task: Promise<unknown>): void {
     task.catch((error: unknown) => this.#wakeAfter(error));
   }
 
-  /** Runs a callback, which may be async. */
+  /** Runs a callback, which may be async, and treats its errors as {@link watch} does. */
   call(callback: () => unknown): void {
     try {
       const returned = callback();
@@ -81,7 +84,7 @@ export class Supervisor {
     }
   }
 
-  /** Runs a loop, again after each error, until it returns or the consumer has closed. Never rejects. */
+  /** Runs `loop` and restarts it after each error, until it returns or the consumer has closed. Never rejects. */
   async keepRunning(loop: () => Promise<void>): Promise<void> {
     do {
       try {
@@ -93,7 +96,10 @@ export class Supervisor {
     } while (!this.#isClosed);
   }
 
-  /** The first error is an incident. One that recurs is ongoing, and fails readiness. */
+  /**
+   * Reports an internal error. The first is only an incident. If errors recur, they count as an ongoing error, which makes `canHandle`
+   * false.
+   */
   report(cause: unknown): void {
     const { errors } = this.#deps;
     const error = internalError('It continues.', cause);
@@ -107,7 +113,7 @@ export class Supervisor {
     });
   }
 
-  /** For an error after which messages that were read may never be handled. */
+  /** Stops the consumer. Call this for an error after which messages that were already read might never be handled. */
   stop(cause: unknown): void {
     if (this.#stopReason !== null) return;
     const error = internalError('It has stopped, so that no message is skipped. Restart it.', cause);

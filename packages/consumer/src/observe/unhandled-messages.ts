@@ -22,10 +22,10 @@ export class UnhandledMessages {
   readonly #runtime: Runtime;
   readonly #observer: Observer;
   readonly #supervisor: Supervisor;
-  /** Runs for a minute after each line. */
+  /** The timer for the next summary. It runs for a minute after each log line, and messages are only counted meanwhile. */
   #timer: TimerHandle | null = null;
   #counts = new Map<Action, number>();
-  /** The latest that is not logged yet. */
+  /** The latest dead-lettered or skipped message that is not logged yet. */
   #last: Unhandled | null = null;
 
   constructor(runtime: Runtime, observer: Observer, supervisor: Supervisor) {

@@ -28,9 +28,9 @@ export class AssignmentWait {
   readonly #membership: Membership;
   readonly #coordinator: Coordinator;
   #standstill: StandstillSample | null = null;
-  /** `null` if there has been none since this member was last seen joining. */
+  /** The coordinator's latest description of the group, or `null` if none has arrived since this member was last seen joining. */
   #description: Description | null = null;
-  /** Since when the group is not known to be settled. */
+  /** Since when the group is not known to have finished rebalancing, or `null` if it is known to have. */
   #rebalanceSinceMs: number | null = null;
   #isDescribing = false;
 
@@ -39,13 +39,14 @@ export class AssignmentWait {
     this.#coordinator = coordinator;
   }
 
-  /** `null` while it has partitions and waits for no more. */
+  /** Returns why the consumer waits for partitions and since when, or `null` if it has partitions and waits for no more. */
   sample(assigned: number, nowMs: number): StandstillSample | null {
     if (this.#membership.current.state !== 'stable') this.#description = null;
     this.#rebalanceSinceMs = this.#isSettled ? null : (this.#rebalanceSinceMs ?? nowMs);
     const before = this.#standstill;
     const explanation = this.#explain(assigned);
-    // However late a description shows the wait, and however many epochs and partial assignments have passed since.
+    // A wait for other members is dated from the start of the rebalance, however late a description reveals it, and however many epochs and
+    // partial assignments have passed since.
     const beganMs = (explanation === awaitingOthers ? this.#rebalanceSinceMs : null) ?? nowMs;
     const causeSinceMs =
       before !== null && before.cause === explanation?.cause ? Math.min(before.causeSinceMs, beganMs) : beganMs;
@@ -66,15 +67,15 @@ export class AssignmentWait {
     if (groupProtocol === 'consumer') {
       if (this.#description === null) return joining;
       if (this.#description.isUnsettled) return awaitingOthers;
-      // The heartbeat response with its partitions may still be on its way.
+      // The group has assigned partitions to this member, but the heartbeat response that delivers them may still be on its way.
       if (assigned === 0 && this.#description.targetCount > 0) return joining;
     }
     return assigned > 0 ? null : unassigned;
   }
 
   /**
-   * With the consumer protocol (KIP-848), heartbeats do not show that a rebalance waits for another member. The group's description does; it
-   * is requested in each epoch until the group has settled. Never rejects.
+   * Requests the group's description, in each epoch until the rebalance has finished. With the consumer protocol (KIP-848), only the
+   * description shows that a rebalance waits for another member; heartbeats do not. Never rejects.
    */
   async describe(): Promise<void> {
     const { groupProtocol, generation, memberId, state } = this.#membership.current;
@@ -90,7 +91,7 @@ export class AssignmentWait {
       if (action === 'none') this.#description = descriptionOf(group, memberId, generation);
       else if (action === 'refused') this.#description = refused;
     } catch (error) {
-      // Heartbeats report an unreachable coordinator.
+      // Other errors are ignored, since heartbeats already report an unreachable coordinator.
       if (isUnsupportedApi(error)) this.#description = refused;
     } finally {
       this.#isDescribing = false;

@@ -3,10 +3,15 @@ import { type Blockage, blockageCodeOf } from '../partition/blockage.ts';
 import { isBlocked, type PartitionSample } from './stalls.ts';
 import type { StandstillCause } from './standstill.ts';
 
-/** While Kafka itself is slow, a further commit would hold up the heartbeats behind it. */
+/**
+ * The causes for which no blockage is committed. Kafka itself is slow then, and a further commit would hold up the heartbeats behind it.
+ */
 const ofKafka = new Set<StandstillCause>(['membership', 'commit', 'throttled', 'slow-link', 'no-response']);
 
-/** What the group's commit should say about a partition; `null` unless it is blocked, or paused with records waiting. */
+/**
+ * Returns what the group's commit should tell `sendonce status` about a partition, or `null` unless the partition is blocked, or is paused
+ * with records waiting.
+ */
 export function blockageOf(
   sample: PartitionSample,
   ongoing: OngoingError | undefined,

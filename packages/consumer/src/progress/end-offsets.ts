@@ -7,9 +7,12 @@ import type { Supervisor } from '../observe/supervisor.ts';
 import { listOffsetsAt } from '../partition/start-offsets.ts';
 import type { PartitionProgress } from './partition-progress.ts';
 
-/** For 2,000 idle partitions that is 2.4 kB/s of requests and 4.4 kB/s of responses. */
+/** How often end offsets are looked up. For 2,000 idle partitions, this costs 2.4 kB/s of requests and 4.4 kB/s of responses. */
 const lookUpEveryMs = 10_000;
-/** Its own connection, so that a timeout fails no seek or start offset lookup. The versions are the smallest with an isolation level. */
+/**
+ * The lookups use their own connection, so that a timeout does not also fail a seek or a start offset lookup. Versions 2 and 3 are the
+ * smallest ListOffsets requests that have an isolation level.
+ */
 const requestOptions = { timeoutMs: 9_000, connection: 'ends', versions: { min: 2, max: 3 } };
 
 interface Tracked extends TopicPartition {
@@ -27,8 +30,8 @@ interface Dependencies {
 }
 
 /**
- * Looks up the end offsets of partitions for which fetches have reported no new ones. Such a partition is idle, or is not being fetched, and
- * asking independently of the fetcher tells which.
+ * Looks up the end offsets of partitions for which fetches have reported no new ones. Such a partition is either idle or not being fetched,
+ * and only a request that is independent of the fetcher can tell which.
  */
 export class EndOffsets {
   readonly #deps: Dependencies;
@@ -38,7 +41,9 @@ export class EndOffsets {
     this.#deps = deps;
   }
 
-  /** Calls `onFound` after each broker's response. A failure leaves the end offsets to expire. */
+  /**
+   * Looks up the end offsets that are due, and calls `onFound` for each partition that gets new ones. After a failure the old ones expire.
+   */
   lookUp(partitions: readonly Tracked[], onFound: OnFound): void {
     const { cluster, runtime, supervisor } = this.#deps;
     const nowMs = runtime.monotonicMs();
@@ -51,7 +56,8 @@ export class EndOffsets {
     this.#busyBrokers.add(brokerId);
     const before = led.map(({ progress }) => progress.ends);
     const watermarks = await this.#request(brokerId, led, 'read_uncommitted');
-    // A last stable offset that has reached the high watermark moves only with it.
+    // The last stable offset needs a second request. That is skipped if the previous one equals the high watermark, since it cannot have
+    // moved.
     const unsettled = led.filter((each, index) => {
       const highWatermark = watermarks.get(nameOf(each));
       return (
@@ -68,21 +74,21 @@ export class EndOffsets {
       const highWatermark = watermarks.get(nameOf(each));
       const readableTo = requested.has(each) ? stable.get(nameOf(each)) : highWatermark;
       if (highWatermark === undefined || readableTo === undefined) isAnyMissing = true;
-      // Otherwise a fetch has reported newer ones meanwhile.
+      // The result is dropped if a fetch has reported newer end offsets during the lookup.
       else if (each.progress.ends === before[index]) {
         each.progress.noteEnds({ highWatermark: Math.max(highWatermark, readableTo), readableTo }, sentAtMs);
         onFound(each);
       }
     }
-    // Nothing else notices that the leader of a paused partition has moved.
+    // A missing result may mean that the leader has moved. For a paused partition nothing else would notice that.
     if (isAnyMissing) await this.#deps.cluster.refresh().catch(() => {});
   }
 
-  /** By partition name. Omits those without a result; never rejects. */
+  /** Returns the end offsets by partition name, omitting partitions for which the broker returned none. Never rejects. */
   async #request(brokerId: number, led: Tracked[], isolation: Dependencies['isolation']): Promise<Map<string, number>> {
     if (brokerId < 0 || led.length === 0) return new Map();
     const lookup = { transport: this.#deps.transport, isolation };
-    // The fetcher reports unreachable brokers.
+    // Errors are ignored here, since the fetcher reports unreachable brokers.
     const listed = await listOffsetsAt(lookup, brokerId, led, 'latest', requestOptions).catch(() => []);
     const found = listed.filter(({ errorCode, offset }) => errorCode === protocolErrorCodes.NONE && offset >= 0);
     return new Map(found.map(({ name, offset }) => [name, offset]));

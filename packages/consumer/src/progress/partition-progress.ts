@@ -1,16 +1,18 @@
 import { type Ends, noEnds } from '../partition/fetching-state.ts';
 import { type Explanation, explain, type PartitionFacts } from './standstill.ts';
 
-/** A shorter wait is normal. */
+/** A partition has a standstill once it has not advanced for this long. A shorter wait is normal. */
 export const standstillAfterMs = 5_000;
-/** End offsets that nothing has confirmed for so long count as unknown. */
+/** End offsets that no fetch or lookup has confirmed for this long count as unknown. */
 const endsExpireMs = 20_000;
-/** After its cause has ended, a partition gets so long to fetch and handle a message. */
+/**
+ * After the cause of a standstill has ended, the partition has this long to fetch and handle a message before the cause becomes `unknown`.
+ */
 const resumeMs = 10_000;
 
 export interface StandstillSample extends Explanation {
   readonly sinceMs: number;
-  /** Since when it has had this cause. */
+  /** Since when the standstill has had its current cause. */
   readonly causeSinceMs: number;
 }
 
@@ -23,18 +25,18 @@ function lagOf({ highWatermark, readableTo }: Ends, position: number): { lag: nu
 
 /** Follows a partition's position and end offsets from one sample to the next. */
 export class PartitionProgress {
-  /** The latest, from a fetch or a lookup. */
+  /** The partition's latest end offsets, from a fetch or a lookup. */
   ends = noEnds;
   endsAtMs = Number.NEGATIVE_INFINITY;
   movedAtMs = Number.NEGATIVE_INFINITY;
   readonly #fetchWaitMs: number;
   #fetched = noEnds;
-  /** The last known one. */
+  /** The partition's last known position, or -1 before the first. */
   #position = -1;
   #isPositionLost = false;
-  /** Since when it has not moved although it has records, or may have; `null` while it is caught up. */
+  /** Since when the partition has not advanced although it has records, or may have; `null` while it is caught up. */
   #sinceMs: number | null = null;
-  /** When it last moved or was known to be caught up. */
+  /** When the partition last advanced or was known to be caught up. */
   #fineAtMs: number;
   #last: { readonly cause: Explanation['cause']; readonly sinceMs: number } | null = null;
   #explainedAtMs = Number.NEGATIVE_INFINITY;
@@ -45,7 +47,10 @@ export class PartitionProgress {
     this.#fineAtMs = nowMs;
   }
 
-  /** Only a change proves that a fetch has reported them: a partition that is not fetched keeps its last ones. */
+  /**
+   * Records the end offsets from the fetcher, if they have changed. Unchanged ones confirm nothing, since a partition that is not being
+   * fetched also keeps its last ones.
+   */
   noteFetched({ highWatermark, readableTo }: Ends, atMs: number): void {
     const fetched = this.#fetched;
     if (readableTo < 0 || (highWatermark === fetched.highWatermark && readableTo === fetched.readableTo)) return;
@@ -66,7 +71,7 @@ export class PartitionProgress {
   /** Takes a sample, and returns the partition's standstill, if it has one. */
   sample(facts: PartitionFacts, nowMs: number): StandstillSample | null {
     const { position, lag, behindTransaction } = facts;
-    // Finding its position, or losing it and finding the same or an earlier one, is no progress.
+    // It is no progress if the partition finds its first position, or loses its position and then finds the same or an earlier one.
     const hasMoved = this.#isPositionLost ? position > this.#position : position !== this.#position;
     this.#isPositionLost = position < 0;
     if (position >= 0 && this.#position >= 0 && hasMoved) {
@@ -88,10 +93,12 @@ export class PartitionProgress {
   }
 
   #explain(facts: PartitionFacts, nowMs: number): Explanation {
-    // After another cause, such as a pause, it may have to wait for the poll that it missed, and then for its own.
+    // The broker may hold a fetch back to reach `fetchMinBytes`. After another cause, such as a pause, that may take two waits: one for the
+    // fetch that the partition missed, and one for its own.
     const heldUntilMs = Math.max(this.#sinceMs! + this.#fetchWaitMs, this.#otherCauseAtMs + 2 * this.#fetchWaitMs);
     let explanation = explain(facts, this.#fetchWaitMs > 0 && nowMs < heldUntilMs);
-    // The end offsets may have expired, but nothing hinders fetching, and a fetch would have shown that a transaction has ended.
+    // If the last known end offsets show an open transaction, that explains the standstill even if they have expired: nothing hinders
+    // fetching, so a fetch would have shown the transaction's end.
     const known = lagOf(this.ends, facts.position);
     if (explanation.cause === 'unknown' && known.lag === 0 && known.behindTransaction > 0)
       explanation = explain({ ...facts, ...known }, false);

@@ -26,7 +26,7 @@ const checkEveryMs = 5_000;
 interface Dependencies {
   readonly runtime: Runtime;
   readonly errors: OngoingErrors;
-  /** Apart from the errors, whose sources end their own. */
+  /** The stalls that are being reported. They are kept apart from `errors`, where a success of the same source would end them. */
   readonly stalls: OngoingErrors;
   readonly partitions: ReadonlyMap<string, Partition>;
   readonly supervisor: Supervisor;
@@ -34,17 +34,17 @@ interface Dependencies {
   readonly endOffsets: EndOffsets;
   readonly assignmentWait: AssignmentWait;
   readonly skips: Skips;
-  /** Commits the blockages; `null` where offsets are committed in transactions. */
+  /** Commits the reasons why partitions are blocked. It is `null` if offsets are committed in transactions. */
   readonly committer: { schedule(): void } | null;
 }
 
 /**
- * Gathers the facts from which health is decided, and reports stalls (rule H1). It samples positions periodically, so it adds no cost per
- * message. Also repeats the reports of ongoing errors.
+ * Gathers the facts from which `health()` is computed, and reports stalls (rule H1). It samples positions periodically, so it adds no cost
+ * per message. It also repeats the reports of ongoing errors.
  */
 export class ProgressWatch {
   readonly #deps: Dependencies;
-  /** By partition name, so that a standstill outlasts being revoked and assigned again. */
+  /** The progress of each partition. The key is its name, so that a standstill outlasts a revocation and a new assignment. */
   readonly #progress = new Map<string, PartitionProgress>();
 
   constructor(deps: Dependencies) {
@@ -60,7 +60,10 @@ export class ProgressWatch {
     }
   }
 
-  /** After a join. A member without partitions, or one that has waited for them, cannot leave its health open until the next check. */
+  /**
+   * Called after a join. If the member has no partitions or has waited long for them, this describes the group at once, so that `health()`
+   * does not keep saying `joining` until the next periodic check.
+   */
   describeGroupIfWaiting(): void {
     const { assignmentWait, partitions, runtime, supervisor } = this.#deps;
     const nowMs = runtime.monotonicMs();
@@ -69,7 +72,7 @@ export class ProgressWatch {
       supervisor.watch(assignmentWait.describe());
   }
 
-  /** Emits nothing, so hooks may call it. */
+  /** Returns the consumer's current progress. It emits no events, so hooks may call it through `health()`. */
   sample(): ProgressSample {
     const { partitions, runtime, supervisor } = this.#deps;
     const nowMs = runtime.monotonicMs();
@@ -80,7 +83,9 @@ export class ProgressWatch {
     };
   }
 
-  /** A member that is refused by its group, or whose topics are missing, is not merely waiting. */
+  /**
+   * Returns the consumer's wait for partitions. Its cause becomes `error` if the group refuses the member, or if its topics are missing.
+   */
   #assignmentStandstill(nowMs: number): StandstillSample | null {
     const { assignmentWait, errors, partitions } = this.#deps;
     const standstill = assignmentWait.sample(partitions.size, nowMs);
@@ -130,13 +135,13 @@ export class ProgressWatch {
     const sources = new Set(current.map(({ source }) => source));
     for (const { source } of stalls.all) {
       if (sources.has(source)) continue;
-      // If an error has taken over, nothing has recovered.
+      // A stall that has turned into an error is dropped silently, since reporting a recovery would be wrong.
       if (errors.isLasting(source) || (source === assignmentSource && sample.standstill?.cause === 'error'))
         stalls.forget(source);
       else stalls.ended(source);
     }
     for (const { source, sinceMs, reason, code } of current) {
-      // It is repeated only once a minute, and an error is costly to create.
+      // A new error is created only if the reason has changed: errors are costly to create, and the report repeats only once a minute.
       if (stalls.find(source)?.reason !== reason) stalls.stalled(source, new SendonceError(reason, { code }), sinceMs);
     }
     stalls.remind();
@@ -189,7 +194,7 @@ export class ProgressWatch {
   }
 }
 
-/** Whether its commit shows an operator a message to skip. */
+/** Returns whether the partition's commit shows a failing message, which an operator may have given up with `sendonce skip`. */
 function hasFailingMessage({ commits, handling }: Partition): boolean {
   return commits.blockage?.cause === 'error' || (handling.lanes?.waitingCount ?? 0) > 0;
 }

@@ -5,12 +5,12 @@ import type { StandstillSample } from './partition-progress.ts';
 import type { PartitionFacts, StandstillCause } from './standstill.ts';
 
 export interface PartitionSample extends TopicPartition, PartitionFacts {
-  /** The offset to commit, which is below `position` while keys are held. */
+  /** The offset to commit. It is below `position` while keys wait for a retry. */
   readonly handledTo?: number;
-  /** `null` without `holdKeys`. */
+  /** The keys that wait for a retry, or `null` without `holdKeys`. */
   readonly waitingLanes?: readonly Lane[] | null;
   readonly isOfRetryTopic: boolean;
-  /** One of its errors has outlasted its grace period. */
+  /** Whether an error of the partition's messages or fetches has outlasted its grace period. */
   readonly hasLastingError: boolean;
   readonly movedAtMs: number;
   readonly standstill: StandstillSample | null;
@@ -19,12 +19,12 @@ export interface PartitionSample extends TopicPartition, PartitionFacts {
 /** The consumer's progress at one moment. */
 export interface ProgressSample {
   readonly nowMs: number;
-  /** Set while it has no partitions, or waits for more. */
+  /** The consumer's wait for an assignment, or `null` if it has partitions and waits for no more. */
   readonly standstill: StandstillSample | null;
   readonly partitions: readonly PartitionSample[];
 }
 
-/** A standstill that is unintended and has lasted too long. It is reported like an ongoing error. */
+/** A stall is a standstill that is unintended and has lasted too long. It is reported like an ongoing error. */
 export interface Stall {
   readonly source: string;
   readonly sinceMs: number;
@@ -33,16 +33,16 @@ export interface Stall {
 }
 
 interface Rule {
-  /** How long the cause may last. */
+  /** How long the cause may last before the standstill is reported as a stall. */
   readonly afterMs: number;
   readonly code: string;
-  /** For a cause that partitions share, and that is reported once for all. */
+  /** The error source for a cause that partitions share, which is then reported once for all of them. By default it is the partition. */
   readonly source?: string;
 }
 
 const stuck: Rule = { afterMs: 20_000, code: 'STANDSTILL' };
 
-/** The other causes are intended, pass by themselves, or are reported where they arise. */
+/** When a standstill becomes a stall, by its cause. Unlisted causes are intended, end by themselves, or are reported where they arise. */
 const rules: Partial<Record<StandstillCause, Rule>> = {
   joining: { afterMs: 15_000, code: 'NO_ASSIGNMENT', source: assignmentSource },
   membership: { ...stuck, source: 'the membership' },
@@ -65,21 +65,21 @@ function ruleFor(standstill: StandstillSample | null, nowMs: number): Rule | und
 }
 
 function partitionRule({ standstill, lag }: PartitionSample, nowMs: number): Rule | undefined {
-  // It may just as well be idle.
+  // A partition with an unknown lag and no known cause may simply be idle, so it is not reported.
   return standstill?.cause === 'unknown' && lag === null ? undefined : ruleFor(standstill, nowMs);
 }
 
 /** Whether the partition is held up by a lasting problem of its own. */
 export function isBlocked(partition: PartitionSample, nowMs: number): boolean {
   const { hasLastingError, standstill } = partition;
-  // Errors that keep ending and returning never outlast their grace period.
+  // Errors that keep ending and returning never outlast their grace period, so the duration of the standstill counts too.
   if (hasLastingError || (standstill?.cause === 'error' && nowMs - standstill.causeSinceMs >= stuck.afterMs))
     return true;
   const rule = partitionRule(partition, nowMs);
   return rule !== undefined && rule.source === undefined;
 }
 
-/** One per source. */
+/** Returns the current stalls: the oldest of each source. */
 export function stallsOf({ nowMs, standstill, partitions }: ProgressSample): Stall[] {
   const stalls = new Map<string, Stall>();
   const add = ({ code }: Rule, source: string, { sinceMs, reason }: StandstillSample): void => {

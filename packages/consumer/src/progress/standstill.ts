@@ -3,14 +3,14 @@ import type { RunningTransaction } from '../partition/handling-state.ts';
 import type { PartitionState } from '../partition/partition.ts';
 
 /**
- * Why nothing is being handled. Of the consumer:
+ * Why nothing is being handled. The causes for the consumer as a whole:
  * - `joining`: it waits for its assignment.
  * - `unassigned`: the group has given it no partition.
  * - `error`: it cannot join its group, or its topics cannot be read.
  *
- * Of a partition:
+ * The causes for a partition:
  * - `starting`, `revoking`: its start offset is being looked up, or it is being handed over.
- * - `paused`: by `pause()`.
+ * - `paused`: the application has called `pause()`.
  * - `membership`: the coordinator has not confirmed that this consumer still owns it.
  * - `error`: a message, a fetch or the start offset lookup fails.
  * - `handler`: a handler has not returned.
@@ -63,37 +63,41 @@ export interface PartitionFacts extends FetchFacts {
   readonly state: PartitionState;
   /** The offset of the next message to handle; -1 if unknown. */
   readonly position: number;
-  /** Readable offsets from there on; `null` if unknown. */
+  /** How many offsets from `position` on are readable; `null` if unknown. */
   readonly lag: number | null;
-  /** Offsets that an open transaction keeps from being readable; `null` if unknown. */
+  /** How many further offsets are unreadable until an open transaction ends; `null` if unknown. */
   readonly behindTransaction: number | null;
   readonly isPaused: boolean;
+  /** Whether the partition is stopped until the coordinator confirms that this consumer still owns it. */
   readonly isHeld: boolean;
-  /** Ongoing errors of its messages, of its fetches, and of the lookup of start offsets. */
+  /** The ongoing error of the partition's messages, if any. The next two fields are those of its fetches and of the start offset lookup. */
   readonly messageError: string | undefined;
   readonly fetchError: string | undefined;
   readonly startError: string | undefined;
-  /** Messages were passed on to be handled, and have no outcome yet. */
+  /** Whether messages have been passed on to be handled, and have no outcome yet. */
   readonly isInHandler: boolean;
   readonly isWaitingForStore: boolean;
-  /** What the oldest of its handlers' external calls is doing. */
+  /** A description of the oldest external call that the partition's handlers are still making. */
   readonly externalCall?: string | undefined;
   readonly transactionPhase: RunningTransaction['phase'] | undefined;
-  /** Why the producer of its transaction cannot write. */
+  /** Why the producer of the partition's transaction cannot write its records. */
   readonly producerError: string | undefined;
   readonly isWaitingForSlot: boolean;
-  /** A call from its previous assignment to this consumer is still running. The store, transaction and slot facts then describe that call. */
+  /**
+   * Whether a handler call from the partition's previous assignment to this consumer is still running. The facts about the store, the
+   * transaction and the handler slot then describe that call.
+   */
   readonly isWaitingForPredecessor: boolean;
   readonly isWaitingForCommit: boolean;
   readonly isWaitingToDecompress: boolean;
-  /** Until its next message is due, in a retry topic; 0 otherwise. */
+  /** In a retry topic, the time until the next message is due; otherwise 0. */
   readonly dueInMs: number;
 }
 
 export const quotaReason =
   'A broker throttles this consumer to enforce a quota. Raise consumer_byte_rate or request_percentage for its user or client ID, or consume less.';
 
-/** `null` without a transaction, or if it waits for its handler. */
+/** Explains what the partition's Kafka transaction waits for. Returns `null` if there is none, or if it only waits for its handler. */
 function explainTransaction({ transactionPhase: phase, producerError, position }: PartitionFacts): Explanation | null {
   if (phase === 'queued')
     return {
@@ -110,7 +114,10 @@ function explainTransaction({ transactionPhase: phase, producerError, position }
   return phase === 'ending' ? because('waits to be committed or aborted. Check the brokers and their replicas.') : null;
 }
 
-/** Why a partition does not advance. What holds up its next message comes before what holds up later ones. */
+/**
+ * Explains why a partition does not advance. Causes that hold up its next message are checked before those that hold up later ones.
+ * `mayBeHeldBack` says that the broker may still be waiting for `fetchMinBytes`.
+ */
 export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanation {
   const because = (cause: StandstillCause, reason: string): Explanation => ({ cause, reason });
   const { state, position, messageError, fetchError, startError, lag, behindTransaction, dueInMs } = facts;
