@@ -132,7 +132,7 @@ function stateOf(partition: PartitionSample, nowMs: number): PartitionHealth['st
 }
 
 /** Returns why no partition can handle a new message, or `undefined` if one can. */
-function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefined {
+function whyAllBlocked({ partitions, errors, nowMs }: HealthFacts): string | undefined {
   // A partition behind an open transaction does not count: the transaction ends by itself, and taking members out of service would not
   // help.
   const isStopped = (each: PartitionSample): boolean =>
@@ -157,7 +157,7 @@ function reasonOf(facts: HealthFacts): string | null {
   const cause =
     facts.stopReason ??
     (lasting.get(consumerSource) ?? lasting.get(groupSource))?.reason ??
-    blockageOf(facts) ??
+    whyAllBlocked(facts) ??
     (ofTopics.includes(undefined) ? undefined : ofTopics[0]);
   if (state === 'ready') return cause ?? null;
   return cause ?? errors[0]?.reason ?? standstill?.reason ?? `The consumer is ${state}.`;

@@ -15,11 +15,11 @@ export function readAction(returned: unknown): FailureAction | null {
   // An invalid `afterMs` is tolerated here: the record is already in the retry topic, and the value is only reported in an event.
   if (outcome === 'delayed') return { outcome, afterMs: isDuration(afterMs) ? afterMs : 0 };
   if (outcome !== 'retry') return null;
-  const pauses: { afterMs?: number; retryBackoffMs?: number; retryBackoffMaxMs?: number } = {};
+  const backoff: { afterMs?: number; retryBackoffMs?: number; retryBackoffMaxMs?: number } = {};
   for (const field of ['afterMs', 'retryBackoffMs', 'retryBackoffMaxMs'] as const) {
     const given = fieldOf(returned, field);
-    if (isDuration(given)) pauses[field] = given;
+    if (isDuration(given)) backoff[field] = given;
     else if (given !== undefined && given !== null) return null;
   }
-  return { outcome, ...pauses };
+  return { outcome, ...backoff };
 }

@@ -5,20 +5,20 @@ import { fieldOf } from '../model/thrown.ts';
 // payment gateway's error may have it too, and so may the error of an unrelated producer that the handler uses.
 
 /** The errors of the consumer's own transactions whose commits have an unknown outcome. */
-const ofConsumer = new WeakSet<object>();
+const consumerCommitErrors = new WeakSet<object>();
 /** The most causes that are followed, which also ends a circular chain. */
 const causesMax = 8;
 
 /** Call this with the error of a transaction that the consumer ran for the option `transactions`, if it failed after its work succeeded. */
 export function noteCommitFailure(error: unknown): void {
-  if (fieldOf(error, 'outcome') === 'unknown') ofConsumer.add(error as object);
+  if (fieldOf(error, 'outcome') === 'unknown') consumerCommitErrors.add(error as object);
 }
 
 /**
  * Returns whether `thrown` or one of its causes is a commit with an unknown outcome that the consumer made for the option `transactions`.
  */
 export function isUnknownCommitOfConsumer(thrown: unknown): boolean {
-  return chainOf(thrown).some((error) => ofConsumer.has(error as object));
+  return chainOf(thrown).some((error) => consumerCommitErrors.has(error as object));
 }
 
 /**

@@ -31,12 +31,12 @@ export function deduplication(
   if (dedup === undefined) return next;
   const calls = new DedupCalls(dedup, options, cluster, storeWatch);
   const report: Report = (message, outcome) => reportIfDuplicate(message, outcome, observer, storeWatch);
-  return (handle === undefined ? ofBatches : ofMessages)(next, dedup, calls, report);
+  return (handle === undefined ? batchStep : messageStep)(next, dedup, calls, report);
 }
 
 type Report = (message: ConsumerMessage, outcome: DedupOutcome) => void;
 
-function ofMessages(next: Step, dedup: MessageDeduplicator<object, object>, calls: DedupCalls, report: Report): Step {
+function messageStep(next: Step, dedup: MessageDeduplicator<object, object>, calls: DedupCalls, report: Report): Step {
   const process = async (delivery: Delivery): Promise<DedupOutcome> => {
     const copy = copyWithDecodedValue(delivery.messages[0]!);
     const handler = (_: unknown, claim: object): Promise<void> => runClaimed(next, delivery, [copy], claim);
@@ -51,7 +51,7 @@ function ofMessages(next: Step, dedup: MessageDeduplicator<object, object>, call
   };
 }
 
-function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, calls: DedupCalls, report: Report): Step {
+function batchStep(next: Step, dedup: MessageDeduplicator<object, object>, calls: DedupCalls, report: Report): Step {
   /** The messages that finished in a batch that failed. If bisection submits them again, they are not reported as duplicates. */
   const finished = new WeakSet<ConsumerMessage>();
   return async (delivery) => {
@@ -123,7 +123,7 @@ function mustWait(outcome: DedupOutcome): boolean {
 
 function failureOf(outcome: Refused, message: ConsumerMessage): AttemptFailure {
   const failure = new AttemptFailure(errorOf(outcome), message, mustWait(outcome));
-  failure.isOfStore = outcome.status === 'failed' && mustWait(outcome);
+  failure.isStoreFailure = outcome.status === 'failed' && mustWait(outcome);
   return failure;
 }
 

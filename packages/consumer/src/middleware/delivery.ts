@@ -49,7 +49,7 @@ export class AttemptFailure {
    * Whether the deduplicator's store is unavailable or misconfigured. Other keys would fail too, so even with `holdKeys` the partition
    * waits.
    */
-  isOfStore = false;
+  isStoreFailure = false;
   /** How many earlier attempts of the message have ended in a crash. */
   crashes = 0;
   /** What the `onAttempt` hook returned for the attempt. The failure policy runs inside its `runPolicy`. */

@@ -60,7 +60,7 @@ export class OffsetGuard {
     if (range !== null) recordStored(current, { ...range, storedBy: reading.ordinal }, this.#namespace, this.#runtime);
     if (current !== reading) {
       current.storedBefore = current.storedTo;
-    } else if (outcomes.some(isOutage)) {
+    } else if (outcomes.some(isStoreOutage)) {
       // The store failed, but the transaction may have committed all the same, and moved the stored offset back to these messages.
       const first = Number(messages[0]!.offset);
       if (first < current.storedTo) recordMoveBack(current, first, current.storedTo, this.#runtime);
@@ -74,7 +74,7 @@ export class OffsetGuard {
    * effect. The partition is then rewound, and the message is not dead-lettered.
    */
   async #checkIfFailed(partition: Partition, outcomes: readonly DedupOutcome[]): Promise<void> {
-    if (!outcomes.every(isDone) && !outcomes.some(isOutage)) await this.#watch.check([partition]).catch(() => {});
+    if (!outcomes.every(isDone) && !outcomes.some(isStoreOutage)) await this.#watch.check([partition]).catch(() => {});
   }
 }
 
@@ -83,7 +83,7 @@ export function isDone(outcome: DedupOutcome): outcome is Extract<DedupOutcome, 
   return outcome.status === 'processed' || outcome.status === 'duplicate';
 }
 
-function isOutage(outcome: DedupOutcome): boolean {
+function isStoreOutage(outcome: DedupOutcome): boolean {
   if (outcome.status !== 'failed' || outcome.reason !== 'store') return false;
   return fieldOf(outcome.error, 'code') !== 'STORE_BEHIND';
 }

@@ -14,7 +14,7 @@ import type { TransactionQueue } from './transaction-queue.ts';
 const abortGraceMs = 1_000;
 
 /** One call of the handler in a Kafka transaction. */
-interface Run {
+interface HandlerRun {
   readonly tx: OffsetTransaction;
   /** What the handler threw, or `null` if it has not thrown. */
   failure: { readonly error: unknown } | null;
@@ -39,7 +39,7 @@ export function transactions(
     let ended = outliving.get(first);
     outliving.delete(first);
     if (ended !== undefined) await awaitEarlier(ended, delivery, options, observer);
-    let run: Run | undefined;
+    let run: HandlerRun | undefined;
     try {
       await transactionQueue.commitWith(delivery, async (tx) => {
         run = { tx, failure: null, isLate: true };
@@ -51,14 +51,14 @@ export function transactions(
       // A handler that ignores the abort may keep running while the failure policy decides, since it can no longer write to Kafka or
       // commit.
       if (run !== undefined && !(await within(abortGraceMs, ended!, options.runtime))) outliving.set(first, ended!);
-      const isOutage = !isUnknownCommitOfConsumer(error) && (run === undefined || !isOfMessage(run));
+      const isOutage = !isUnknownCommitOfConsumer(error) && (run === undefined || !isCausedByMessage(run));
       throw isOutage ? AttemptFailure.outage(error, first) : error;
     }
   };
 }
 
 /** Runs the remaining steps in the transaction, and records in `run` how they ended. Never rejects. */
-async function runIn(run: Run, delivery: Delivery, next: Step): Promise<void> {
+async function runIn(run: HandlerRun, delivery: Delivery, next: Step): Promise<void> {
   const { tx } = run;
   try {
     await withEither(delivery.context.signal, tx.signal, (signal) => next(withContext(delivery, { signal, tx })));
@@ -105,7 +105,7 @@ const recordErrorNames: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTA
  * Kafka, and is transient or needs an operator. It counts as an outage, since a policy would dead-letter or skip one good message after
  * another.
  */
-function isOfMessage({ tx, failure, isLate }: Run): boolean {
+function isCausedByMessage({ tx, failure, isLate }: HandlerRun): boolean {
   if (failure !== null && !isLate) return true;
   const reason: unknown = tx.signal.reason;
   const lostBy = fieldOf(reason, 'code');

@@ -1,9 +1,10 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { arrayOf, checkFields, duration, type FieldReader, text } from '@sendonce/kafka-protocol/option-reader';
 
-// A message is due `afterMs` after its timestamp. One whose timestamp is more than an hour in the future is handled at once.
-
-/** A retry topic: failed messages wait in it until their next attempt. */
+/**
+ * A retry topic: failed messages wait in it until their next attempt. A message whose timestamp is more than an hour in the future is
+ * handled at once.
+ */
 export interface RetryTopic {
   readonly topic: string;
   /** How long a message waits, counted from the time it was written to the retry topic. */

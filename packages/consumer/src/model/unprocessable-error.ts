@@ -28,7 +28,7 @@ const mark = Symbol.for('@sendonce/consumer/UnprocessableError');
 Object.defineProperty(UnprocessableError.prototype, mark, { value: true });
 Object.defineProperty(UnprocessableError, Symbol.hasInstance, {
   value(this: unknown, value: unknown): boolean {
-    // Subclasses inherit this function, but must not match every marked error.
+    // Subclasses inherit this function. They get the normal check, or every `UnprocessableError` would be an instance of each of them.
     if (this !== UnprocessableError) return Function.prototype[Symbol.hasInstance].call(this, value);
     return fieldOf(value, mark) === true;
   },

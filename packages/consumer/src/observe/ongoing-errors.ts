@@ -25,7 +25,7 @@ export interface OngoingError {
   readonly graceEndMs: number;
 }
 
-interface Known extends OngoingError {
+interface TrackedError extends OngoingError {
   reportedAtMs: number | null;
 }
 
@@ -48,7 +48,7 @@ export interface Incident {
  */
 export class OngoingErrors {
   readonly #deps: Dependencies;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, TrackedError>();
   /** The latest incident of each source, oldest first. */
   readonly #incidents = new Map<string, Incident>();
 
@@ -71,7 +71,7 @@ export class OngoingErrors {
 
   #note(source: string, error: unknown, sinceMs: number, graceMs: number, offset: bigint | undefined): void {
     const known = this.#known.get(source);
-    const ongoing: Known = {
+    const ongoing: TrackedError = {
       source,
       sinceMs,
       // The causes are not appended to a failed message's error, which already quotes them in redacted form.
@@ -137,7 +137,7 @@ export class OngoingErrors {
     return known !== undefined && this.#deps.runtime.monotonicMs() >= known.graceEndMs;
   }
 
-  #report(ongoing: Known): void {
+  #report(ongoing: TrackedError): void {
     const { observer, runtime } = this.#deps;
     const { source, sinceMs, reason, error, offset, reportedAtMs } = ongoing;
     const nowMs = runtime.monotonicMs();

@@ -5,7 +5,7 @@ import { consumerSource } from './error-sources.ts';
 import { textOf } from './error-text.ts';
 import type { OngoingErrors } from './ongoing-errors.ts';
 
-const longestPauseMs = 2_000;
+const longestBackoffMs = 2_000;
 /** An internal error counts as resolved once it has not recurred for this long. */
 const quietMs = 10_000;
 
@@ -139,7 +139,7 @@ export class Supervisor {
   }
 
   async #backOff(): Promise<void> {
-    if (!this.#isClosed) await this.sleep(backoffMs(this.#failures, longestPauseMs, this.runtime));
+    if (!this.#isClosed) await this.sleep(backoffMs(this.#failures, longestBackoffMs, this.runtime));
   }
 
   #cancelTimer(): void {

@@ -10,16 +10,16 @@ import {
   sourceOf,
   startSource,
 } from '../observe/error-sources.ts';
-import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { OngoingError, OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
+import { type Blockage, blockageCodeOf } from '../partition/blockage.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Skips } from '../partition/skips.ts';
 import type { AssignmentWait } from './assignment-wait.ts';
-import { blockageOf } from './blockages.ts';
 import type { EndOffsets } from './end-offsets.ts';
 import { PartitionProgress, type StandstillSample } from './partition-progress.ts';
-import { type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts';
-import type { PartitionFacts } from './standstill.ts';
+import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts';
+import type { PartitionFacts, StandstillCause } from './standstill.ts';
 
 const checkEveryMs = 5_000;
 
@@ -197,4 +197,32 @@ export class ProgressWatch {
 /** Returns whether the partition's commit shows a failing message, which an operator may have given up with `sendonce skip`. */
 function hasFailingMessage({ commits, handling }: Partition): boolean {
   return commits.blockage?.cause === 'error' || (handling.lanes?.waitingCount ?? 0) > 0;
+}
+
+/**
+ * The causes for which no blockage is committed. Kafka itself is slow then, and a further commit would hold up the heartbeats behind it.
+ */
+const slowKafkaCauses = new Set<StandstillCause>(['membership', 'commit', 'throttled', 'slow-link', 'no-response']);
+
+/**
+ * Returns what the group's commit should tell `sendonce status` about a partition, or `null` unless the partition is blocked, or is paused
+ * with records waiting.
+ */
+function blockageOf(
+  sample: PartitionSample,
+  ongoing: OngoingError | undefined,
+  nowMs: number,
+  wallClockMs: number,
+): Blockage | null {
+  const { standstill, position } = sample;
+  if (standstill === null || position < 0 || slowKafkaCauses.has(standstill.cause)) return null;
+  const { cause } = standstill;
+  if (cause !== 'paused' && !isBlocked(sample, nowMs)) return null;
+  const failure = cause === 'error' ? ongoing : undefined;
+  return {
+    cause,
+    code: failure === undefined ? null : blockageCodeOf(failure.error),
+    offset: Math.max(position, Number(failure?.offset ?? 0)),
+    sinceMs: Math.max(0, Math.round(wallClockMs - (nowMs - standstill.sinceMs))),
+  };
 }

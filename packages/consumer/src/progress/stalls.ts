@@ -69,7 +69,7 @@ function partitionRule({ standstill, lag }: PartitionSample, nowMs: number): Rul
   return standstill?.cause === 'unknown' && lag === null ? undefined : ruleFor(standstill, nowMs);
 }
 
-/** Whether the partition is held up by a lasting problem of its own. */
+/** Returns whether the partition has a lasting error or stall of its own, as opposed to a wait for something that partitions share. */
 export function isBlocked(partition: PartitionSample, nowMs: number): boolean {
   const { hasLastingError, standstill } = partition;
   // Errors that keep ending and returning never outlast their grace period, so the duration of the standstill counts too.

@@ -5,8 +5,8 @@ import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
+import { type DeliveryStrategy, isAheadTooFar, messagesPerPiece } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
-import { type Handling, isAheadTooFar, messagesPerPiece } from './handling.ts';
 
 /** A message that has started, or is queued behind an earlier one with its key. */
 interface InFlightMessage {
@@ -37,7 +37,7 @@ interface Dependencies {
  * Handles up to `concurrency` messages of a partition at once, keeping each key in order (rule H2). The committed offset stops at the
  * oldest unfinished message. If the others get too far ahead of that message, no more are started until it finishes.
  */
-export class ByKey implements Handling {
+export class ByKey implements DeliveryStrategy {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = false;
@@ -174,7 +174,7 @@ export class ByKey implements Handling {
   #advance(pass: Pass): void {
     if (!pass.isCounted) return;
     let last: InFlightMessage | undefined;
-    // Unlike `splice`, `shift` does not move the other elements.
+    // `shift` is used because it is cheap: unlike `splice`, it does not move the remaining elements.
     while (this.#open[0]?.isDone) {
       last = this.#open.shift()!;
       this.#openBytes -= last.memoryBytes;

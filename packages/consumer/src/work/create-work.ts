@@ -10,8 +10,8 @@ import type { Skips } from '../partition/skips.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
+import { aheadPerHandler, type DeliveryStrategy } from './delivery-strategy.ts';
 import { FailureHandler } from './failure-handler.ts';
-import { aheadPerHandler, type Handling } from './handling.ts';
 import { HoldingKeys } from './holding-keys.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
@@ -70,7 +70,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
       committer.schedule();
     };
     const common = { partition, pipeline, firstAttempt, failureHandler, slicer, advanceTo };
-    let strategy: Handling;
+    let strategy: DeliveryStrategy;
     if (options.handle === undefined) strategy = new InBatches({ ...common, options });
     else if (pipeline.sharing !== undefined)
       strategy = new InSharedTransactions({ ...common, options, committer }, pipeline.sharing);

@@ -88,7 +88,7 @@ export class FailureHandler {
   ): Promise<boolean> {
     if (pass.isCancelled) return false;
     this.#failed(what, code, cause, offset);
-    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#deps.options.runtime), pass);
+    return this.#backOff(backoffMs(failures, retryBackoff.longestMs, this.#deps.options.runtime), pass);
   }
 
   /**
@@ -168,9 +168,9 @@ export class FailureHandler {
           : [what, 'MESSAGE_FAILED'];
       // The wait is at least 1 ms: without a timer, a handler that keeps failing would starve the event loop.
       const waitMs = retryInMs || 1;
-      if (keyWait === undefined || failure.isOfStore) {
+      if (keyWait === undefined || failure.isStoreFailure) {
         this.#failed(text, code, error, offset);
-        if (!(await this.#pause(waitMs, pass, message))) return false;
+        if (!(await this.#backOff(waitMs, pass, message))) return false;
       } else {
         this.#unblock(message, true);
         if (!(await keyWait(waitMs, new SendonceError(text, { code, cause: error })))) return false;
@@ -250,7 +250,7 @@ export class FailureHandler {
    * Waits for `ms`, and for as long as the partition is paused. The wait ends early if an operator skips `message`. Resolves with false
    * after a seek or revocation.
    */
-  async #pause(ms: number, pass: Pass, message?: ConsumerMessage): Promise<boolean> {
+  async #backOff(ms: number, pass: Pass, message?: ConsumerMessage): Promise<boolean> {
     const { runtime } = this.#deps.options;
     const endMs = runtime.monotonicMs() + ms;
     for (let leftMs = ms; leftMs > 0 || this.#partition.isPaused; leftMs = endMs - runtime.monotonicMs()) {

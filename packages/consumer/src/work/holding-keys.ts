@@ -28,9 +28,9 @@ import type { Pass } from '../partition/pass.ts';
 import type { Skips } from '../partition/skips.ts';
 import { Condition } from '../time/condition.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
+import { type DeliveryStrategy, isAheadTooFar, messagesPerPiece } from './delivery-strategy.ts';
 import type { FailureHandler, KeyWait } from './failure-handler.ts';
-import { type Handling, isAheadTooFar, messagesPerPiece } from './handling.ts';
-import { type AttemptKind, Slots } from './slots.ts';
+import { type AttemptKind, ConcurrencySlots } from './slots.ts';
 
 /**
  * The most keys of a partition that may wait for a retry, which is as many as fit in a commit's metadata. The limit also bounds the
@@ -58,10 +58,10 @@ interface Dependencies {
 }
 
 /** The state that the lanes share during one pass through the partition, that is, until a seek or revocation. */
-interface Run {
+interface PassState {
   readonly pass: Pass;
   readonly lanes: KeyLanes;
-  readonly slots: Slots;
+  readonly slots: ConcurrencySlots;
   /** The lanes that wait for a retry, each with the condition that ends its wait early. */
   readonly sleeping: Map<Lane, Condition>;
   /** How many lanes are still running their messages or waiting to. */
@@ -74,12 +74,12 @@ interface Slot {
   readonly sinceMs: number;
 }
 
-export class HoldingKeys implements Handling {
+export class HoldingKeys implements DeliveryStrategy {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = false;
   readonly #deps: Dependencies;
-  #run: Run | null = null;
+  #state: PassState | null = null;
   /** The error that is reported while a limit on waiting keys stops the partition from being read. */
   #fullError: SendonceError | null = null;
 
@@ -88,18 +88,18 @@ export class HoldingKeys implements Handling {
   }
 
   get hasStartedMessages(): boolean {
-    return this.#run?.lanes.isEmpty === false;
+    return this.#state?.lanes.isEmpty === false;
   }
 
   get unfinished(): readonly ConsumerMessage[] {
-    return [...(this.#run?.lanes.flowing ?? [])];
+    return [...(this.#state?.lanes.flowing ?? [])];
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
     const { partition, options, slicer, onInternalError } = this.#deps;
-    const run = this.#run?.pass === partition.pass ? this.#run : await this.#begin(partition.pass);
-    if (run === null) return;
-    const { pass, lanes } = run;
+    const state = this.#state?.pass === partition.pass ? this.#state : await this.#begin(partition.pass);
+    if (state === null) return;
+    const { pass, lanes } = state;
     const mustWait = (): boolean =>
       partition.isPaused ||
       isAheadTooFar(lanes.flowing.size, lanes.flowing.size, options.concurrency, partition) ||
@@ -108,7 +108,7 @@ export class HoldingKeys implements Handling {
       while (!pass.isCancelled && mustWait()) await partition.wait();
       if (pass.isCancelled) return;
       const lane = lanes.add(message);
-      if (lane !== null) this.#runLane(run, lane).catch(onInternalError);
+      if (lane !== null) this.#runLane(state, lane).catch(onInternalError);
     }
     // Yield to the event loop. Messages that had finished under the previous owner, or that join a held lane, are added without any wait,
     // and there may be millions of them.
@@ -116,32 +116,33 @@ export class HoldingKeys implements Handling {
     if (pass.isCancelled) return;
     // Transaction markers or compaction may leave a gap after the last message, so the read position moves on to `nextOffset`.
     lanes.readTo = nextOffset;
-    this.#advance(run);
+    this.#advance(state);
   }
 
   async end(): Promise<void> {
-    while ((this.#run?.active ?? 0) > 0) await this.#deps.partition.wait();
+    while ((this.#state?.active ?? 0) > 0) await this.#deps.partition.wait();
   }
 
   wakeSkipped(): void {
     const { skips, partition } = this.#deps;
-    for (const [lane, sleep] of this.#run?.sleeping ?? []) if (skips.has(partition, lane.messages[0]!)) sleep.notify();
+    for (const [lane, sleep] of this.#state?.sleeping ?? [])
+      if (skips.has(partition, lane.messages[0]!)) sleep.notify();
   }
 
   /**
    * Waits for the lanes of the previous pass to end, and sets up the state for `pass`. Resolves with `null` if that is cancelled meanwhile.
    */
-  async #begin(pass: Pass): Promise<Run | null> {
+  async #begin(pass: Pass): Promise<PassState | null> {
     const { partition, options, skips, onInternalError } = this.#deps;
     const lanes = partition.handling.lanes!;
     await this.end();
     // The operator's skips are loaded first. A skipped message that is read again must not run, since later messages of its key may have.
     if (!lanes.isConfirmed) await Promise.all([this.#confirm(lanes, pass), skips.refresh([partition])]);
     if (pass.isCancelled) return null;
-    const slots = new Slots(options.concurrency, options.runtime, () => lanes.waitingCount < maxWaitingKeys);
-    this.#run = { pass, lanes, slots, sleeping: new Map(), active: 0 };
-    this.#stopWhenCancelled(this.#run).catch(onInternalError);
-    return this.#run;
+    const slots = new ConcurrencySlots(options.concurrency, options.runtime, () => lanes.waitingCount < maxWaitingKeys);
+    this.#state = { pass, lanes, slots, sleeping: new Map(), active: 0 };
+    this.#stopWhenCancelled(this.#state).catch(onInternalError);
+    return this.#state;
   }
 
   /** Asks the deduplicator's database whether it still has the messages that the previous owner finished. Retries until it responds. */
@@ -161,7 +162,7 @@ export class HoldingKeys implements Handling {
     }
   }
 
-  async #stopWhenCancelled({ pass, slots, sleeping }: Run): Promise<void> {
+  async #stopWhenCancelled({ pass, slots, sleeping }: PassState): Promise<void> {
     const { partition, keyErrors } = this.#deps;
     while (!pass.isCancelled) await partition.wait();
     slots.close();
@@ -171,9 +172,9 @@ export class HoldingKeys implements Handling {
   }
 
   /** Runs a lane's messages one after another, until the lane is empty or a seek or revocation ends the pass. */
-  async #runLane(run: Run, lane: Lane): Promise<void> {
+  async #runLane(state: PassState, lane: Lane): Promise<void> {
     const { partition, pipeline, firstAttempt, failureHandler, skips, options } = this.#deps;
-    const { pass, lanes, slots } = run;
+    const { pass, lanes, slots } = state;
     let slot: Slot | null = null;
     const release = (hasFailed: boolean): void => {
       if (slot !== null) slots.release(slot.kind, hasFailed ? options.runtime.monotonicMs() - slot.sinceMs : 0);
@@ -190,13 +191,13 @@ export class HoldingKeys implements Handling {
     };
     let holds = 0;
     const wait: KeyWait = async (waitMs, error) => {
-      this.#hold(run, lane, error);
+      this.#hold(state, lane, error);
       if (++holds === 2) this.#logHeld(lane, error);
       release(true);
-      await this.#sleep(run, lane, waitMs);
+      await this.#sleep(state, lane, waitMs);
       return acquire();
     };
-    run.active++;
+    state.active++;
     while (lane.messages.length > 0 && (await acquire())) {
       const message = lane.messages[0]!;
       let isDone = true;
@@ -209,10 +210,10 @@ export class HoldingKeys implements Handling {
       }
       if (!isDone || !pass.isCounted) break;
       lanes.finish(lane);
-      this.#advance(run);
+      this.#advance(state);
     }
     release(false);
-    run.active--;
+    state.active--;
     partition.wake();
   }
 
@@ -226,11 +227,11 @@ export class HoldingKeys implements Handling {
     }
   }
 
-  #hold(run: Run, lane: Lane, error: SendonceError): void {
+  #hold(state: PassState, lane: Lane, error: SendonceError): void {
     const { partition, keyErrors } = this.#deps;
-    run.lanes.hold(lane, blockageCodeOf(error) ?? otherCode);
+    state.lanes.hold(lane, blockageCodeOf(error) ?? otherCode);
     keyErrors.failed(keysSourceOf(partition), error, 0, lane.messages[0]!.offset);
-    this.#advance(run);
+    this.#advance(state);
   }
 
   /**
@@ -244,7 +245,7 @@ export class HoldingKeys implements Handling {
   }
 
   /** Waits for a lane's backoff. Each lane has its own timer, since `partition.wait` would wake all lanes for every finished message. */
-  async #sleep({ sleeping, pass }: Run, lane: Lane, ms: number): Promise<void> {
+  async #sleep({ sleeping, pass }: PassState, lane: Lane, ms: number): Promise<void> {
     const { options, skips, partition } = this.#deps;
     if (pass.isCancelled) return;
     const sleep = new Condition(options.runtime);
@@ -253,7 +254,7 @@ export class HoldingKeys implements Handling {
     sleeping.delete(lane);
   }
 
-  #advance({ lanes, pass }: Run): void {
+  #advance({ lanes, pass }: PassState): void {
     const { partition, keyErrors, advanceTo, onRoom } = this.#deps;
     if (!pass.isCounted) return;
     const { fetchedBytes } = partition.buffer.account;

@@ -6,8 +6,8 @@ import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { DeliveryStrategy } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
-import type { Handling } from './handling.ts';
 
 interface Dependencies {
   readonly options: ResolvedOptions;
@@ -20,7 +20,7 @@ interface Dependencies {
 }
 
 /** Delivers messages to `handleBatch`, in log order. */
-export class InBatches implements Handling {
+export class InBatches implements DeliveryStrategy {
   readonly wanted: number;
   readonly needed: number;
   readonly isInOrder = true;
@@ -56,11 +56,12 @@ export class InBatches implements Handling {
    * messages succeed and the failing one is retried or dead-lettered alone. A batch whose transaction may have committed is not bisected:
    * the partition restarts from the group's offset. `batchFailure` is the failure of the batch of which `part` is a half.
    */
-  async #work(part: readonly ConsumerMessage[], pass: Pass, ofWhole: AttemptFailure | null): Promise<boolean> {
+  async #work(part: readonly ConsumerMessage[], pass: Pass, batchFailure: AttemptFailure | null): Promise<boolean> {
     const { partition, failureHandler, slicer, advanceTo } = this.#deps;
     while (partition.isPaused && !pass.isCancelled) await partition.wait();
     if (pass.isCancelled) return false;
-    const failure = ofWhole?.message && part.includes(ofWhole.message) ? ofWhole : await this.#attempt(part);
+    const failure =
+      batchFailure?.message && part.includes(batchFailure.message) ? batchFailure : await this.#attempt(part);
     if (failure !== null) {
       this.countMarked();
       if (!pass.isCancelled && part.length > 1 && !failureHandler.isOutcomeUnknown(failure.error)) {

@@ -5,8 +5,8 @@ import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
+import { type DeliveryStrategy, messagesPerPiece } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
-import { type Handling, messagesPerPiece } from './handling.ts';
 
 interface Dependencies {
   readonly partition: Partition;
@@ -19,7 +19,7 @@ interface Dependencies {
 }
 
 /** Delivers one message at a time, in log order (rule H2). */
-export class InOrder implements Handling {
+export class InOrder implements DeliveryStrategy {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = true;

@@ -8,8 +8,8 @@ import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { DeliveryStrategy } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
-import type { Handling } from './handling.ts';
 
 interface Dependencies {
   readonly options: ResolvedOptions;
@@ -26,7 +26,7 @@ interface Dependencies {
  * Delivers one message at a time, in log order, and lets messages that are already fetched share a database transaction. This is the option
  * `messagesPerTransaction`; `middleware/shared-transaction.ts` explains the mechanism.
  */
-export class InSharedTransactions implements Handling {
+export class InSharedTransactions implements DeliveryStrategy {
   readonly wanted: number;
   readonly needed = 1;
   /** False, because a handler may end while the effects of earlier messages are still uncommitted. */

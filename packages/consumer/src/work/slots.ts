@@ -10,7 +10,7 @@ export type AttemptKind = 'first' | 'retry';
  * if slots were granted in the order of their requests, retries would starve the healthy keys. If first attempts always came first, a key
  * whose problem is fixed would never recover under a backlog. Retries therefore get a small share.
  */
-export class Slots {
+export class ConcurrencySlots {
   readonly #size: number;
   readonly #runtime: Runtime;
   /** Returns whether first attempts may start. */

@@ -75,7 +75,8 @@ export function withSuspectsAlone(
 ): Pipeline {
   const gate = gates.get(sharedRuntime) ?? new Gate();
   gates.set(sharedRuntime, gate);
-  const isCalm = ({ commits }: Partition): boolean => gate.suspects === 0 && commits.crashes?.hasSuspects !== true;
+  const hasNoSuspects = ({ commits }: Partition): boolean =>
+    gate.suspects === 0 && commits.crashes?.hasSuspects !== true;
 
   async function runAlone(delivery: Delivery, crashes: CrashCount, offset: number): Promise<void> {
     const { partition } = delivery;
@@ -112,7 +113,7 @@ export function withSuspectsAlone(
     return running;
   }
 
-  async function runCarefully(delivery: Delivery): Promise<unknown> {
+  async function runAmongSuspects(delivery: Delivery): Promise<unknown> {
     const { partition, messages } = delivery;
     const { crashes } = partition.commits;
     const offset = Number(messages[0]!.offset);
@@ -135,11 +136,11 @@ export function withSuspectsAlone(
 
   return {
     ...pipeline,
-    run: (delivery) => (isCalm(delivery.partition) ? pipeline.run(delivery) : runCarefully(delivery)),
+    run: (delivery) => (hasNoSuspects(delivery.partition) ? pipeline.run(delivery) : runAmongSuspects(delivery)),
     runOne: (message, template, following) =>
-      isCalm(template.partition)
+      hasNoSuspects(template.partition)
         ? pipeline.runOne(message, template, following)
-        : runCarefully({ ...template, messages: [message], following }),
+        : runAmongSuspects({ ...template, messages: [message], following }),
   };
 }
 

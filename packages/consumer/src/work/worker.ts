@@ -9,15 +9,15 @@ import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import { detached, pinnedBytesOf, sizeOf } from '../partition/pinned-memory.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
+import type { DeliveryStrategy } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
-import type { Handling } from './handling.ts';
 
 /** The backoff after a failed commit of the start offset, and the longest wait for the commit that counts a start. */
-const commitPauseMs = 1_000;
+const commitBackoffMs = 1_000;
 
 const oneMessage = { wanted: 1, needed: 1 };
 
-interface Read {
+interface ReadResult {
   readonly messages: readonly ConsumerMessage[];
   readonly nextOffset: number;
   readonly memoryBytes: number;
@@ -49,7 +49,7 @@ interface Dependencies {
   readonly groupId: string;
   readonly partition: Partition;
   readonly reader: BatchReader;
-  readonly strategy: Handling;
+  readonly strategy: DeliveryStrategy;
   readonly failureHandler: FailureHandler;
   readonly committer: Committer;
   /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
@@ -78,7 +78,7 @@ export class Worker implements PartitionWorker {
     deps.partition.handling.attach(this);
   }
 
-  get strategy(): Handling {
+  get strategy(): DeliveryStrategy {
     return this.#deps.strategy;
   }
 
@@ -114,11 +114,11 @@ export class Worker implements PartitionWorker {
       // With transactions, the start position is committed before the first message, since that is impossible once a transaction is open.
       // If the first transaction failed with nothing committed, the next owner would start at a later log end, and skip messages.
       if (commits.isInTransactions && commits.committedTo < 0 && !(await this.#commitStart(pass))) {
-        if (!pass.isCancelled) await partition.wait(commitPauseMs);
+        if (!pass.isCancelled) await partition.wait(commitBackoffMs);
         continue;
       }
       // The start is committed before the first message runs. Otherwise a crash that this message causes would not be counted.
-      if (commits.crashes?.noteDelivery()) await this.#deps.committer.commitStarts(commitPauseMs);
+      if (commits.crashes?.noteDelivery()) await this.#deps.committer.commitStarts(commitBackoffMs);
       while (commits.holdsMessages && !pass.isCancelled) await partition.wait();
       // The partition may have been paused, moved or revoked during the waits above.
       if (pass.isCancelled || this.#next !== batch) continue;
@@ -212,7 +212,7 @@ export class Worker implements PartitionWorker {
    * Decodes as many messages as the strategy wants, from one batch or several, and no more: decoded messages take many times their wire
    * size. Returns `null` if the next batch has to wait for memory.
    */
-  #read(): Read | Unreadable | null {
+  #read(): ReadResult | Unreadable | null {
     const { partition } = this.#deps;
     const { wanted, needed } = partition.commits.crashes?.isNextSuspect ? oneMessage : this.#deps.strategy;
     const { budget } = partition.buffer;

@@ -30,7 +30,7 @@ export function isAheadTooFar(ahead: number, unfinished: number, concurrency: nu
 }
 
 /** A strategy for delivering a partition's messages to the handler. */
-export interface Handling extends Strategy {
+export interface DeliveryStrategy extends Strategy {
   /** The maximum number of messages per `take`. */
   readonly wanted: number;
   /** How many messages one handler call takes. While the memory budget is nearly full, more are decoded only if they are small. */
