@@ -5,8 +5,8 @@ import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
+import { type DeliveryStrategy, messagesPerPiece } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
-import { type Handling, messagesPerPiece } from './handling.ts';
 
 interface Dependencies {
   readonly partition: Partition;
@@ -19,7 +19,7 @@ interface Dependencies {
 }
 
 /** Delivers one message at a time, in log order (rule H2). */
-export class InOrder implements Handling {
+export class InOrder implements DeliveryStrategy {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = true;
@@ -38,7 +38,8 @@ export class InOrder implements Handling {
     const { partition } = this.#deps;
     const { pass } = partition;
     let { changes } = partition;
-    // No iterator or closure here, and few variables: each await allocates or saves them, which shows in the time per message.
+    // This loop runs for every message, so it avoids iterators, closures and extra variables. Each `await` allocates or saves them, which
+    // measurably slows it.
     for (let index = 0; index < messages.length; index++) {
       if (partition.changes !== changes) {
         this.#isWaitingForResume = true;
@@ -64,10 +65,10 @@ export class InOrder implements Handling {
     return pipeline.runOne(messages[index]!, firstAttempt, following);
   }
 
-  /** Returns whether the time slice is used up. */
+  /** Records that the message has its outcome. Returns whether the worker has used up its time slice and should yield to the event loop. */
   #finish(message: ConsumerMessage, pass: Pass): boolean {
     const { committer, partition, slicer } = this.#deps;
-    // A message that finished during a revocation still counts, and need not be redelivered.
+    // A message that finished during a revocation still advances the offset, so that it is not redelivered.
     if (pass.isCounted) partition.handling.handledMessage(message);
     committer.schedule();
     return slicer.isOver();
