@@ -1,50 +1,65 @@
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 import { isInternal } from '../config/internal-topics.ts';
 import type { Controller } from '../replication/controller.ts';
-import type { AdminReply, AdminRequest, RecordsToDelete } from './admin-messages.ts';
+import type { AdminApiName, AdminRequest, RequestBody, ResponseBody } from './admin-messages.ts';
 import { alterConfigs, describeConfigs } from './config-requests.ts';
-import { electLeader, movePartition, movingPartitions } from './placement-requests.ts';
+import { alterPartitionReassignments, electLeaders, listPartitionReassignments } from './placement-requests.ts';
 import { createPartitions, createTopics, deleteTopics } from './topic-requests.ts';
 
-export function handleAdminRequest(controller: Controller, brokerId: number, request: AdminRequest): AdminReply {
-  const { api } = request;
-  switch (api) {
+/** Returns the body of Kafka's response. The broker completes every admin request at once. */
+export function handleAdminRequest(
+  controller: Controller,
+  brokerId: number,
+  request: AdminRequest,
+): ResponseBody<AdminApiName> {
+  switch (request.api) {
     case 'createTopics':
-      return { api, topics: createTopics(controller, brokerId, request.topics, request.validateOnly) };
+      return createTopics(controller, brokerId, request);
     case 'deleteTopics':
-      return { api, topics: deleteTopics(controller, request.topics) };
+      return deleteTopics(controller, request);
     case 'createPartitions':
-      return { api, topics: createPartitions(controller, request.topics, request.validateOnly) };
+      return createPartitions(controller, request);
     case 'deleteRecords':
-      return { api, partitions: request.partitions.map((each) => deleteRecords(controller, brokerId, each)) };
+      return deleteRecords(controller, brokerId, request);
     case 'describeConfigs':
-      return { api, resources: describeConfigs(controller, brokerId, request.resources) };
+      return describeConfigs(controller, brokerId, request);
     case 'alterConfigs':
     case 'incrementalAlterConfigs':
-      return { api, resources: alterConfigs(controller, brokerId, request) };
+      return alterConfigs(controller, brokerId, request);
     case 'electLeaders':
-      return {
-        api,
-        partitions: request.partitions.map((name) => ({
-          ...name,
-          ...electLeader(controller, name, request.isUnclean),
-        })),
-      };
+      return electLeaders(controller, request);
     case 'alterPartitionReassignments':
-      return {
-        api,
-        partitions: request.partitions.map((position) => ({
-          ...position,
-          ...movePartition(controller, position, request.mayResize),
-        })),
-      };
+      return alterPartitionReassignments(controller, request);
     case 'listPartitionReassignments':
-      return { api, partitions: movingPartitions(controller, request.partitions) };
+      return listPartitionReassignments(controller, request);
   }
 }
 
-function deleteRecords(controller: Controller, brokerId: number, { topic, partition, offset }: RecordsToDelete) {
-  const refuse = (errorCode: number) => ({ errorCode, lowWatermark: -1 });
+function deleteRecords(
+  controller: Controller,
+  brokerId: number,
+  { topics }: RequestBody<'deleteRecords'>,
+): ResponseBody<'deleteRecords'> {
+  return {
+    topics: topics.map(({ name, partitions }) => ({
+      name,
+      partitions: partitions.map(({ partitionIndex, offset }) => ({
+        partitionIndex,
+        ...deleteRecordsBefore(controller, brokerId, name, partitionIndex, Number(offset)),
+      })),
+    })),
+  };
+}
+
+/** Makes `offset` the partition's log start offset. An offset of -1 means the high watermark. */
+function deleteRecordsBefore(
+  controller: Controller,
+  brokerId: number,
+  topic: string,
+  partition: number,
+  offset: number,
+) {
+  const refuse = (errorCode: number) => ({ errorCode, lowWatermark: -1n });
   const found = controller.partition(topic, partition);
   if (found === undefined) return refuse(code.UNKNOWN_TOPIC_OR_PARTITION);
   if (isInternal(topic)) return refuse(code.INVALID_TOPIC_EXCEPTION);
@@ -53,5 +68,5 @@ function deleteRecords(controller: Controller, brokerId: number, { topic, partit
   if (!config.isDeletable) return refuse(code.POLICY_VIOLATION);
   if (offset < -1 || offset > highWatermark) return refuse(code.OFFSET_OUT_OF_RANGE);
   found.deleteRecordsBefore(offset === -1 ? highWatermark : offset);
-  return { errorCode: code.NONE, lowWatermark: log.logStartOffset };
+  return { errorCode: code.NONE, lowWatermark: BigInt(log.logStartOffset) };
 }

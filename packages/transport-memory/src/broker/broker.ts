@@ -17,7 +17,7 @@ import type { CoordinatorProcess, TransactionCoordinator } from '../transaction/
 import type { TransactionCoordinators } from '../transaction/coordinators.ts';
 import { handleTransactionRequest } from '../transaction/handle-request.ts';
 import { describeProducers, writeMarkers } from '../transaction/partition-requests.ts';
-import type { AdminRequest } from './admin-messages.ts';
+import type { AdminApiName } from './admin-messages.ts';
 import { handleAdminRequest } from './admin-requests.ts';
 import { BrokerSocket, type Envelope, type SocketBroker, type SocketClient } from './broker-socket.ts';
 import { FetchHandler } from './fetch-handler.ts';
@@ -265,7 +265,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
           | ConnectionApiName
           | 'offsetForLeaderEpoch'
           | 'listOffsets'
-          | AdminRequest['api']
+          | AdminApiName
           | 'findCoordinator'
           | 'listGroups'
           | 'describeProducers'
@@ -300,7 +300,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
       return { api, partitions: request.partitions.map((name) => describeProducers(brokerId, find, name)) };
     if (api === 'writeTxnMarkers')
       return { api, errorCodes: request.markers.map((each) => writeMarkers(brokerId, find, each)) };
-    return handleAdminRequest(this.#controller, brokerId, request);
+    return { api, body: handleAdminRequest(this.#controller, brokerId, request) };
   }
 
   #initProducerId(

@@ -1,20 +1,18 @@
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 import { dynamicBrokerConfigs, findBrokerConfigError } from '../config/broker-configs.ts';
 import type { DescribedConfig } from '../config/cluster-configs.ts';
-import { type ConfigDefinition, type Configs, itemsOf } from '../config/config-definition.ts';
+import { type ConfigDefinition, type Configs, configTypes, itemsOf } from '../config/config-definition.ts';
 import { findTopicConfigError, topicConfigs } from '../config/topic-configs.ts';
 import { findTopicNameError } from '../config/topic-name.ts';
 import type { Controller } from '../replication/controller.ts';
-import {
-  type AdminRequest,
-  type AlteredResource,
-  type ConfigEntry,
-  type ConfigResource,
-  type DescribedResource,
-  type Outcome,
-  outcome,
-} from './admin-messages.ts';
+import { type AdminRequest, type Outcome, outcome, type RequestBody, type ResponseBody } from './admin-messages.ts';
 import { standardMessages } from './standard-messages.ts';
+
+type AlterRequest = AdminRequest<'alterConfigs' | 'incrementalAlterConfigs'>;
+type AlteredResource = AlterRequest['resources'][number];
+type ConfigResource = Pick<AlteredResource, 'resourceType' | 'resourceName'>;
+/** Only the entries of IncrementalAlterConfigs have an operation. Those of AlterConfigs always set their value. */
+type ConfigEntry = AlteredResource['configs'][number] & { readonly configOperation?: number };
 
 const [topicType, brokerType] = [2, 4];
 const [set, remove, append, subtract] = [0, 1, 2, 3];
@@ -33,15 +31,28 @@ const isInteger = (text: string): boolean => /^[+-]?\d+$/.test(text);
 export function describeConfigs(
   controller: Controller,
   brokerId: number,
-  resources: readonly ConfigResource[],
-): DescribedResource[] {
+  { resources, includeSynonyms }: RequestBody<'describeConfigs'>,
+): ResponseBody<'describeConfigs'> {
   const isKnown = ({ resourceType: type }: ConfigResource): boolean =>
     type === topicType || type === brokerType || unsupportedTypes.has(type);
   const areKnown = resources.every(isKnown);
-  return resources.map((resource) => {
+  const results = resources.map(({ configurationKeys: keys, ...resource }) => {
     const found = areKnown ? describe(controller, brokerId, resource) : invalid(standardMessages.INVALID_REQUEST);
-    return Array.isArray(found) ? { ...outcome(code.NONE, ''), configs: found } : { ...found, configs: [] };
+    if (!Array.isArray(found)) return { ...resource, ...found };
+    const wanted = keys === null || keys.length === 0 ? found : found.filter(({ name }) => keys.includes(name));
+    const configs = wanted.map(({ name, value, source, type, isReadOnly, synonyms }) => ({
+      name,
+      value,
+      readOnly: isReadOnly,
+      configSource: source,
+      isSensitive: type === 'unknown',
+      synonyms: includeSynonyms ? synonyms : [],
+      configType: configTypes.indexOf(type),
+      documentation: null,
+    }));
+    return { ...resource, ...outcome(code.NONE, ''), configs };
   });
+  return { results };
 }
 
 function describe(
@@ -65,14 +76,17 @@ function describe(
   return invalid(`Unexpected broker id, expected ${brokerId} or empty string, but received ${name}`);
 }
 
-type AlterRequest = Extract<AdminRequest, { api: 'alterConfigs' | 'incrementalAlterConfigs' }>;
-
 /** Each resource is changed entirely or not at all. AlterConfigs replaces all its configs. */
-export function alterConfigs(controller: Controller, brokerId: number, request: AlterRequest): Outcome[] {
+export function alterConfigs(
+  controller: Controller,
+  brokerId: number,
+  request: AlterRequest,
+): ResponseBody<'alterConfigs'> {
   const idOf = ({ resourceType, resourceName }: ConfigResource): string => `${resourceType} ${resourceName}`;
   const byId = Map.groupBy(request.resources, idOf);
-  return request.resources.map((resource) => {
-    const { resourceType, configs } = resource;
+  const alter = (resource: AlteredResource): Outcome => {
+    const { resourceType } = resource;
+    const configs: readonly ConfigEntry[] = resource.configs;
     if (byId.get(idOf(resource))!.length > 1) return invalid('Each resource must appear at most once.');
     if (new Set(configs.map(({ name }) => name)).size < configs.length)
       return invalid('Error due to duplicate config keys');
@@ -84,7 +98,14 @@ export function alterConfigs(controller: Controller, brokerId: number, request: 
     if (resourceType === brokerType) return alterBroker(controller, brokerId, resource, request);
     const other = unsupportedTypes.get(resourceType);
     return other === undefined ? invalid(`Unknown resource type ${resourceType}`) : unsupported(other.name);
-  });
+  };
+  return {
+    responses: request.resources.map((resource) => ({
+      resourceType: resource.resourceType,
+      resourceName: resource.resourceName,
+      ...alter(resource),
+    })),
+  };
 }
 
 function alterTopic(

@@ -1,11 +1,11 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { byTopic, type PartitionName } from '../config/partition-name.ts';
 import type { Controller } from '../replication/controller.ts';
 import { noLeader } from '../replication/leadership.ts';
 import { isMoving } from '../replication/placement.ts';
-import { type MovingPartition, type Outcome, outcome, type Reassignment } from './admin-messages.ts';
-import type { PartitionName } from './requests.ts';
+import { type AdminRequest, type Outcome, outcome, type RequestBody, type ResponseBody } from './admin-messages.ts';
 
-const { NONE, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
+const { ELECTION_NOT_NEEDED, INVALID_REQUEST, NONE, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
 const done = outcome(NONE);
 
@@ -19,10 +19,42 @@ export function wrongReplicas(brokerIds: readonly number[], known: readonly numb
   return repeated === undefined ? null : `${includes} the broker ${repeated} more than once.`;
 }
 
+const [preferredElection, uncleanElection] = [0, 1];
+export const isElectionType = (type: number): boolean => type === preferredElection || type === uncleanElection;
+
+export function electLeaders(
+  controller: Controller,
+  { electionType, topicPartitions, partitions }: AdminRequest<'electLeaders'>,
+): ResponseBody<'electLeaders'> {
+  if (!isElectionType(electionType)) {
+    const refusal = outcome(INVALID_REQUEST, `Unknown election type ${electionType}`);
+    return {
+      errorCode: INVALID_REQUEST,
+      replicaElectionResults: (topicPartitions ?? []).map(({ topic, partitions }) => ({
+        topic,
+        partitionResult: partitions.map((partitionId) => ({ partitionId, ...refusal })),
+      })),
+    };
+  }
+  const results = partitions.map((name) => ({
+    topic: name.topic,
+    partitionId: name.partition,
+    ...electLeader(controller, name, electionType === uncleanElection),
+  }));
+  const requested = topicPartitions?.map(({ topic }) => topic);
+  return {
+    replicaElectionResults: byTopic(results, requested).map(([topic, all]) => ({
+      topic,
+      // A request for all partitions reports only those that needed an election.
+      partitionResult: all.filter(({ errorCode }) => topicPartitions !== null || errorCode !== ELECTION_NOT_NEEDED),
+    })),
+  };
+}
+
 /**
  * Elects the preferred replica if it is in sync. With `isUnclean`, elects any live replica of a leaderless partition.
  */
-export function electLeader(controller: Controller, { topic, partition }: PartitionName, isUnclean: boolean): Outcome {
+function electLeader(controller: Controller, { topic, partition }: PartitionName, isUnclean: boolean): Outcome {
   const found = controller.partition(topic, partition);
   if (found === undefined) {
     const isTopic = controller.topicId(topic) !== undefined;
@@ -34,7 +66,7 @@ export function electLeader(controller: Controller, { topic, partition }: Partit
   const { leader, isr } = found.leadership;
   const preferred = found.assigned[0]!;
   if (isUnclean ? leader !== noLeader : leader === preferred)
-    return outcome(protocolErrorCodes.ELECTION_NOT_NEEDED, 'Leader election not needed for topic partition.');
+    return outcome(ELECTION_NOT_NEEDED, 'Leader election not needed for topic partition.');
   if (isUnclean) {
     const isUp = (brokerId: number): boolean => controller.isAvailable(brokerId);
     if (!found.assigned.some(isUp))
@@ -52,10 +84,30 @@ export function electLeader(controller: Controller, { topic, partition }: Partit
   return done;
 }
 
-/** Starts a partition reassignment, or cancels one (`replicas: null`). */
-export function movePartition(
+export function alterPartitionReassignments(
   controller: Controller,
-  { topic, partition, replicas }: Reassignment,
+  { topics, allowReplicationFactorChange }: RequestBody<'alterPartitionReassignments'>,
+): ResponseBody<'alterPartitionReassignments'> {
+  const results = topics.flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ partitionIndex, replicas }) => ({
+      topic,
+      partitionIndex,
+      ...movePartition(controller, { topic, partition: partitionIndex }, replicas, allowReplicationFactorChange),
+    })),
+  );
+  const requested = topics.map(({ name }) => name);
+  return {
+    allowReplicationFactorChange,
+    errorMessage: topics.length === 0 ? '' : null,
+    responses: byTopic(results, requested).map(([name, partitions]) => ({ name, partitions })),
+  };
+}
+
+/** Starts a partition reassignment, or cancels it if `replicas` is null. */
+function movePartition(
+  controller: Controller,
+  { topic, partition }: PartitionName,
+  replicas: readonly number[] | null,
   mayResize: boolean,
 ): Outcome {
   const found = controller.partition(topic, partition);
@@ -88,10 +140,15 @@ export function movePartition(
   return done;
 }
 
-/** Partitions with a reassignment in progress. */
-export function movingPartitions(controller: Controller, partitions: readonly PartitionName[]): MovingPartition[] {
-  return partitions.flatMap(({ topic, partition }) => {
+export function listPartitionReassignments(
+  controller: Controller,
+  { partitions }: AdminRequest<'listPartitionReassignments'>,
+): ResponseBody<'listPartitionReassignments'> {
+  const moving = partitions.flatMap(({ topic, partition }) => {
     const placement = controller.partition(topic, partition)?.placement;
-    return placement !== undefined && isMoving(placement) ? [{ topic, partition, ...placement }] : [];
+    if (placement === undefined || !isMoving(placement)) return [];
+    const { replicas, adding, removing } = placement;
+    return [{ topic, partitionIndex: partition, replicas, addingReplicas: adding, removingReplicas: removing }];
   });
+  return { errorMessage: null, topics: byTopic(moving).map(([name, partitions]) => ({ name, partitions })) };
 }

@@ -4,20 +4,17 @@ import { partitionsForClientsMax, type Topic } from '../config/options.ts';
 import { findTopicConfigError } from '../config/topic-configs.ts';
 import { findTopicNameError } from '../config/topic-name.ts';
 import type { Controller } from '../replication/controller.ts';
-import {
-  type NewPartitions,
-  type NewTopic,
-  type NewTopicResult,
-  type Outcome,
-  outcome,
-  type TopicReference,
-} from './admin-messages.ts';
+import { type Outcome, outcome, type RequestBody, type ResponseBody, type TopicReference } from './admin-messages.ts';
 import { wrongReplicas } from './placement-requests.ts';
 import { standardMessages } from './standard-messages.ts';
 
+type NewTopic = RequestBody<'createTopics'>['topics'][number];
+
+/** The value of `numPartitions` or `replicationFactor` that asks for the broker's default. */
 const byDefault = -1;
 const metadataTopic = '__cluster_metadata';
 const duplicateName = outcome(code.INVALID_REQUEST, 'Duplicate topic name.');
+const tooManyPartitions = outcome(code.POLICY_VIOLATION, 'Excessively large number of partitions per request.');
 const noRoom = outcome(
   code.INVALID_PARTITIONS,
   `Clients can create at most ${partitionsForClientsMax} partitions in this cluster. Delete some topics first.`,
@@ -37,16 +34,13 @@ function eachOnce<T extends { readonly name: string }, R extends Outcome>(
 export function createTopics(
   controller: Controller,
   brokerId: number,
-  topics: readonly NewTopic[],
-  validateOnly: boolean,
-): NewTopicResult[] {
+  { topics, validateOnly }: RequestBody<'createTopics'>,
+): ResponseBody<'createTopics'> {
   const partitionsOf = ({ assignments, numPartitions }: NewTopic): number =>
     assignments.length || Math.max(1, numPartitions);
   if (topics.reduce((sum, topic) => sum + partitionsOf(topic), 0) > partitionsForClientsMax)
-    return eachOnce(topics, () =>
-      outcome(code.POLICY_VIOLATION, 'Excessively large number of partitions per request.'),
-    );
-  return eachOnce(topics, (wanted): Omit<NewTopicResult, 'name'> => {
+    return { topics: eachOnce(topics, () => tooManyPartitions) };
+  const results = eachOnce(topics, (wanted) => {
     const { name, assignments } = wanted;
     const configs = new Map(wanted.configs.map(({ name, value }) => [name, value ?? '']));
     const error =
@@ -67,9 +61,13 @@ export function createTopics(
     const described = controller.configs.describeTopic(topic, brokerId);
     return {
       ...outcome(code.NONE),
-      created: { topicId: controller.topicId(name), numPartitions: partitions, replicationFactor, configs: described },
+      topicId: controller.topicId(name),
+      numPartitions: partitions,
+      replicationFactor,
+      configs: described.map(({ name, value, source }) => ({ name, value, configSource: source })),
     };
   });
+  return { topics: results };
 }
 
 /** Metric names replace "." with "_", so topics that differ only in these would collide. */
@@ -151,8 +149,11 @@ function findReplicasError(
   );
 }
 
-export function createPartitions(controller: Controller, topics: readonly NewPartitions[], validateOnly: boolean) {
-  return eachOnce(topics, ({ name, count, assignments }) => {
+export function createPartitions(
+  controller: Controller,
+  { topics, validateOnly }: RequestBody<'createPartitions'>,
+): ResponseBody<'createPartitions'> {
+  const results = eachOnce(topics, ({ name, count, assignments }) => {
     const existing = controller.partitionsOf(name);
     const added = count - existing.length;
     if (existing.length === 0) return outcome(code.UNKNOWN_TOPIC_OR_PARTITION);
@@ -177,10 +178,14 @@ export function createPartitions(controller: Controller, topics: readonly NewPar
     if (!validateOnly) controller.addPartitions(name, count, replicas);
     return outcome(code.NONE);
   });
+  return { results };
 }
 
 /** A topic that is named more than once, in whichever way, is not deleted and appears once in the response. */
-export function deleteTopics(controller: Controller, topics: readonly TopicReference[]): (TopicReference & Outcome)[] {
+export function deleteTopics(
+  controller: Controller,
+  { topics }: RequestBody<'deleteTopics'>,
+): ResponseBody<'deleteTopics'> {
   const invalid = (topic: TopicReference, message: string) => ({ ...topic, ...outcome(code.INVALID_REQUEST, message) });
   const isWellFormed = ({ name, topicId }: TopicReference): boolean => (name === null) !== (topicId === zeroUuid);
   const malformed = topics
@@ -210,5 +215,5 @@ export function deleteTopics(controller: Controller, topics: readonly TopicRefer
     controller.deleteTopic(name);
     return { name, topicId, ...outcome(code.NONE) };
   });
-  return [...results, ...malformed];
+  return { responses: [...results, ...malformed] };
 }

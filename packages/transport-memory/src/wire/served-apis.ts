@@ -1,5 +1,5 @@
 import { apiVersions, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { servedAlterConfigs, servedDescribeConfigs, servedIncrementalAlterConfigs } from './served/configs.ts';
+import { servedAdminApis } from './served/admin.ts';
 import { servedFetch, servedListOffsets, servedOffsetForLeaderEpoch } from './served/fetch.ts';
 import { servedFindCoordinator } from './served/find-coordinator.ts';
 import {
@@ -13,21 +13,10 @@ import { servedInitProducerId } from './served/init-producer-id.ts';
 import { servedHeartbeat, servedJoinGroup, servedLeaveGroup, servedSyncGroup } from './served/members.ts';
 import { servedMetadata } from './served/metadata.ts';
 import { servedOffsetCommit, servedOffsetDelete, servedOffsetFetch, servedTxnOffsetCommit } from './served/offsets.ts';
-import {
-  servedAlterPartitionReassignments,
-  servedElectLeaders,
-  servedListPartitionReassignments,
-} from './served/placement.ts';
 import { servedProduce } from './served/produce.ts';
 import { servedDescribeProducers, servedWriteTxnMarkers } from './served/producers.ts';
 import { servedSaslAuthenticate, servedSaslHandshake } from './served/sasl.ts';
 import { errorOf, type ServedApi, serve } from './served/served-api.ts';
-import {
-  servedCreatePartitions,
-  servedCreateTopics,
-  servedDeleteRecords,
-  servedDeleteTopics,
-} from './served/topics.ts';
 import {
   servedAddOffsetsToTxn,
   servedAddPartitionsToTxn,
@@ -76,16 +65,7 @@ export const servedApis: ReadonlyMap<number, ServedApi> = new Map(
     servedApiVersions,
     servedSaslHandshake,
     servedSaslAuthenticate,
-    servedCreateTopics,
-    servedDeleteTopics,
-    servedCreatePartitions,
-    servedDeleteRecords,
-    servedDescribeConfigs,
-    servedAlterConfigs,
-    servedIncrementalAlterConfigs,
-    servedElectLeaders,
-    servedAlterPartitionReassignments,
-    servedListPartitionReassignments,
+    ...servedAdminApis,
     servedInitProducerId,
     servedFindCoordinator,
     servedJoinGroup,

@@ -1,8 +1,9 @@
 import { offsetCommit, offsetDelete, offsetFetch, protocolErrorCodes, txnOffsetCommit } from '@sendonce/kafka-protocol';
 import type { ClusterReply } from '../../broker/requests.ts';
 import { toInt64 } from '../../config/int64.ts';
+import { byTopic } from '../../config/partition-name.ts';
 import type { GroupReply } from '../../group/group-requests.ts';
-import { byTopic, errorAt, groupReply, serve } from './served-api.ts';
+import { errorAt, groupReply, serve } from './served-api.ts';
 import { abortableAs } from './transactions.ts';
 
 interface CommittedTopic {

@@ -58,14 +58,6 @@ export function errorAt(reply: ClusterReply, index: number): number {
   return group.kind === 'error' ? group.errorCode : UNKNOWN_SERVER_ERROR;
 }
 
-/** Groups results by topic, in order. A requested topic without partitions appears too, as in Kafka's responses. */
-export const byTopic = <T extends { readonly topic: string }>(
-  results: readonly T[],
-  requested: readonly string[] = [],
-): [string, T[]][] => [
-  ...new Map([...requested.map((topic): [string, T[]] => [topic, []]), ...Map.groupBy(results, ({ topic }) => topic)]),
-];
-
 /** Resolves a topic given by name or by ID; the other is empty. An unknown ID resolves to no existing topic. */
 export function nameOf(
   { name, topicId }: { readonly name: string | null; readonly topicId: string },
