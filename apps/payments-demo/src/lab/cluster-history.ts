@@ -1,5 +1,5 @@
 import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
-import type { Attempt, SystemEventEmitter } from '../system/events.ts';
+import type { BatchAttempt, SystemEventEmitter } from '../system/events.ts';
 import type { BatchHistory, NamedBatch } from './batch-history.ts';
 import { brokerLetter } from './cluster-observer.ts';
 import type { Timeline, TimelineEntry } from './timeline.ts';
@@ -22,7 +22,7 @@ interface History {
 /** Records what happens on the way to the brokers, and inside them. Returns how to stop. */
 export function recordClusterHistory(cluster: MemoryCluster, events: SystemEventEmitter, history: History): () => void {
   const clusterHistory = new ClusterHistory(history);
-  const note = (attempt: Attempt): void => clusterHistory.attemptStarted(attempt);
+  const note = (attempt: BatchAttempt): void => clusterHistory.attemptStarted(attempt);
   events.on('attempt-started', note);
   const stop = cluster.onEvent((event) => clusterHistory.record(event));
   return () => {
@@ -49,7 +49,7 @@ class ClusterHistory {
     this.#batches = batches;
   }
 
-  attemptStarted(attempt: Attempt): void {
+  attemptStarted(attempt: BatchAttempt): void {
     this.#sent.set(keyOf(attempt.brokerId, attempt.partition), attempt);
   }
 

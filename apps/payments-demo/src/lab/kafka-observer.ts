@@ -1,4 +1,4 @@
-import type { Attempt, BatchNumbers, SystemEventEmitter } from '../system/events.ts';
+import type { BatchAttempt, BatchNumbers, SystemEventEmitter } from '../system/events.ts';
 import { batchesShown, brokerLetter, type ClusterObserver } from './cluster-observer.ts';
 import type { LogBatchView, PartitionView } from './snapshot.ts';
 import { sequenceOf } from './words.ts';
@@ -47,7 +47,7 @@ export class KafkaObserver implements ClusterObserver {
     }));
   }
 
-  #attemptStarted({ partition, brokerId }: Attempt): void {
+  #attemptStarted({ partition, brokerId }: BatchAttempt): void {
     const observed = this.#observed[partition];
     if (observed !== undefined) observed.leader = brokerId;
   }

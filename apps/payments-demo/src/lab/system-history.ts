@@ -1,5 +1,5 @@
 import type { ProducerEvent } from '@sendonce/producer-core';
-import type { Attempt, SystemEventEmitter, SystemEvents } from '../system/events.ts';
+import type { BatchAttempt, SystemEventEmitter, SystemEvents } from '../system/events.ts';
 import type { BatchHistory } from './batch-history.ts';
 import { brokerLetter } from './cluster-observer.ts';
 import type { ConsumerTracker } from './consumer-tracker.ts';
@@ -77,7 +77,7 @@ export class SystemHistory {
     );
   }
 
-  #sentAgain(attempt: Attempt): void {
+  #sentAgain(attempt: BatchAttempt): void {
     if (attempt.attempt === 1) {
       // Nothing of it had left, so it was withdrawn with its number: this is another attempt, or another batch.
       this.#batches.end(attempt, 'it had not left: certainly not stored, and its sequence number is free again');

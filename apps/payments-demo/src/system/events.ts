@@ -26,7 +26,8 @@ export interface BatchNumbers {
   readonly recordCount: number;
 }
 
-export interface Attempt extends BatchNumbers {
+/** One attempt to send a batch to a broker. */
+export interface BatchAttempt extends BatchNumbers {
   /** From 1; above 1 it is a retry. */
   readonly attempt: number;
   readonly brokerId: number;
@@ -50,8 +51,8 @@ export interface SystemEvents {
 
   'producer-started': [{ readonly producerId: bigint }];
   'producer-closed': [{ readonly producerId: bigint }];
-  'attempt-started': [Attempt];
-  'attempt-ended': [Attempt & Pick<AttemptOutcome, 'action' | 'errorName' | 'baseOffset'>];
+  'attempt-started': [BatchAttempt];
+  'attempt-ended': [BatchAttempt & Pick<AttemptOutcome, 'action' | 'errorName' | 'baseOffset'>];
   'batch-settled': [
     BatchNumbers & { readonly deliveryStatus: DeliveryStatus; readonly attempts: number; readonly baseOffset: bigint },
   ];

@@ -13,7 +13,7 @@ import type {
   TransactionEnd,
   TransactionInfo,
 } from '../hooks/hooks.ts';
-import type { Attempt, ProducerBatch } from '../partition/batch.ts';
+import type { ProduceAttempt, ProducerBatch } from '../partition/batch.ts';
 import { checkHeaders, type ProducerRecord, type RecordHeaders, type RecordMetadata } from '../record/record.ts';
 import { BatchView } from './batch-view.ts';
 
@@ -122,7 +122,7 @@ export class Observer {
     );
   }
 
-  attemptStarted(attempt: Attempt): void {
+  attemptStarted(attempt: ProduceAttempt): void {
     if (this.#hooks.onAttemptStarted === undefined && this.#hooks.onAttemptEnded === undefined) return;
     const info: AttemptInfo = {
       batch: this.#view(attempt.batch),
@@ -138,7 +138,7 @@ export class Observer {
     return this.#hooks.onAttemptEnded !== undefined;
   }
 
-  attemptEnded(attempt: Attempt, outcome: AttemptOutcome): void {
+  attemptEnded(attempt: ProduceAttempt, outcome: AttemptOutcome): void {
     const info = attempt.view;
     if (info !== null) this.#guard(() => this.#hooks.onAttemptEnded?.(info, outcome));
   }

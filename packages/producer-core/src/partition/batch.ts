@@ -35,7 +35,7 @@ export interface BatchPartition {
 }
 
 /** One produce request carrying one batch. */
-export interface Attempt {
+export interface ProduceAttempt {
   readonly batch: ProducerBatch;
   readonly brokerId: number;
   /** From 1. */
@@ -84,7 +84,7 @@ export class ProducerBatch extends Deadline {
   baseSequence = -1;
 
   /** The attempt in flight, if any. A response to any other is stale (C12). */
-  attempt: Attempt | null = null;
+  attempt: ProduceAttempt | null = null;
   /** Attempts that were sent. */
   attempts = 0;
   /** Attempts with the current sequence numbers that may have written it. */

@@ -1,6 +1,6 @@
 import { expect } from 'vitest';
 import { DeliveryError } from '../errors.ts';
-import { type Attempt, ProducerBatch } from './batch.ts';
+import { type ProduceAttempt, ProducerBatch } from './batch.ts';
 import { BufferPool } from './buffer-pool.ts';
 import type { BumpReport, Decision } from './decision.ts';
 import { FlushTracker } from './flush-tracker.ts';
@@ -97,8 +97,8 @@ export class Exchange {
   }
 
   /** Sends what may leave; returns the attempts by their base sequences. */
-  drain(): Attempt[] {
-    const attempts: Attempt[] = [];
+  drain(): ProduceAttempt[] {
+    const attempts: ProduceAttempt[] = [];
     for (;;) {
       const batch = this.partition.next(this.leaderId, this.nowMs);
       if (batch === null) return attempts;
@@ -107,19 +107,19 @@ export class Exchange {
   }
 
   /** Sends exactly one batch. */
-  only(): Attempt {
+  only(): ProduceAttempt {
     const attempts = this.drain();
     expect(attempts).toHaveLength(1);
     return attempts[0]!;
   }
 
-  stored(attempt: Attempt, offset: bigint): void {
+  stored(attempt: ProduceAttempt, offset: bigint): void {
     this.partition.attemptEnded(attempt, true);
     this.carryOut(this.partition.stored(attempt, offset, this.nowMs, this.nowMs + 500_000));
   }
 
   outOfOrder(
-    attempt: Attempt,
+    attempt: ProduceAttempt,
     trigger: 'out-of-order' | 'unknown-producer' = 'out-of-order',
     logStartOffset = 0n,
   ): void {
@@ -128,7 +128,7 @@ export class Exchange {
   }
 
   /** The connection ends; every attempt on it gets no response. */
-  lose(...attempts: Attempt[]): void {
+  lose(...attempts: ProduceAttempt[]): void {
     for (const attempt of attempts) {
       this.partition.attemptEnded(attempt, true);
       attempt.batch.inDoubtAttempts++;
@@ -138,19 +138,19 @@ export class Exchange {
     }
   }
 
-  notSent(attempt: Attempt): void {
+  notSent(attempt: ProduceAttempt): void {
     this.partition.attemptEnded(attempt, false);
     this.carryOut(this.partition.retriable(attempt.batch, this.nowMs));
   }
 
   /** The broker can't tell now whether it keeps the batch. */
-  retry(attempt: Attempt): void {
+  retry(attempt: ProduceAttempt): void {
     attempt.batch.inDoubtAttempts++;
     this.refuseForNow(attempt);
   }
 
   /** The broker surely does not keep the batch, and may take it later. */
-  refuseForNow(attempt: Attempt): void {
+  refuseForNow(attempt: ProduceAttempt): void {
     this.partition.attemptEnded(attempt, true);
     this.carryOut(this.partition.retriable(attempt.batch, this.nowMs));
   }
@@ -165,14 +165,14 @@ export class Exchange {
   }
 
   /** The transport gave the attempt up before it sent a byte, and says that another one is of no use. */
-  notSentForGood(attempt: Attempt): void {
+  notSentForGood(attempt: ProduceAttempt): void {
     this.partition.attemptEnded(attempt, false);
     this.#fail(attempt.batch);
     this.carryOut(this.partition.ended(attempt.batch, 'refused', this.nowMs));
   }
 
   /** Too large: two halves, one record each, replace it and take its sequence numbers (C11). */
-  split(attempt: Attempt): void {
+  split(attempt: ProduceAttempt): void {
     const { batch } = attempt;
     this.partition.attemptEnded(attempt, true);
     const halves = [0, 1].map((at) => {
@@ -206,4 +206,5 @@ export class Exchange {
   }
 }
 
-export const sequences = (attempts: readonly Attempt[]): number[] => attempts.map(({ batch }) => batch.baseSequence);
+export const sequences = (attempts: readonly ProduceAttempt[]): number[] =>
+  attempts.map(({ batch }) => batch.baseSequence);

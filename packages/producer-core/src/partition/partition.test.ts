@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import type { Attempt, ProducerBatch } from './batch.ts';
+import type { ProduceAttempt, ProducerBatch } from './batch.ts';
 import { Exchange, sequences } from './exchange.testkit.ts';
 import { lastEpoch } from './partition.ts';
 
@@ -425,7 +425,7 @@ test('for any responses, sequence numbers have no gaps, the limit of five in fli
       const exchange = new Exchange();
       const reported = new Set<ProducerBatch>();
       let offset = 0n;
-      const outstanding = (which: number): Attempt | undefined => {
+      const outstanding = (which: number): ProduceAttempt | undefined => {
         const attempts = exchange.partition.sequenced.flatMap(({ attempt }) => (attempt === null ? [] : [attempt]));
         return attempts[which % Math.max(1, attempts.length)];
       };

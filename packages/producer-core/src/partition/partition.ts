@@ -1,7 +1,7 @@
 import { sequenceAfter } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { CallbackDeadline } from '../time/deadline.ts';
-import type { Attempt, BatchPartition, ProducerBatch } from './batch.ts';
+import type { BatchPartition, ProduceAttempt, ProducerBatch } from './batch.ts';
 import { BatchLine } from './batch-line.ts';
 import type { BufferPool } from './buffer-pool.ts';
 import type { Decision } from './decision.ts';
@@ -246,10 +246,10 @@ export class Partition implements BatchPartition {
   }
 
   /** Starts an attempt for the batch that `next` returned. */
-  startAttempt(batch: ProducerBatch, brokerId: number, nowMs: number): Attempt {
+  startAttempt(batch: ProducerBatch, brokerId: number, nowMs: number): ProduceAttempt {
     if (!batch.hasSequence) this.#assignSequence(batch);
     if (batch.state !== 'settled') batch.moveTo('inFlight');
-    const attempt: Attempt = {
+    const attempt: ProduceAttempt = {
       batch,
       brokerId,
       number: batch.attempts + 1,
@@ -265,7 +265,7 @@ export class Partition implements BatchPartition {
   // ---- outcomes
 
   /** Every attempt ends here, once, before its outcome is looked at. False when the batch no longer waits for it (C12). */
-  attemptEnded(attempt: Attempt, wasSent: boolean): boolean {
+  attemptEnded(attempt: ProduceAttempt, wasSent: boolean): boolean {
     const { batch } = attempt;
     if (batch.attempt !== attempt) return false;
     batch.attempt = null;
@@ -285,7 +285,7 @@ export class Partition implements BatchPartition {
    * The batch was written, and therefore so was every earlier one of its epoch. The producer state lasts until
    * `rememberedUntilMs`.
    */
-  stored(attempt: Attempt, baseOffset: bigint, nowMs: number, rememberedUntilMs: number): readonly Decision[] {
+  stored(attempt: ProduceAttempt, baseOffset: bigint, nowMs: number, rememberedUntilMs: number): readonly Decision[] {
     const { batch } = attempt;
     const { all, sequencedCount } = this.#line;
     const index = all.indexOf(batch);
@@ -299,7 +299,7 @@ export class Partition implements BatchPartition {
 
   /** Applies what else the acknowledgement reveals about the leader's log. */
   #leaderHas(
-    { batch, brokerId }: Attempt,
+    { batch, brokerId }: ProduceAttempt,
     index: number,
     baseOffset: bigint,
     nowMs: number,

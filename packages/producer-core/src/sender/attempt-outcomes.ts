@@ -3,7 +3,7 @@ import type { TransportError } from '@sendonce/kafka-protocol/common';
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { AttemptOutcome } from '../hooks/hooks.ts';
-import type { Attempt, ProducerBatch } from '../partition/batch.ts';
+import type { ProduceAttempt, ProducerBatch } from '../partition/batch.ts';
 import type { Decision } from '../partition/decision.ts';
 import type { Partition } from '../partition/partition.ts';
 import { splitInTwo, splitOffInvalid, withTheirRuns } from '../partition/split.ts';
@@ -40,7 +40,7 @@ export class AttemptOutcomes {
   }
 
   /** The request got no response. */
-  lost(partition: Partition, attempt: Attempt, error: TransportError): readonly NextStep[] {
+  lost(partition: Partition, attempt: ProduceAttempt, error: TransportError): readonly NextStep[] {
     const { batch } = attempt;
     const { observer, stats, deferred } = this.#ports;
     const nowMs = this.#now();
@@ -75,7 +75,7 @@ export class AttemptOutcomes {
     return partition.retriable(batch, nowMs);
   }
 
-  responded(partition: Partition, attempt: Attempt, result: PartitionResult): readonly NextStep[] {
+  responded(partition: Partition, attempt: ProduceAttempt, result: PartitionResult): readonly NextStep[] {
     const { batch } = attempt;
     const { observer, stats, deferred } = this.#ports;
     const nowMs = this.#now();
@@ -132,7 +132,7 @@ export class AttemptOutcomes {
 
   #stored(
     partition: Partition,
-    attempt: Attempt,
+    attempt: ProduceAttempt,
     baseOffset: bigint,
     { logAppendTimeMs }: PartitionResult,
     nowMs: number,
@@ -159,7 +159,12 @@ export class AttemptOutcomes {
     return nowMs + producerIdExpirationMs / 2 - ageMs;
   }
 
-  #unknownTopic(partition: Partition, attempt: Attempt, result: PartitionResult, nowMs: number): readonly NextStep[] {
+  #unknownTopic(
+    partition: Partition,
+    attempt: ProduceAttempt,
+    result: PartitionResult,
+    nowMs: number,
+  ): readonly NextStep[] {
     const { batch } = attempt;
     const mayBeDeleted = partition.topic.wasWritten && !this.#ports.outages.mayBeRestarting(nowMs);
     const isGivenUp = mayBeDeleted && ++partition.unknownTopicResponses >= unknownTopicLimit;
@@ -184,7 +189,7 @@ export class AttemptOutcomes {
 
   #retryElsewhere(
     partition: Partition,
-    { batch, ofFormerTopic }: Attempt,
+    { batch, ofFormerTopic }: ProduceAttempt,
     { currentLeader: hint }: PartitionResult,
     nowMs: number,
   ): readonly NextStep[] {
@@ -291,7 +296,7 @@ export class AttemptOutcomes {
   }
 }
 
-function noteInDoubt({ batch }: Attempt, inFormerTopic: boolean): void {
+function noteInDoubt({ batch }: ProduceAttempt, inFormerTopic: boolean): void {
   batch.inDoubtAttempts++;
   if (inFormerTopic) batch.inDoubtInFormerTopic++;
 }

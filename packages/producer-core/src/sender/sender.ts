@@ -3,7 +3,7 @@ import { compressBatch, markTransactional, stampBatch } from '@sendonce/kafka-pr
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { DeliveryError } from '../errors.ts';
 import { asError } from '../errors.ts';
-import type { Attempt, ProducerBatch } from '../partition/batch.ts';
+import type { ProduceAttempt, ProducerBatch } from '../partition/batch.ts';
 import { Partition, type PartitionTimes } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';
 import type { Topic } from '../partition/topic.ts';
@@ -31,7 +31,7 @@ const failuresBeforeLeaderOverride = 3;
 /** One batch of a produce request. */
 interface Sent {
   readonly partition: Partition;
-  readonly attempt: Attempt;
+  readonly attempt: ProduceAttempt;
 }
 
 /**
@@ -346,7 +346,7 @@ export class Sender implements PartitionTimes {
     return mayLeave(batch, nowMs) ? batch : null;
   }
 
-  #start(partition: Partition, batch: ProducerBatch, lane: BrokerLane, nowMs: number): Attempt {
+  #start(partition: Partition, batch: ProducerBatch, lane: BrokerLane, nowMs: number): ProduceAttempt {
     const { observer, stats, deferred, transaction } = this.#ports;
     const attempt = partition.startAttempt(batch, lane.brokerId, nowMs);
     const isFirst = !batch.isStamped;

@@ -23,7 +23,7 @@ const connection = 'transactions';
 
 type Failure<V> = { readonly action: V; readonly error: SendonceError };
 type Done<R extends Fields> = { readonly action: 'done'; readonly body: ValueOf<R> };
-type Attempt<R extends Fields> = Done<R> | Failure<Exclude<ErrorAction, 'done'>>;
+type AttemptResult<R extends Fields> = Done<R> | Failure<Exclude<ErrorAction, 'done'>>;
 
 /** `late`: no final response arrived before the deadline. */
 export type CoordinatorResult<R extends Fields> = Done<R> | Failure<'abort' | 'renew' | 'refused' | 'late'>;
@@ -76,7 +76,7 @@ export class Coordinators {
   async #attempt<Q extends Fields, R extends Fields>(
     { api, body, consumedTopics, operation, errorCodes, to, versions }: CoordinatorRequest<Q, R>,
     untilMs: number,
-  ): Promise<Attempt<R>> {
+  ): Promise<AttemptResult<R>> {
     const { requestTimeoutMs, runtime } = this.#options;
     const timeoutMs = Math.min(requestTimeoutMs, Math.max(1, untilMs - runtime.monotonicMs()));
     let isSent = false;

@@ -8,7 +8,7 @@ import {
   type ProducerRecord,
   type RecordWatch,
 } from '@sendonce/producer-core';
-import type { Attempt, BatchNumbers, SystemEventEmitter } from '../events.ts';
+import type { BatchAttempt, BatchNumbers, SystemEventEmitter } from '../events.ts';
 import { tryPaymentId } from '../payment.ts';
 
 /** Emits what the producer does, retries above all, as events of the system. */
@@ -51,6 +51,6 @@ function numbersOf({ topic, partition, producerId, epoch, baseSequence, recordCo
   return { topic, partition, producerId, epoch, baseSequence, recordCount };
 }
 
-function attemptOf({ batch, number, brokerId }: AttemptInfo): Attempt {
+function attemptOf({ batch, number, brokerId }: AttemptInfo): BatchAttempt {
   return { ...numbersOf(batch), attempt: number, brokerId };
 }
