@@ -5,7 +5,6 @@ import { type ConsumedRecord, createMemoryCluster, type MemoryCluster } from '@s
 import { auditTable, chaosReport, type StoredInSession, violations } from '../chaos/chaos-report.ts';
 import { sendPayments } from '../chaos/send-payments.ts';
 import { paymentIdOf, topic } from './payments.ts';
-import { readBack } from './read-back.ts';
 import type { Scene, Stage } from './stage.ts';
 
 const paymentCount = 4_000;
@@ -43,7 +42,7 @@ export const chaos: Scene = {
 
     stage.table({ title: 'What went wrong on the way', columns: ['what', 'times'], rows: faultCounts(cluster) });
     stage.event('reading everything back with a consumer');
-    const records = await readBack(cluster, partitions);
+    const records = await readBack(cluster);
     const report = chaosReport(sent, records.map(storedInSession));
     stage.table(auditTable(report));
 
@@ -159,4 +158,19 @@ async function applyOnce(
     if (status === 'duplicate') recognised += 1;
   }
   return { applied, recognised };
+}
+
+/** Returns all payments in the log, as a consumer reads them. */
+async function readBack(cluster: MemoryCluster): Promise<ConsumedRecord[]> {
+  let left = 0;
+  for (let partition = 0; partition < partitions; partition += 1)
+    left += cluster.partition(topic, partition).highWatermark;
+  await using consumer = cluster.consumer({ groupId: 'audit', topics: [topic] });
+  const records: ConsumedRecord[] = [];
+  for await (const record of consumer) {
+    records.push(record);
+    left -= 1;
+    if (left === 0) break;
+  }
+  return records;
 }

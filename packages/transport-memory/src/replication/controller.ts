@@ -1,9 +1,8 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
 import { wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import type { ClusterMetadata, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { ClusterConfigs, type LogConfig } from '../config/cluster-configs.ts';
-import { newClusterId } from '../config/cluster-ids.ts';
 import type { Codecs } from '../config/codecs.ts';
 import type { Configs } from '../config/config-definition.ts';
 import { EventLog } from '../config/events.ts';
@@ -470,4 +469,16 @@ export class Controller {
     }));
     return { topic, errorCode: protocolErrorCodes.NONE, topicId: entry.topicId, partitions };
   }
+}
+
+const clusterIdCounts = new WeakMap<Runtime, number>();
+
+/**
+ * Returns an ID that is distinct for each cluster, yet repeatable with a seed or a simulated clock. The ID is not random, because
+ * drawing a number would change the cluster's own random draws.
+ */
+function newClusterId(runtime: Runtime, seed: number | undefined): string {
+  const count = (clusterIdCounts.get(runtime) ?? 0) + 1;
+  clusterIdCounts.set(runtime, count);
+  return `memory-${Math.floor(seed ?? runtime.wallClockMs()).toString(36)}-${count}`;
 }
