@@ -12,10 +12,28 @@ import { ReplayOrder } from './replay-order.ts';
 import { after, type Request, send } from './request.ts';
 import { decodeResult, encodeResult } from './result.ts';
 
+// The sequence of one `call`. history.ts explains what is recorded and what a rerun replays, and why.
+// 1. `#admit` validates the arguments, and refuses a call that comes after a write of the handler.
+// 2. If the records were read before the handler started and hold an outcome for the call, `#replay` delivers it, and that is all.
+// 3. Otherwise `records.during` suspends the handler's transaction, so that no connection is held while the provider responds (see
+//    packages/postgres/src/transaction/suspension.ts). It reads the records if necessary, and they may hold an outcome after all.
+// 4. `#make` stores that the call starts. If another consumer has changed the event's records, that write fails and the handler runs again.
+// 5. `send` runs the call's function with the idempotency key and the timeout.
+// 6. `#record` stores the result, and the handler gets the stored JSON, so that every run sees the same value. If the function throws, the
+//    handler gets its error, unless that would hide an earlier request that may have acted (`#mustWithhold`).
+// 7. When the handler has ended, `end` waits for its remaining calls. It then adds the deletion of the settled records to the commit, or
+//    throws what the run fails with. After the transaction, unsettled calls are reported if it committed, and all states are stored if not.
+//
+// Without Postgres, nothing is suspended, read or stored.
+//
+// A call can fail in two ways. An error of its function is an outcome, which the handler may catch. A "fault" is any other failure, such as
+// a misuse of `call` or a record that cannot be stored. A fault fails the run even if the handler catches it.
+
 interface OneCall extends Request {
   readonly maxWaitMs: number | undefined;
-  /** For `health()`. */
+  /** What the call is waiting for, as `health()` reports it. */
   description: string;
+  /** Whether the call's outcome was replayed, without a request. */
   wasRecorded: boolean;
   hasFailed: boolean;
 }
@@ -29,13 +47,17 @@ const optionReaders = {
 };
 const firstRecordBackoffMs = 50;
 const longestRecordBackoffMs = 2_000;
-/** An open cursor counts as a write, and may be waiting for the result. */
+/** How long `#afterWrites` holds a result back. An open cursor counts as a running write, and may itself be waiting for the result. */
 const longestHoldMs = 5_000;
-/** Limited by default, since a handler that catches an outage means to go on during it. */
+/**
+ * How long an event waits for an unavailable provider whose earlier request is in doubt, unless the call sets `maxWaitMs`. The wait is
+ * limited because a handler that catches a provider's outage means to go on during it.
+ */
 const doubtWaitMs = 30_000;
 /** SQLSTATE classes for invalid data, a violated constraint and an exceeded limit. */
 const refusesValue = /^(22|23|54)/;
-const handlerFault = /^(CALL_MISUSED|CONFIG|TRANSACTION_)/;
+/** The codes of faults that the handler's own code causes, and that waiting cannot cure. */
+const handlerFaultCodes = /^(CALL_MISUSED|CONFIG|TRANSACTION_)/;
 
 /** The calls of one run of a handler. */
 export class AttemptCalls {
@@ -43,14 +65,15 @@ export class AttemptCalls {
   readonly #attempt: Attempt;
   readonly #claim: Claim | null;
   readonly #host: HandlerHost;
-  /** `null` without Postgres. */
+  /** The event's call records, or `null` if the consumer does not keep its keys in Postgres. */
   readonly #records: CallRecords | null;
   readonly #calls = new Map<string, OneCall>();
+  /** For each call, a function that waits for it, and rejects if it failed and the handler never looked at its promise. */
   readonly #checks: (() => Promise<unknown>)[] = [];
-  /** `null` until the records have been read. */
+  /** What is known of the event's calls, or `null` until their records have been read. */
   #history: CallHistory | null;
   #order: ReplayOrder | undefined;
-  /** A failure on our side. A handler that catches it must neither commit nor fall back as if the provider had refused. */
+  /** The run's first fault. A handler that catches it must neither commit nor fall back as if the provider had refused. */
   #fault: Thrown | null = null;
   #hasReturned = false;
   #isClosed = false;
@@ -65,7 +88,7 @@ export class AttemptCalls {
     this.#host = host;
     this.#records = records;
     this.#history = found && this.#historyOf(found);
-    records?.onEnd(async (isCommitted) => (isCommitted ? this.#reportUnsettled() : this.#keep(records)));
+    records?.onEnd(async (isCommitted) => (isCommitted ? this.#reportUnsettled() : this.#storeStates(records)));
   }
 
   #historyOf(found: FoundCalls): CallHistory {
@@ -75,8 +98,9 @@ export class AttemptCalls {
   call(name: unknown, work: unknown, options: unknown = {}): Promise<unknown> {
     if (this.#isClosed) return Promise.reject(afterEnd());
     const deliver = (result: unknown): unknown => {
-      // It has lost a race, as against a timer. A call that nobody awaits was only meant to be made.
-      if (this.#hasReturned && isAwaited()) this.#history!.miss(name as string);
+      // If the handler awaited the call but has returned already, the call has lost a race, as against a timer, and is unsettled. A call
+      // that the handler never awaited is not: the handler only wanted it to be made.
+      if (this.#hasReturned && isAwaited()) this.#history!.markUndelivered(name as string);
       return result;
     };
     const { promise, check, isAwaited } = watched(this.#start(name, work, options).then(deliver));
@@ -85,13 +109,14 @@ export class AttemptCalls {
   }
 
   /**
-   * Called when the handler has ended, with its failure or `null`. Waits for its calls, so that another attempt does not overlap them, and
-   * throws what the attempt fails with, if anything.
+   * Called when the handler has ended, with its failure or `null`. Waits for the handler's calls, so that the next run does not overlap
+   * them. Throws the error that the run fails with, if any.
    */
   async end(ofHandler: Thrown | null): Promise<void> {
     let failure = ofHandler;
     this.#hasReturned = failure === null;
-    // The other branches of a failed handler go on, and their next call would record its failure as caught.
+    // Parallel branches of a failed handler keep running. Their further calls are refused, since starting one would store the failure that
+    // the handler has just thrown as if it had been caught.
     this.#isClosed = failure !== null;
     for (const check of this.#checks) {
       await check().catch((error: unknown) => {
@@ -105,6 +130,10 @@ export class AttemptCalls {
     else this.#records.removeWithCommit(this.#history!.settled());
   }
 
+  /**
+   * Passes the handler's error to the history. Returns an error that makes the event wait without using an attempt, if `thrown` contains a
+   * retriable failure of a call whose `maxWaitMs` is not used up. Otherwise returns `null`.
+   */
   #outageBehind(thrown: unknown): Error | null {
     const rethrown = this.#history!.rethrow(thrown);
     if (thrown instanceof UnprocessableError) return null;
@@ -120,7 +149,8 @@ export class AttemptCalls {
     });
     this.#retryAfterMs = retryAfterMs;
     if (waits === undefined) return null;
-    // Reports follow causes, and an aggregate's own message names no provider.
+    // Logs and `health()` show an error's chain of causes, and an aggregate's own message names no provider. So the provider's error
+    // replaces an aggregate as the cause.
     const hasAggregate = errorsIn(thrown).some((each) => Array.isArray(fieldOf(each, 'errors')));
     return this.#waiting(waits.name, hasAggregate ? retriableIn(waits.error) : thrown);
   }
@@ -169,7 +199,7 @@ export class AttemptCalls {
     let outcome: Outcome;
     const forget = this.#host.running.add(call);
     try {
-      // A recorded outcome leaves the transaction open.
+      // The first `#replay` comes before `during`, so that a recorded outcome does not suspend the transaction.
       outcome = await (this.#replay(call) ??
         this.#records?.during(call.name, (found) => {
           this.#history ??= this.#historyOf(found);
@@ -189,7 +219,10 @@ export class AttemptCalls {
     return decodeResult(outcome.result);
   }
 
-  /** The handler has begun to write during the call. Holding the result back until those writes end shows whether it still waits for it. */
+  /**
+   * Holds a result back until the writes that the handler began during the call have ended. By then, a handler that has stopped waiting for
+   * the call, as after a race against a timer, has returned, and the call is reported as unsettled.
+   */
   async #afterWrites(records: CallRecords): Promise<void> {
     const { runtime } = this.#group.settings;
     const limit = Promise.withResolvers<'over'>();
@@ -207,7 +240,7 @@ export class AttemptCalls {
     return this.#order.turnOf(outcome.step).then(() => outcome);
   }
 
-  /** Rejects only for a failure on our side. */
+  /** Sends the call's request and records it. An error of the call's function is returned as the outcome; only a fault rejects. */
   async #make(call: OneCall): Promise<Outcome> {
     const { name } = call;
     const { abandoned, longestDelayMs } = this.#host;
@@ -218,12 +251,12 @@ export class AttemptCalls {
     try {
       const states = history.start(name, runtime.wallClockMs());
       if (this.#records !== null) await this.#records.write(states, longestDelayMs);
-      // Also after every recorded outcome that the handler waits for.
+      // The request also waits until every replayed outcome that the handler is waiting for has been delivered.
       if (this.#order !== undefined) await this.#order.turnOf(Number.MAX_SAFE_INTEGER);
       abandoned.throwIfAborted();
       if (this.#fault !== null) throw this.#fault.error;
     } catch (error) {
-      history.withdraw(name);
+      history.undoStart(name);
       throw error;
     }
     const late = this.#group.takeLateResult(idempotencyKey);
@@ -237,8 +270,8 @@ export class AttemptCalls {
       returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, runtime, onLateResult));
     } catch (error) {
       if (abandoned.aborted) throw abandoned.reason;
-      if (this.#mustAskAgain(call, error)) {
-        history.withdraw(name);
+      if (this.#mustWithhold(call, error)) {
+        history.undoStart(name);
         this.#retryAfterMs = retryAfterMsOf(error);
         throw error;
       }
@@ -251,7 +284,7 @@ export class AttemptCalls {
     return { result };
   }
 
-  /** Never rejects: if the result cannot be kept, the call's outcome stays unknown. */
+  /** Keeps a result that arrived after the call had timed out. Never rejects: if the result cannot be kept, the outcome stays unknown. */
   async #keepLate(call: OneCall, idempotencyKey: string, returned: unknown): Promise<void> {
     try {
       const json = encodeResult(call.name, returned);
@@ -260,8 +293,11 @@ export class AttemptCalls {
     } catch {}
   }
 
-  /** An outage says nothing about an earlier request, but a handler would take it for a refusal, and fall back. */
-  #mustAskAgain({ name, maxWaitMs }: OneCall, error: unknown): boolean {
+  /**
+   * Whether to withhold a retriable error from the handler, and make the event wait for the provider. If an earlier run has left a request
+   * in doubt, a 503 does not show whether that request has acted, but the handler would take it for a refusal and fall back.
+   */
+  #mustWithhold({ name, maxWaitMs }: OneCall, error: unknown): boolean {
     const startedAtMs = this.#history!.hidesDoubtSince(name, error);
     if (startedAtMs === null || retriableIn(error) === null) return false;
     const nowMs = this.#group.settings.runtime.wallClockMs();
@@ -272,7 +308,10 @@ export class AttemptCalls {
     return nowMs + retryAfterMsOf(error) < endMs;
   }
 
-  /** Only this process has the result, so it waits out an outage of the database for as long as it has the partition. */
+  /**
+   * Stores a result, and returns the first one that was stored, which may be another consumer's. Only this process has the result, so it
+   * retries through an outage of the database for as long as it owns the partition.
+   */
   async #record(call: OneCall, json: string | null, records: CallRecords, isLate = false): Promise<string | null> {
     const { abandoned } = this.#host;
     const description = `The call "${call.name}" waits for Postgres to record its result`;
@@ -290,12 +329,15 @@ export class AttemptCalls {
     }
   }
 
-  /** If this is left out, a failed call stays in doubt and a rethrown failure is replayed once more, which is safe. */
-  async #keep(records: CallRecords): Promise<void> {
+  /**
+   * Stores the calls' states after a run that has not committed. Losing this write is safe: a failed call then stays in doubt, and a
+   * rethrown failure is replayed once more.
+   */
+  async #storeStates(records: CallRecords): Promise<void> {
     const { abandoned, longestDelayMs } = this.#host;
     const states = this.#history?.allStates();
     if (this.#history !== null) this.#group.noteRun(this.#host, this.#history);
-    // A write would make the partition's next owner run its handler again.
+    // Nothing is written once the partition is given up, since a change of the records would make its next owner rerun the handler.
     if (states?.size && !abandoned.aborted)
       await records.write(states, longestDelayMs + this.#retryAfterMs).catch(() => {});
   }
@@ -309,8 +351,9 @@ export class AttemptCalls {
     return this.#claim?.callKey(name) ?? this.#group.unclaimedKey(this.#host, name);
   }
 
+  /** Keeps the run's first fault, and returns it. A fault that the handler has not caused makes the event wait, as an outage does. */
   #noteFault(name: string, error: unknown): unknown {
-    const isOfHandler = error instanceof UnprocessableError || handlerFault.test(String(fieldOf(error, 'code')));
+    const isOfHandler = error instanceof UnprocessableError || handlerFaultCodes.test(String(fieldOf(error, 'code')));
     this.#fault ??= { error: isOfHandler ? error : this.#waiting(name, error) };
     return this.#fault.error;
   }

@@ -17,7 +17,7 @@ export function timedOut(name: string, timeoutMs: number, options: ErrorOptions 
   });
 }
 
-/** What an attempt fails with if its message is to wait. */
+/** Creates the error that a run of the handler fails with when its message must wait for a provider or for Postgres. */
 export function waiting(name: string, cause: unknown): SendonceError {
   return new SendonceError(`The call "${name}" has to wait, and is tried again`, {
     code: 'CALL_WAITING',
@@ -26,7 +26,7 @@ export function waiting(name: string, cause: unknown): SendonceError {
   });
 }
 
-/** Unprocessable, since another attempt would repeat the call and fail in the same way. */
+/** A result that cannot be recorded makes the message unprocessable, since another attempt would repeat the call and fail the same way. */
 export function unusableResult(name: string, problem: string, options: ErrorOptions = {}): UnprocessableError {
   return new UnprocessableError(
     `The call "${name}" was made, but its result cannot be recorded: ${problem}. Return only the fields that the handler needs.`,

@@ -11,20 +11,26 @@ export interface CallSettings {
   readonly isBatch: boolean;
   readonly telemetry: CallTelemetry | undefined;
   readonly log: Log;
-  /** The consumer's. */
+  /** The consumer's clock and timers. */
   readonly runtime: Runtime;
 }
 
 const maxRememberedWaits = 10_000;
 const maxLateResults = 1_000;
 
-/** What the calls of one consumer's handlers share: reports, what one run leaves to the next, and substitutes for a claim and for records. */
+/**
+ * The state that all calls of one consumer share. It logs their warnings, carries caught failures from one run of a handler to the next,
+ * and supplies keys, start times and late results where there is no claim or no Postgres.
+ */
 export class GroupCalls {
   readonly settings: CallSettings;
   readonly #firstTries = new Map<string, number>();
-  /** Without records, a function that always outlasts its timeout would otherwise be repeated for ever. */
+  /**
+   * Results that arrived after their timeout, by idempotency key, for a consumer without Postgres. The next run takes its result from here,
+   * or a function that always outlasts its timeout would be repeated for ever.
+   */
   readonly #lateResults = new Map<string, string | null>();
-  /** By message. */
+  /** For each message, the last run of its handler, if that run caught failures and did not commit. */
   readonly #previousRuns = new WeakMap<object, { readonly attempt: number; readonly history: CallHistory }>();
   #readKey: ReturnType<typeof callKeyReader> | undefined;
   #hasWarned = false;
@@ -33,6 +39,7 @@ export class GroupCalls {
     this.settings = settings;
   }
 
+  /** Derives a call's idempotency key from the message, for a handler that runs without a deduplicator's claim. */
   unclaimedKey({ messages, position }: HandlerHost, name: string): string {
     this.#readKey ??= callKeyReader(this.settings.groupId);
     try {
@@ -45,7 +52,7 @@ export class GroupCalls {
     }
   }
 
-  /** When this process first made a call that has failed. */
+  /** Returns when this process first tried a call that keeps failing: the `startedAtMs` that was first passed for this key. */
   firstTryMs(idempotencyKey: string, startedAtMs: number): number {
     const tries = this.#firstTries;
     if (!tries.has(idempotencyKey)) tries.set(idempotencyKey, startedAtMs);
@@ -59,20 +66,23 @@ export class GroupCalls {
     if (results.size > maxLateResults) results.delete(results.keys().next().value!);
   }
 
-  /** `undefined` if there is none, since `null` is the result of a function that returned nothing. */
+  /**
+   * Removes and returns a late result. Returns `undefined` if there is none, since `null` is the result of a function that returned
+   * nothing.
+   */
   takeLateResult(idempotencyKey: string): string | null | undefined {
     const json = this.#lateResults.get(idempotencyKey);
     this.#lateResults.delete(idempotencyKey);
     return json;
   }
 
-  /** Called after a run that has not committed. */
+  /** Remembers the history of a run that has not committed, so that a rerun can replay the failures that it caught. */
   noteRun({ fetched, attempt }: HandlerHost, history: CallHistory): void {
     if (history.hasCaughtFailures) this.#previousRuns.set(fetched, { attempt, history });
     else this.#previousRuns.delete(fetched);
   }
 
-  /** `null` unless the handler runs again without having used an attempt, as after a conflict or an outage. */
+  /** Returns the previous run's history if the handler runs again within one attempt, as after a conflict or an outage. Otherwise `null`. */
   previousRunOf({ fetched, attempt }: HandlerHost): CallHistory | null {
     const previous = this.#previousRuns.get(fetched);
     return previous?.attempt === attempt ? previous.history : null;

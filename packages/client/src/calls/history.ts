@@ -3,42 +3,93 @@ import { otherBranch, otherPayload } from './errors.ts';
 import { errorsIn, isRefusal, retriableIn, wasInterrupted } from './provider-errors.ts';
 import { decodeError, encodeError } from './recorded-error.ts';
 
+// What a rerun of a handler replays.
+//
+// The problem. A handler can run several times for one event: after a crash, a rebalance, a transaction conflict or an error. Postgres
+// rolls its writes back, but not its external calls, such as a card charge. A rerun must not make such a call take effect twice, and must
+// not take another branch than the run that has already acted.
+//
+// Why the plain ways fail. A record in the handler's own transaction would be rolled back with it, so call records are committed
+// separately. Recording only results is not enough either. Suppose that provider A fails, the handler catches that and charges through
+// provider B, and the process crashes. A has no result, so the rerun would try A again, and if A has recovered the customer pays twice. And
+// a crash during a request would leave no sign that the request may have acted.
+//
+// What is recorded when. A call is identified by its event's business key and its name. A counter, the "step", numbers the starts and ends
+// of the event's calls, and continues across runs.
+// 1. Before the request (`start`), the call is stored as "in doubt": it may have had an effect that no result shows.
+// 2. If the function returns, its result is stored before the handler gets it (`succeed`). The first stored result is final.
+// 3. If the function throws, the failure is at first only noted in memory (`fail`). It is stored with step 1 of the next call of another
+//    name, because the handler has then caught it, and may be making that call because of it. The failed call stays in doubt unless its
+//    error is a refusal: one that shows that the provider has not acted, such as status 402.
+// 4. The handler's commit deletes the records, except "unsettled" ones, which stay and are reported: calls that are still in doubt, and
+//    results that the committing run did not receive. A run that does not commit stores the state of all its calls instead (`allStates`).
+//
+// What a rerun gets when it makes a call (`replay`).
+// - A stored result: that result. The function does not run.
+// - A stored failure: a copy of the error, without a request, so the handler takes the same branch. If the handler then calls the same name
+//   again, it gets the call's next stored failure, then its result, and a request is sent only when nothing stored is left.
+// - A failure that was caught, with no other call after it, is not stored. A rerun within the same attempt (after a conflict or an outage,
+//   which the failure policy does not count) gets it from memory. A new attempt, or another consumer, sends the request again.
+// - A failure that the handler threw on, even a stored one, is dropped, so the next run sends the request again. `rethrow` has the
+//   exceptions; for one, a run that rethrows where an earlier run went on to a call that succeeded fails with `CALL_MISUSED`.
+// - An unknown outcome with no failure to replay, as after a crash during the request: the request is sent again with the same idempotency
+//   key, by which the provider can recognise it. Only a result ends the doubt, since a refusal says nothing about the earlier request.
+// - A changed request: what the function sends is neither stored nor compared, so the same name gets the same outcome. Only the event's
+//   payload is compared. If a call for the same business key and another payload has succeeded or was interrupted (see `Doubt`), every call
+//   of this run fails with `CONFLICT`. Otherwise the other payload's failures are not replayed, and a doubt that they left is reported.
+//
+// In which order. Replayed outcomes reach the handler one at a time in the order of their steps, which is the order in which they first
+// arrived, so a race between calls keeps its winner. A new request waits until they have been delivered (replay-order.ts).
+//
+// This file only decides; attempt-calls.ts does the I/O. Without Postgres nothing is stored, and every run starts with an empty history.
+
 interface Failure {
   readonly step: number;
   readonly error: unknown;
-  /** As it is stored, before the handler could change it. */
+  /** The error in its stored form, which is made at once because the handler may change the error object. */
   readonly recorded: unknown;
-  /** Whether the handler has made another call since, so that later runs get it again. */
-  isKept: boolean;
-  /** Whether the handler's error asks for another request, so that not even a rerun in this attempt gets it again. */
-  isSpent: boolean;
+  /** Whether the failure is part of the call's stored state, because the handler has made another call since. Later runs then replay it. */
+  isStored: boolean;
+  /** Whether the next run must send the request again, even if it is a rerun within the same attempt. `rethrow` decides this. */
+  needsRetry: boolean;
 }
 
 /**
- * Whether requests without a result may have had an effect. Either doubt is reported if the handler commits. Only `interrupted` also stops an
- * event that takes another course, since programs written for earlier releases go on after an error that is `unclear`.
+ * Whether a call's requests that returned no result may have had an effect:
+ * - `none`: there were none, or the provider refused them all.
+ * - `unclear`: one failed with an error that shows neither a refusal nor an interruption.
+ * - `interrupted`: one was cut off by a crash, a timeout or a broken connection, or its error says that it had an effect.
+ *
+ * Both kinds of doubt are reported if the handler commits. Only `interrupted` also fails a run that has another payload or takes another
+ * branch, because programs written for earlier releases go on after an error that is `unclear`.
  */
 type Doubt = 'none' | 'unclear' | 'interrupted';
 
+/** What is known of one call, from the stored records and from this run. */
 interface Entry {
   readonly name: string;
   readonly startedAtMs: number;
+  /** The step at which the call's latest request started, or 0 if a later run need not reach the call. */
   startStep: number;
+  /** The step at which the handler first got the result. */
   endStep: number | undefined;
+  /** The result as JSON, `null` if the function returned nothing, or `undefined` until the call has succeeded. */
   result: string | null | undefined;
-  /** Of requests that have ended, or that an earlier run has started. */
+  /** The doubt left by requests that have ended, or that an earlier run started. `isRunning` covers this run's current request. */
   doubt: Doubt;
+  /** Whether a request for the same business key and another payload may have had an effect. No result for this payload settles that. */
   hadOtherPayload: boolean;
   isRunning: boolean;
   failures: Failure[];
-  /** How many outcomes this run has had: first the failures, then the result. */
+  /** How many of the call's outcomes the handler has received in this run. The failures come first, and then the result. */
   delivered: number;
+  /** Whether the call's state has changed since it was last handed out to be stored. */
   isChanged: boolean;
 }
 
 export type Outcome = { readonly error: unknown } | { readonly result: string | null };
 
-/** A call that may have had an effect, and whose result the handler has not had. */
+/** A call that may have had an effect, but whose result the handler has not received. */
 export interface UnsettledCall {
   readonly name: string;
   readonly hasResult: boolean;
@@ -47,13 +98,14 @@ export interface UnsettledCall {
 /** Decides, for one run of a handler, which calls get a recorded outcome and what must be stored. Does no I/O. */
 export class CallHistory {
   readonly #entries = new Map<string, Entry>();
+  /** The calls that succeeded or were interrupted for an event with the same business key and another payload. */
   readonly #ofOtherPayload: UnsettledCall[] = [];
   readonly #found: FoundCalls;
-  /** The calls that this attempt has repeated because another consumer was making them too. */
+  /** The names of the calls that this attempt has already repeated once because another consumer was making them too. */
   readonly #contested: Set<string>;
   #step = 0;
 
-  /** `previous` is the last run in the same attempt, if that has caught failures. */
+  /** `found` holds the stored records. `previous` is the history of the last run in the same attempt, if that run caught failures. */
   constructor(found: FoundCalls, previous: CallHistory | null = null) {
     this.#found = found;
     this.#contested = previous === null ? new Set() : previous.#contested;
@@ -64,7 +116,7 @@ export class CallHistory {
       } else if (result !== undefined || doubtOf(state!) === 'interrupted') {
         this.#ofOtherPayload.push({ name, hasResult: result !== undefined });
       } else if (state!.isInDoubt) {
-        // What only failed for another payload is no obstacle to its correction.
+        // The call only failed for the other payload, so the corrected event may go on. The doubt is kept, to be reported at the commit.
         this.#add(name, {
           startedAtMs: state!.startedAtMs,
           isInDoubt: true,
@@ -76,19 +128,23 @@ export class CallHistory {
     if (previous !== null) for (const earlier of previous.#entries.values()) this.#takeOverFailures(earlier);
   }
 
-  /** Whether a rerun in this attempt has failures to take over. */
+  /** Whether this run has failures that a rerun within the same attempt must replay. */
   get hasCaughtFailures(): boolean {
-    return [...this.#entries.values()].some(({ failures }) => failures.some(({ isSpent }) => !isSpent));
+    return [...this.#entries.values()].some(({ failures }) => failures.some(({ needsRetry }) => !needsRetry));
   }
 
-  /** A rerun that uses no attempt must not repeat a request whose failure the handler has caught, or nothing would limit the requests. */
+  /**
+   * Copies the failures that the previous run caught but did not store. A rerun after a conflict or an outage uses no attempt, so if it
+   * sent those requests again, nothing would limit their number.
+   */
   #takeOverFailures(earlier: Entry): void {
     const entry = this.#entries.get(earlier.name);
     if (entry === undefined || entry.result !== undefined) return;
-    const caught = earlier.failures.filter(({ isSpent }) => !isSpent);
-    // Another consumer has recorded failures of its own, which count.
+    const caught = earlier.failures.filter(({ needsRetry }) => !needsRetry);
+    // Stored failures that the previous run did not have come from another consumer, and take precedence.
     if (entry.failures.some(({ step }, index) => step !== caught[index]?.step)) return;
-    // Another consumer's request may be succeeding, which one more request reveals. Each time, the two would never stop.
+    // Another consumer has started this call since. Its request may be succeeding, which one more request reveals, so the failure is not
+    // replayed. This happens only once: each request makes the other consumer rerun, so the two would otherwise never stop.
     if (entry.startStep > earlier.startStep && !this.#contested.has(entry.name)) {
       this.#contested.add(entry.name);
       return;
@@ -96,11 +152,14 @@ export class CallHistory {
     for (const failure of caught.slice(entry.failures.length)) {
       const step = entry.startStep > earlier.startStep ? this.#step + 1 : failure.step;
       this.#step = Math.max(this.#step, step);
-      entry.failures.push({ ...failure, step, isKept: false });
+      entry.failures.push({ ...failure, step, isStored: false });
     }
   }
 
-  /** The next recorded outcome of this call, or `null` if it has to be made. */
+  /**
+   * Returns the next recorded outcome of this call, or `null` if its request has to be sent.
+   * @throws {UnprocessableError} `CONFLICT` if any call has succeeded or was interrupted for another payload.
+   */
   replay(name: string): (Outcome & { readonly step: number }) | null {
     if (this.#ofOtherPayload.length > 0) throw otherPayload(this.#ofOtherPayload[0]!.name);
     const entry = this.#entries.get(name);
@@ -113,14 +172,17 @@ export class CallHistory {
     return { step: entry.endStep, result: entry.result };
   }
 
-  /** Returns what must be durable before the request: that it starts, and the outcomes that may have led the handler to it. */
+  /**
+   * Notes that a request is about to be sent, and returns the states that must be stored first: that of this call, and those of the calls
+   * whose outcomes may have led the handler to it.
+   */
   start(name: string, nowMs: number): Map<string, CallState> {
     const entry = this.#entries.get(name) ?? this.#add(name, { startedAtMs: nowMs });
     for (const other of this.#entries.values()) {
       if (other === entry) continue;
       for (const failure of other.failures.slice(0, other.delivered)) {
-        other.isChanged ||= !failure.isKept;
-        failure.isKept = true;
+        other.isChanged ||= !failure.isStored;
+        failure.isStored = true;
       }
     }
     entry.startStep = ++this.#step;
@@ -130,8 +192,8 @@ export class CallHistory {
   }
 
   /**
-   * The time of the call's first request, if `error` looks more harmless than what an earlier run has left, which the handler cannot see.
-   * Otherwise `null`.
+   * Returns the time of the call's first request if `error` looks more harmless than the doubt that an earlier run has left, as a refusal
+   * after a crash does. The handler sees only `error`, and cannot know of that doubt. Otherwise returns `null`.
    */
   hidesDoubtSince(name: string, error: unknown): number | null {
     const { state, isOfOtherPayload } = this.#found.get(name) ?? {};
@@ -140,34 +202,36 @@ export class CallHistory {
     return greater(doubt, doubtOf(state)) === doubt ? null : state.startedAtMs;
   }
 
-  /** The request was not sent after all, or has changed nothing. */
-  withdraw(name: string): void {
+  /** Undoes `start` without an outcome: the request was not sent after all, or its error is withheld from the handler. */
+  undoStart(name: string): void {
     this.#entries.get(name)!.isRunning = false;
   }
 
   succeed(name: string, result: string | null): void {
     const entry = this.#end(name);
-    entry.failures = entry.failures.filter(({ isKept }) => isKept);
+    entry.failures = entry.failures.filter(({ isStored }) => isStored);
     entry.delivered = entry.failures.length + 1;
     entry.result = result;
     entry.endStep = this.#step;
   }
 
-  /** The handler has returned before the result. */
-  miss(name: string): void {
+  /** Notes that the handler returned while it was still waiting for this call's result, which leaves the call unsettled. */
+  markUndelivered(name: string): void {
     this.#entries.get(name)!.delivered = 0;
   }
 
   fail(name: string, error: unknown): void {
     const entry = this.#end(name);
     entry.doubt = greater(entry.doubt, doubtAfter(error));
-    const failure = { step: this.#step, error, recorded: encodeError(error), isKept: false, isSpent: false };
+    const failure = { step: this.#step, error, recorded: encodeError(error), isStored: false, needsRetry: false };
     entry.delivered = entry.failures.push(failure);
   }
 
   /**
-   * The handler has thrown `error`. The calls whose failures it contains are made again in the next run, and are returned.
-   * @throws if an earlier run went on from such a failure to a call that this one has not reached.
+   * Called when the handler has thrown `error`. Returns the call failures that `error` is or contains, as a cause or in an aggregate, and
+   * drops them, so that the next run sends those requests again. A failure stays if a later call, its fallback, has to be retried first.
+   * @throws {SendonceError} `CALL_MISUSED` if an earlier run caught such a failure and went on to a call that succeeded or was interrupted,
+   * and this run has not reached that call. Retrying the failed call could then cause a second effect.
    */
   rethrow(error: unknown): { readonly name: string; readonly error: unknown; readonly startedAtMs: number }[] {
     const entries = [...this.#entries.values()];
@@ -181,33 +245,38 @@ export class CallHistory {
       );
       if (skipped !== undefined) throw otherBranch(entry.name, skipped.name, error);
     }
-    // A fallback that may have acted is tried again first: success with the first provider would leave it unsettled.
+    // A fallback that may have acted, and whose error is retriable, is retried first, so the failures that led to it stay stored. If the
+    // first provider were retried instead and succeeded, the handler would never reach the fallback again, and leave it unsettled.
     const doubtful = failures.find(
       (each) =>
         isUnsettled(each.entry) &&
         retriableIn(each.failure.error) !== null &&
-        (!each.failure.isKept || rethrown.includes(each)),
+        (!each.failure.isStored || rethrown.includes(each)),
     );
     for (const { entry, failure } of rethrown) {
       if (failure.step < (doubtful?.failure.step ?? 0)) continue;
-      for (const later of entry.failures) later.isKept &&= later.step < failure.step;
-      // The next run need not reach what followed it, such as a compensation.
+      for (const later of entry.failures) later.isStored &&= later.step < failure.step;
+      // The retried call may succeed, so the next run need not reach the calls that followed its failure, such as a compensation.
       for (const later of entries) if (later.startStep > failure.step) later.startStep = 0;
     }
-    // While the event waits for one provider, another may recover. Only what waiting cannot cure stays caught.
+    // While the event waits for one provider, another may recover. So of the failures that are not stored, the next run replays only those
+    // that are not retriable and whose call was not rethrown.
     for (const { entry, failure } of rethrown.length > 0 ? failures : []) {
-      failure.isSpent =
-        !failure.isKept && (retriableIn(failure.error) !== null || rethrown.some((each) => each.entry === entry));
+      failure.needsRetry =
+        !failure.isStored && (retriableIn(failure.error) !== null || rethrown.some((each) => each.entry === entry));
     }
     return rethrown.map(({ entry: { name, startedAtMs }, failure }) => ({ name, startedAtMs, error: failure.error }));
   }
 
-  /** What to store after a run that has not committed. Writing all renews their retention. */
+  /**
+   * Returns the states to store after a run that has not committed. Unchanged ones are included, since writing renews their retention.
+   * Returns none if another payload's calls block this event, so that their records are not overwritten.
+   */
   allStates(): Map<string, CallState> {
     return this.#states(() => this.#ofOtherPayload.length === 0);
   }
 
-  /** The calls whose records go if the handler commits now. */
+  /** Returns the names of the calls whose records are deleted if the handler commits now. */
   settled(): string[] {
     return [...this.#entries.values()].filter((entry) => !isUnsettled(entry)).map(({ name }) => name);
   }
@@ -221,11 +290,18 @@ export class CallHistory {
 
   #add(name: string, state: Partial<CallState>, result?: string | null): Entry {
     const { startedAtMs = 0, startStep = 0, endStep, hadOtherPayload = false } = state;
-    // A recorded result stands. If the call's last request has failed too, the result came late or from another consumer, and replaces that failure.
+    // A stored result is final. If the call's last request has a stored failure too, the result arrived late or came from another consumer,
+    // and replaces that failure.
     const lastStep = result === undefined ? Number.POSITIVE_INFINITY : Math.max(startStep, endStep ?? 0);
     const failures = (state.failures ?? [])
       .filter(({ step }) => step <= lastStep)
-      .map(({ step, error }) => ({ step, error: decodeError(error), recorded: error, isKept: true, isSpent: false }));
+      .map(({ step, error }) => ({
+        step,
+        error: decodeError(error),
+        recorded: error,
+        isStored: true,
+        needsRetry: false,
+      }));
     const entry = {
       name,
       startedAtMs,
@@ -257,7 +333,7 @@ export class CallHistory {
       if (!isWanted(entry)) continue;
       const { name, startedAtMs, startStep, endStep } = entry;
       const failures = entry.failures
-        .filter(({ isKept }) => isKept)
+        .filter(({ isStored }) => isStored)
         .map(({ step, recorded }) => ({ step, error: recorded }));
       const doubt = entry.isRunning ? 'interrupted' : entry.doubt;
       states.set(name, {
@@ -279,6 +355,7 @@ function isUnsettled({ result, delivered, failures, doubt, isRunning, hadOtherPa
   return result === undefined ? doubt !== 'none' || isRunning : delivered <= failures.length || hadOtherPayload;
 }
 
+/** Whether the call has acted or was interrupted, so that a rerun must not leave the branch that leads to it. */
 function mustBeReached({ result, doubt }: Entry): boolean {
   return result !== undefined || doubt === 'interrupted';
 }

@@ -1,15 +1,15 @@
-/** What the error of a call's function means. */
+/** Classifies the errors that a call's function throws: whether the provider may have acted, and whether waiting can help. */
 import { UnprocessableError } from '@sendonce/consumer';
 
 const maxErrors = 1_000;
 const longestRetryAfterMs = 3_600_000;
-/** Every 4xx but a timeout and a conflict with a running request, 503, and SMTP's rejections. */
+/** The statuses of a refused request: any 4xx but 408 (timeout) and 409 (conflict with a running request), 503, and SMTP's 550 to 554. */
 const refusingStatus = /^(4(?!08|09)\d\d|503|55[0-4])$/;
 const neverConnected = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
 const brokenConnection = /^(ECONNRESET|EPIPE|UND_ERR_SOCKET)$/;
 const interruption = new RegExp(`time_?d?_?out|abort|ConnectionError|^504$|${brokenConnection.source}`, 'i');
 
-/** Anything can be thrown, and a getter may throw too. */
+/** Reads a field of a thrown value without throwing. The value may be anything, and its getters may throw too. */
 export function fieldOf(error: unknown, name: string): unknown {
   try {
     return (error as Readonly<Record<string, unknown>> | null | undefined)?.[name];
@@ -18,7 +18,7 @@ export function fieldOf(error: unknown, name: string): unknown {
   }
 }
 
-/** The error, its causes and the members of aggregates, the nearest first. */
+/** Returns the error, its causes and the members of aggregates, the nearest first. It does not look inside an error that `isOpaque`. */
 export function errorsIn(error: unknown, isOpaque: (error: unknown) => boolean = () => false): unknown[] {
   const found = new Set([error]);
   for (const each of found) {
@@ -38,12 +38,12 @@ export function isPermanent(error: unknown): boolean {
   return error instanceof UnprocessableError || fieldOf(error, 'retriable') === false;
 }
 
-/** The error in it that says `retriable: true`, or `null`. */
+/** Returns the nearest error within `error` that has `retriable: true`, or `null`. The causes of a permanent error do not count. */
 export function retriableIn(error: unknown): unknown {
   return errorsIn(error, isPermanent).find((each) => fieldOf(each, 'retriable') === true) ?? null;
 }
 
-/** 0 if the error has none. */
+/** Returns the longest `retryAfterMs` of the error and those inside it, but at most an hour, or 0 if none has one. */
 export function retryAfterMsOf(error: unknown): number {
   const given = errorsIn(error).map((each) => Number(fieldOf(each, 'retryAfterMs')) || 0);
   return Math.min(Math.max(0, ...given), longestRetryAfterMs);
@@ -58,13 +58,14 @@ export function isRefusal(error: unknown, seen: Set<unknown> = new Set()): boole
   const areRefusals = (errors: unknown[]): boolean => errors.every((each) => isRefusal(each, seen));
   const status = statusOf(error);
   if (status === undefined && !hasNeverConnected(error)) return inner.length > 0 && areRefusals(inner);
-  // An application may wrap a lost response in a 503 of its own. Inner values that are not errors are parts of a response's body.
+  // A refusing status counts only if the inner errors are refusals too, since an application may wrap a lost response in a 503 of its own.
+  // Inner values without a stack are ignored: they are parts of a response's body, and not errors.
   return (status === undefined || refusingStatus.test(String(status))) && areRefusals(inner.filter(hasStack));
 }
 
 /**
- * Whether the error is positive evidence that a request was cut off, or has acted. That justifies stopping an event, where an error that is
- * merely not understood is only reported. So this list need not be complete.
+ * Whether the error is positive evidence that a request was cut off, or has acted. Only such evidence can make an event fail (see `Doubt`
+ * in history.ts). An error that is missed here is still reported as an unknown outcome, so the patterns need not be complete.
  */
 export function wasInterrupted(error: unknown): boolean {
   const signsOf = (each: unknown): unknown[] => [
@@ -78,14 +79,14 @@ export function wasInterrupted(error: unknown): boolean {
 }
 
 function hasNeverConnected(error: unknown): boolean {
-  // Stripe's SDK shows only the last of its own attempts, and keeps that error in `detail`.
+  // Stripe's SDK keeps only the error of its last try, in `detail`. If it has retried, an earlier try may have connected.
   if (matches(/was retried/, fieldOf(error, 'message'))) return false;
   return [error, fieldOf(error, 'detail')].some(
     (each) => matches(neverConnected, fieldOf(each, 'code')) || fieldOf(each, 'syscall') === 'connect',
   );
 }
 
-/** Wherever its client puts it. */
+/** Returns the error's HTTP or SMTP status, from whichever field its client library uses. */
 function statusOf(error: unknown): number | undefined {
   const response = fieldOf(error, 'response');
   return [

@@ -4,7 +4,7 @@ import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { inheritedMembersOf } from '../model/json.ts';
 import { fieldOf } from './provider-errors.ts';
 
-/** Other nested objects are left out: they hold requests, with their credentials. */
+/** An error as it is stored. Nested objects other than `cause` and `errors` are left out, since they hold requests with credentials. */
 interface RecordedError {
   readonly class: string;
   readonly fields: Readonly<Record<string, unknown>>;
@@ -16,15 +16,20 @@ const maxDepth = 3;
 const maxMembers = 4;
 const maxFields = 32;
 const maxTextLength = 1_000;
-/** Also where they are inherited or not enumerable. */
+/** The fields that are stored even if they are inherited or not enumerable. */
 const usualFields = ['name', 'message', 'code', 'status', 'statusCode', 'retriable', 'retryAfterMs', 'hadEffect'];
 
-/** Other classes get an ID that only this process knows, since two libraries may use the same name. */
-const everywhere = Object.entries({ Error, TypeError, AggregateError, SendonceError, UnprocessableError });
-const classIds = new WeakMap<object, string>(everywhere.map(([id, { prototype }]) => [prototype, id]));
-const classes = new Map<string, WeakRef<object>>(everywhere.map(([id, { prototype }]) => [id, new WeakRef(prototype)]));
+/**
+ * The error classes that every process can restore by name. Any other class gets a random ID that only this process knows, since two
+ * libraries may use the same class name.
+ */
+const knownClasses = Object.entries({ Error, TypeError, AggregateError, SendonceError, UnprocessableError });
+const classIds = new WeakMap<object, string>(knownClasses.map(([id, { prototype }]) => [prototype, id]));
+const classes = new Map<string, WeakRef<object>>(
+  knownClasses.map(([id, { prototype }]) => [id, new WeakRef(prototype)]),
+);
 
-/** A failure in a form that JSON can hold. */
+/** Converts a thrown value to a form that JSON can hold. */
 export function encodeError(error: unknown, depth = 0): unknown {
   if (typeof error !== 'object' || error === null) return scalarOf(error);
   const names = [...new Set([...usualFields, ...Object.keys(error), ...inheritedMembersOf(error)])].slice(0, maxFields);
@@ -51,7 +56,7 @@ export function decodeError(recorded: unknown): unknown {
   const { class: id, fields, cause, errors } = recorded as RecordedError;
   const error = new Error(String(fields.message ?? ''), cause === undefined ? {} : { cause: decodeError(cause) });
   Object.setPrototypeOf(error, classes.get(id)?.deref() ?? Error.prototype);
-  // The getters of its class would throw without their state, so own fields hide them all.
+  // The getters of the error's class would throw without their private state, so each is shadowed by an own field.
   const hidden = inheritedMembersOf(error).filter((name) => !Object.hasOwn(error, name));
   const own = {
     ...Object.fromEntries(hidden.map((name) => [name, undefined])),

@@ -9,6 +9,7 @@ export class ReplayOrder {
     this.#runtime = runtime;
   }
 
+  /** Resolves when no outcome with an earlier step is waiting any more. */
   turnOf(step: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.#waiting.push({ step, resolve }) === 1) void this.#release();
@@ -17,7 +18,8 @@ export class ReplayOrder {
 
   async #release(): Promise<void> {
     while (this.#waiting.length > 0) {
-      // The handler reacts to each outcome before the next is chosen.
+      // Waiting for the end of the event loop's turn lets the handler react to one outcome, and make its next call, before another is
+      // chosen.
       await new Promise<void>((resolve) => this.#runtime.endOfTurn(resolve));
       this.#waiting
         .sort((a, b) => a.step - b.step)

@@ -9,12 +9,12 @@ export interface Request {
   work(context: CallContext): unknown;
 }
 
-/** How long a function may take to react to its signal. */
+/** How long a call's function may take to end after its signal has aborted. */
 const graceMs = 2_000;
 
 /**
- * Runs a call's function, and rejects if that has not ended `graceMs` after its signal aborted. Many SDKs take no signal, so a result may still
- * arrive, which `onLateResult` gets.
+ * Runs a call's function, and rejects if it has not ended `graceMs` after its signal aborted. Many SDKs take no signal, so a result may
+ * still arrive after that, and is passed to `onLateResult`.
  */
 export async function send(
   { name, timeoutMs, work }: Request,
@@ -42,7 +42,7 @@ export async function send(
     return await promise;
   } catch (cause) {
     const { aborted, reason } = controller.signal;
-    // Each library has its own error for an aborted request.
+    // Each library throws its own error for an aborted request, so an error after our timeout is wrapped in `CALL_TIMEOUT`.
     throw !aborted || abandoned.aborted || cause === reason || isPermanent(cause)
       ? cause
       : timedOut(name, timeoutMs, { cause });
@@ -52,18 +52,21 @@ export async function send(
   }
 }
 
-/** Apart from `send`, since V8 keeps a getter, and the variables of its scope, until a full garbage collection. */
+/**
+ * Creates the argument of a call's function. This is not done inside `send`, because V8 keeps a getter, and all the variables of its scope,
+ * in memory until a full garbage collection.
+ */
 function contextOf(idempotencyKey: string, controller: AbortController): CallContext {
   return {
     idempotencyKey,
-    // Node creates it on first use, at a cost.
+    // Node creates a controller's signal on first use, which is costly, so a function that ignores it should not pay for it.
     get signal() {
       return controller.signal;
     },
   };
 }
 
-/** Calls `listener` after the delay, or earlier if the partition is abandoned. Returns a function that cancels it. */
+/** Calls `listener` after the delay, or earlier if the consumer gives up the partition. Returns a function that cancels the wait. */
 export function after(delayMs: number, abandoned: AbortSignal, runtime: Runtime, listener: () => void): () => void {
   const stop = (): void => {
     runtime.cancel(timer);
@@ -80,7 +83,10 @@ export function after(delayMs: number, abandoned: AbortSignal, runtime: Runtime,
 
 const listenersBySignal = new WeakMap<AbortSignal, RunningItems<() => void>>();
 
-/** A partition's calls share one listener on its signal, where each removed listener would keep the next from being collected. */
+/**
+ * Returns the listeners to run when `abandoned` aborts. A partition's calls share one real listener on that signal: with one for each call,
+ * every removed listener would keep the next one from being garbage-collected.
+ */
 function listenersOf(abandoned: AbortSignal): RunningItems<() => void> {
   if (!listenersBySignal.has(abandoned)) {
     const listeners = new RunningItems<() => void>();

@@ -5,9 +5,9 @@ import { fieldOf } from './provider-errors.ts';
 
 const maxResultBytes = 65_536;
 
-/** A call's result as JSON; `null` for none. */
+/** Returns a call's result as JSON, or `null` if the function returned nothing. */
 export function encodeResult(name: string, result: unknown): string | null {
-  // Its body would be lost.
+  // A fetch `Response` is refused, because JSON would lose its body.
   if (Object.prototype.toString.call(result) === '[object Response]') throw unusableResult(name, 'it is a Response');
   let json: string | undefined;
   try {
@@ -26,9 +26,12 @@ export function decodeResult(json: string | null): unknown {
   return json === null ? undefined : JSON.parse(json);
 }
 
-/** A replacer that adds what a value's type has and JSON leaves out: getters, an error's message and cause, and hidden scalars. */
+/**
+ * Returns a replacer that adds the members that `JSON.stringify` leaves out although the value's type has them: getters, an error's message
+ * and cause, and scalars that are not enumerable.
+ */
 function withHiddenMembers(): (this: unknown, name: string, value: unknown) => unknown {
-  // One copy of each, so that JSON still recognises a cycle.
+  // Each object is copied only once, so that `JSON.stringify` still recognises a cycle.
   let copies: Map<object, object> | undefined;
   return function (name, given) {
     const value: unknown = refuseLossy.call(this, name, given);
@@ -42,7 +45,10 @@ function withHiddenMembers(): (this: unknown, name: string, value: unknown) => u
   };
 }
 
-/** An SDK hides its raw response, with the credentials, in a member that is not enumerable. Such objects stay out. */
+/**
+ * Returns the names of the members to add to a value's JSON. An object in a non-enumerable member is left out, except in an error, because
+ * that is where an SDK hides its raw response with the credentials.
+ */
 function hiddenMembersOf(value: object): string[] {
   const isError = Object.prototype.toString.call(value) === '[object Error]';
   const names = Object.getOwnPropertyNames(value).filter(
