@@ -11,7 +11,7 @@ import type { Subscription, TopicNames } from './typed-topics/types.ts';
 
 export interface ClientCloseOptions {
   /**
-   * The most that all steps together take. Handlers and transactions get three fifths of it.
+   * The time limit for closing as a whole. Running handlers and transactions get three fifths of it.
    * @defaultValue `25_000`
    */
   readonly timeoutMs?: number | undefined;
@@ -22,14 +22,17 @@ export interface IdleOptions {
   readonly timeoutMs?: number | undefined;
 }
 
-/** The whole path in one object. Its methods can be passed on unbound. */
+/** Publishes and consumes events, through the outbox, the producer, consumers and deduplication. Its methods can be passed on unbound. */
 export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> extends AsyncDisposable {
   /**
    * Runs `work` in a Postgres transaction. Its events are published if and only if it commits. After a deadlock or serialization failure,
    * `work` runs again. Inside a handler or another transaction, it is an inner transaction, which commits with the outer one.
    */
   transaction<T>(work: (context: TransactionContext<Sql>) => T | Promise<T>): Promise<T>;
-  /** Publishes events in the running handler or `transaction`, with `{ transaction }` in your ORM's transaction, or else on their own. */
+  /**
+   * Publishes events in the transaction of the running handler or `transaction` function, in your ORM's if you pass `{ transaction }`, or
+   * else on their own.
+   */
   readonly publish: Publish;
   /** Cancels a delayed event, in the same transaction as `publish` would use. */
   readonly cancel: Cancel;
@@ -37,19 +40,19 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(
     options: ConsumeOptions<Value, Sql, Store, Subscribed>,
   ): Promise<Consumer>;
-  /** With a lease store of its own, as for emails in a service that otherwise uses Postgres. */
+  /** Starts a consumer with a lease store of its own, as for sending emails in a service that otherwise keeps its keys in Postgres. */
   consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(
     options: ConsumeOptions<Value, Sql, 'redis', Subscribed> & { readonly dedup: { readonly store: LeaseStore } },
   ): Promise<Consumer>;
-  /** Without deduplication: each message is handled at least once, outside any transaction. */
+  /** Starts a consumer without deduplication: each message is handled at least once, outside any transaction. */
   consume<Value = Buffer | null, const Subscribed extends Subscription = TopicNames>(
     options: Omit<ConsumeOptions<Value, Sql, 'none', Subscribed>, 'dedup'> & { readonly dedup: false },
   ): Promise<Consumer>;
   /** Creates the topics that are missing. Existing ones are not changed. */
   ensureTopics(topics: Topics): Promise<void>;
   /**
-   * Resolves when the outbox is empty and this client's consumers have caught up, also with the events that their handlers publish. Rejects with
-   * `NOT_IDLE`, which says what is left. It does not wait for delayed events: call `outbox.makeDue()` first.
+   * Resolves when the outbox is empty and this client's consumers have caught up, also with the events that their handlers publish.
+   * Otherwise it rejects with `NOT_IDLE`, which says what is left. It does not wait for delayed events: call `outbox.makeDue()` first.
    */
   idle(options?: IdleOptions): Promise<void>;
   health(): ClientHealth;
@@ -58,12 +61,12 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
    * for invalid options.
    */
   close(options?: ClientCloseOptions): Promise<void>;
-  /** A new connection with the client's settings, for a part that you create and close yourself. */
+  /** Returns a new Kafka transport with the client's settings, for a producer or consumer that you create and close yourself. */
   transport(): ProtocolTransport;
-  /** Sends directly to Kafka, whatever becomes of a database transaction. */
+  /** The client's producer. It sends directly to Kafka, whether or not a database transaction commits. */
   readonly producer: Producer;
-  /** `null` without `postgres`. */
+  /** The client's outbox, or `null` without `postgres`. */
   readonly outbox: Outbox | null;
-  /** `null` without `postgres`, or with `relay: false`. */
+  /** The relay that sends the outbox's rows to Kafka, or `null` without `postgres` or with `relay: false`. */
   readonly relay: OutboxRelay | null;
 }

@@ -10,8 +10,8 @@ export interface ClientHealth {
   /** False once the client is closed, or an internal error has stopped a consumer. An outage does not change it, since a restart would not help. */
   readonly isLive: boolean;
   /**
-   * Whether the service can accept work: its databases are available, it may use the outbox, and it is not closing. Kafka counts only without `postgres`, since
-   * the outbox keeps events during an outage.
+   * Whether the service can accept work: its databases are available, it may use the outbox, and it is not closing. Kafka's availability
+   * counts only without `postgres`, since the outbox keeps events during an outage.
    */
   readonly isReady: boolean;
   /** Every current problem, also those that leave `isReady` true. Empty when all is well. */
@@ -24,12 +24,12 @@ export interface ClientHealth {
   readonly consumers: readonly (ConsumerHealth & { readonly groupId: string })[];
 }
 
-/** One that the application closed has no such incident. */
+/** Whether an internal error has closed the consumer. Its reason for being closed is then also among its incidents. */
 function hasCrashed({ state, reason, incidents }: ConsumerHealth): boolean {
   return state === 'closed' && incidents.some((incident) => incident.reason === reason);
 }
 
-/** A reason says what happened, and only its source says where. */
+/** Returns a consumer's problems. A reason does not say where it applies, so each is prefixed with its partition or other source, if any. */
 function reasonsOf({ reason, blocked, partitions }: ConsumerHealth): string[] {
   const located = blocked.map(({ name, reason: each }) => (name.startsWith('the ') ? each : `${name}: ${each}`));
   if (reason === null || blocked.some((each) => each.reason === reason)) return [...new Set(located)];
@@ -37,7 +37,10 @@ function reasonsOf({ reason, blocked, partitions }: ConsumerHealth): string[] {
   return [...new Set([stopped ? `partition ${stopped.topic}-${stopped.partition}: ${reason}` : reason, ...located])];
 }
 
-/** The keys themselves are left to `waitingKeys`, since reasons are logged and keys may be personal data. */
+/**
+ * Describes each partition whose held keys wait for a retry. The keys are not named, since reasons are logged and keys may be personal
+ * data.
+ */
 function waitingKeysOf({ partitions }: ConsumerHealth): string[] {
   return partitions.flatMap(({ topic, partition, waitingKeys = [] }) => {
     const [oldest] = waitingKeys;
@@ -59,7 +62,7 @@ export function healthOf({ refusal, idleTransactions, lockWait, ...parts }: Heal
   if (state !== 'running')
     return { isLive: state !== 'closed', isReady: false, reasons: [`The client is ${state}.`], ...parts };
   const ofKafka = producer.canSend ? null : `Kafka: ${producer.reason}`;
-  // The relay repeats the problems of the producer and of Postgres.
+  // The relay's reason repeats any problem of the producer or of Postgres, so it is shown only if they have none.
   const ofRelay =
     refusal ?? (ofKafka === null && postgres?.isAvailable && relay?.state !== 'starting' ? relay?.reason : null);
   const ofConsumers = consumers

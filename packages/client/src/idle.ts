@@ -8,20 +8,21 @@ export interface IdleParts {
   readonly producer: Producer;
   readonly outbox: Outbox | null;
   readonly consumers: () => readonly Consumer[];
-  /** Current problems, which explain a timeout. */
+  /** Returns the client's current problems, which are added to the error after a timeout. */
   readonly reasons: () => readonly string[];
   /** Aborted when nobody waits for the result any more. */
   readonly signal: AbortSignal;
 }
 
-/** What is left to do, or else the end offsets at which nothing was. */
-type Reading = { readonly busy: string } | { readonly ends: string };
+/** The result of one check: a description of the work that is left, or else the end offsets that all consumers have reached. */
+type Snapshot = { readonly busy: string } | { readonly ends: string };
 
 const pollMs = 10;
 
 /**
- * A handler commits its events before its offset advances, and a row leaves the outbox after it reaches the log. So if the outbox is empty
- * between two readings that find every consumer at the same end offsets, no event is under way.
+ * Resolves when no event is under way. One check is not enough, since an event can move from a place that has not been checked yet to one
+ * that has. But a handler commits its events before its offset advances, and a row leaves the outbox only after it has reached Kafka. So no
+ * event is under way if the outbox is empty between two checks that find every consumer at the same end offsets.
  * @throws {SendonceError} `NOT_IDLE`
  */
 export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<void> {
@@ -29,32 +30,32 @@ export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<vo
   let busy = 'Kafka or Postgres has not responded';
   let previous: string | null = null;
   do {
-    const reading = await deadline.wait(read(parts));
-    if (reading === undefined) break;
-    if ('ends' in reading && reading.ends === previous) return;
-    previous = 'ends' in reading ? reading.ends : null;
-    busy = 'busy' in reading ? reading.busy : 'new records keep arriving';
+    const snapshot = await deadline.wait(read(parts));
+    if (snapshot === undefined) break;
+    if ('ends' in snapshot && snapshot.ends === previous) return;
+    previous = 'ends' in snapshot ? snapshot.ends : null;
+    busy = 'busy' in snapshot ? snapshot.busy : 'new records keep arriving';
     if (previous === null) await pause(pollMs);
   } while (deadline.leftMs > 0 && !parts.signal.aborted);
   throw notIdle([`After ${timeoutMs} ms, ${busy}.`, ...parts.reasons()].join(' '));
 }
 
-async function read({ producer, outbox, consumers }: IdleParts): Promise<Reading> {
+async function read({ producer, outbox, consumers }: IdleParts): Promise<Snapshot> {
   try {
     await producer.flush();
     const { backlog = 0, failed: [row] = [] } = (await outbox?.stats()) ?? {};
     if (row !== undefined)
       throw notIdle(`Outbox row ${row.id} for topic ${row.topic} has failed: ${row.reason} Retry or discard it.`);
     if (backlog > 0) return { busy: `the outbox has ${backlog} rows left` };
-    const readings = await Promise.all(consumers().map(readConsumer));
-    return readings.find((each) => 'busy' in each) ?? { ends: JSON.stringify(readings) };
+    const snapshots = await Promise.all(consumers().map(readConsumer));
+    return snapshots.find((each) => 'busy' in each) ?? { ends: JSON.stringify(snapshots) };
   } catch (error) {
     if (error instanceof SendonceError && error.code === 'NOT_IDLE') throw error;
     return { busy: `progress cannot be read: ${reasonOf(error)}` };
   }
 }
 
-async function readConsumer(consumer: Consumer): Promise<Reading> {
+async function readConsumer(consumer: Consumer): Promise<Snapshot> {
   const group = `group "${consumer.groupId}"`;
   const lags = await consumer.lag();
   const { state, partitions } = consumer.health();
@@ -64,7 +65,7 @@ async function readConsumer(consumer: Consumer): Promise<Reading> {
       return { busy: `the end offset of ${own.topic}-${own.partition} is unknown` };
   }
   for (const { topic, partition, end, lag } of lags) {
-    // The member's own position is ahead of its commit; other members' partitions show in commits only.
+    // For this consumer's partitions its position is used, which is ahead of its commit. Other members' progress shows only in commits.
     const own = partitions.find((each) => each.topic === topic && each.partition === partition)?.offset;
     const left = typeof own === 'string' ? end - BigInt(own) : lag;
     if (left > 0n) return { busy: `${group} has ${left} offsets left in ${topic}-${partition}` };

@@ -1,4 +1,4 @@
-/** One client for the whole path, with what its users need from the other packages. */
+/** The client that connects the outbox, the producer, consumers and deduplication, and what its users need from the other packages. */
 
 export { type Consumer, type ConsumerMessage, UnprocessableError } from '@sendonce/consumer';
 export { prismaPool, transactionPool, typeormManager, withPrisma } from '@sendonce/consumer-dedup/postgres';

@@ -30,7 +30,7 @@ interface Dependencies extends Databases {
   readonly guard: ClusterGuard | null;
 }
 
-/** Shares of the close timeout. The producer gets the rest. */
+/** The fractions of the close timeout by which the handlers, and then the relay, must have stopped. The producer gets the rest. */
 const drainShare = 0.6;
 const relayShare = 0.85;
 const handOverMs = 5_000;
@@ -46,13 +46,14 @@ export class RunningClient implements Client {
   readonly #stopWatchingPool: (() => void) | undefined;
   readonly #consumers: RunningConsumer[] = [];
   readonly #retryTopicReaders = new RetryTopicReaders();
-  /** Ends when the topics that are waiting for Kafka to return have been created. */
+  /** Resolves when the topics whose creation is waiting for Kafka to return have been created. */
   #creatingTopics: Promise<unknown> = Promise.resolve();
-  /** Of calls that may be waiting for brokers. */
+  /** The transports of running `consume` and `ensureTopics` calls. They may be waiting for brokers, so `close` closes them. */
   readonly #connecting = new Set<ProtocolTransport>();
-  readonly #calls = new RunningItems<Promise<unknown>>();
+  /** The running `transaction`, `publish` and `cancel` calls, which `close` waits for. */
+  readonly #operations = new RunningItems<Promise<unknown>>();
   #state: ClientState = 'running';
-  /** Stays true while the consumers drain, for their handlers and for requests in flight. */
+  /** Whether events may still be published. It stays true while the consumers drain, for their handlers and for requests in flight. */
   #acceptsEvents = true;
   #closing: Promise<void> | null = null;
 
@@ -84,7 +85,7 @@ export class RunningClient implements Client {
 
   readonly consume = async (given: object, adapter?: unknown): Promise<Consumer> => {
     const options = readConsumeOptions(given as ConsumeOptions, this.#keyStore);
-    // `list.map(client.consume)` passes an index.
+    // The second argument counts only if it is a function, since `list.map(client.consume)` passes an index.
     const adapt = (typeof adapter === 'function' ? adapter : (same: object) => same) as ConsumeParts['adapt'];
     const store = isPlain(given) ? null : this.#deps.store;
     const parts = {
@@ -112,7 +113,7 @@ export class RunningClient implements Client {
     await this.#ensureTopics(Object.keys(topics), () => topics);
   };
 
-  /** Their sources may still be waiting to be created. */
+  /** Creates retry topics. Their options come from their source topics, so it first waits for any topics that are still being created. */
   readonly #ensureRetryTopics: ConsumeParts['ensureTopics'] = (names, plan) => {
     const sources = this.#creatingTopics;
     return this.#ensureTopics(names, (transport) => sources.then(() => plan(transport)));
@@ -169,7 +170,7 @@ export class RunningClient implements Client {
     const { timeoutMs } = readOptions<{ timeoutMs: number }>('close', options, { timeoutMs: duration(25_000) });
     const isOwnCaller = this.#publisher.isInScope;
     this.#closing ??= outsideCallers(() => this.#close(timeoutMs));
-    // Closing waits for a handler or transaction, so one that calls this must not wait in turn.
+    // Closing waits for running handlers and transactions, so one of them that calls `close` would deadlock if it waited for the closing.
     if (!isOwnCaller) await this.#closing;
   };
 
@@ -177,7 +178,7 @@ export class RunningClient implements Client {
     return this.close();
   }
 
-  /** Each step still needs the parts that are closed after it. */
+  /** Closes the consumers, then the relay, then the producer, because each of them needs the later ones until it has stopped. */
   async #close(timeoutMs: number): Promise<void> {
     const drain = new TimeLimit(timeoutMs * drainShare);
     const relay = new TimeLimit(timeoutMs * relayShare);
@@ -193,7 +194,7 @@ export class RunningClient implements Client {
     ];
     await drain.wait(Promise.all(closings));
     this.#acceptsEvents = false;
-    await drain.wait(Promise.allSettled(this.#calls));
+    await drain.wait(Promise.allSettled(this.#operations));
     await this.relay?.close({ timeoutMs: relay.leftMs });
     await Promise.all([
       end.wait(Promise.resolve(this.#deps.guard?.close())),
@@ -203,7 +204,10 @@ export class RunningClient implements Client {
     this.#state = 'closed';
   }
 
-  /** A framework may end the pool before it closes the client. Other instances would then have to wait for the relay's lease to expire. */
+  /**
+   * Stops the relay just before the pool ends, which a framework may cause before it closes the client. Without the pool the relay could
+   * not release its lease, and other instances would have to wait for the lease to expire.
+   */
   async #handOver(): Promise<void> {
     const limit = new TimeLimit(handOverMs);
     await limit.wait(Promise.resolve(this.relay?.close({ timeoutMs: handOverMs * relayShare })));
@@ -213,7 +217,7 @@ export class RunningClient implements Client {
   async #whileOpen<T>(call: () => Promise<T>): Promise<T> {
     if (!this.#acceptsEvents) throw closedError();
     const running = call();
-    return running.finally(this.#calls.add(running));
+    return running.finally(this.#operations.add(running));
   }
 
   async #withTransport<T>(use: (transport: ProtocolTransport) => Promise<T>): Promise<T> {

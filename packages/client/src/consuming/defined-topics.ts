@@ -10,9 +10,10 @@ interface Given {
   readonly unknownTypes?: unknown;
 }
 
+/** For each `decode` that `withDefinedTopics` has built, the topic definitions and the decoder that it chooses from. */
 const decodersBehind = new WeakMap<object, readonly unknown[]>();
 
-/** The rules of every definition that the `decode` of {@link withDefinedTopics} uses. */
+/** Returns the deduplication and tombstone rules of every topic definition that this `decode` option uses. */
 export function topicRulesOf(decode: object | undefined): RecordFormat['rules'][] {
   return (decodersBehind.get(decode ?? {}) ?? [decode]).flatMap((each) => recordFormatIn(each)?.rules ?? []);
 }

@@ -15,7 +15,7 @@ import { partOptions } from '../settings/options.ts';
 import type { MessageOf, Subscription, TopicNames } from '../typed-topics/types.ts';
 import { withDefinedTopics } from './defined-topics.ts';
 
-/** The consumer's options, and these. */
+/** The options of `consume`: those of the underlying consumer, and the ones below. */
 export interface ConsumeOptions<
   Value = Buffer | null,
   Sql = SqlClient,
@@ -25,7 +25,10 @@ export interface ConsumeOptions<
     ConsumerOptions<unknown, unknown, never, Value, FailureAction>,
     'transport' | 'transactions' | 'topics' | 'dedup' | 'handle' | 'handleBatch'
   > {
-  /** Topic names, patterns, and definitions from `defineTopic`, which give the type of their values. `decode` applies to the others. */
+  /**
+   * Topic names, patterns, and definitions from `defineTopic`. A definition types and decodes its topic's values; `decode` applies to the
+   * other topics.
+   */
   readonly topics: Topics;
   /** Handles one message per call. Set either this or `handleBatch`. */
   readonly handle?:
@@ -44,7 +47,7 @@ export interface ConsumeOptions<
    */
   readonly deadLetterTopic?: string | undefined;
   /**
-   * Attempts in place, which keep the partition's order, before a message is dead-lettered.
+   * How many times a message is tried before it is dead-lettered. Later messages wait meanwhile, so the partition keeps its order.
    * @defaultValue `10`
    */
   readonly attempts?: number | undefined;
@@ -55,9 +58,9 @@ export interface ConsumeOptions<
    */
   readonly retryDelaysMs?: readonly number[] | undefined;
   /**
-   * Options of the deduplicator. Unlike there, `namespace` defaults to `groupId`, `onMissingKey` to `'use-position'`, and with Postgres
-   * `commitOffsets` is on. A `store` such as `redisStore(…)` replaces the client's for this consumer.
-   * With `false` it handles each message at least once, without keys or a `client`.
+   * Options of the deduplicator. Unlike in `createDeduplicator`, `namespace` defaults to `groupId`, `onMissingKey` to `'use-position'`, and
+   * with Postgres `commitOffsets` is on. A `store` such as `redisStore(…)` replaces the client's store for this consumer. With
+   * `dedup: false`, each message is handled at least once, without keys or a `client`.
    * @defaultValue `{}`
    */
   readonly dedup?:
@@ -105,7 +108,7 @@ export function readConsumeOptions(given: ConsumeOptions, store: KeyStore): Cons
       throw new ConfigError(`Option ${name} needs a deadLetterTopic, for after the last attempt.`, [name]);
   }
   const own = options.dedup?.store as LeaseStore | undefined;
-  // The handler's events must go into the outbox of the database that it writes to.
+  // A Postgres store other than the client's is refused: a handler's events must go into the outbox of the database that it writes to.
   if (own !== undefined && own?.kind !== 'lease')
     throw new ConfigError("dedup.store must be a redisStore or memoryStore. For Postgres, use the client's.", [
       'dedup',

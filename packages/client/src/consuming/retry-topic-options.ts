@@ -1,7 +1,7 @@
 import type { TopicSetting } from '../kafka/topic-settings.ts';
 import type { TopicOptions } from '../kafka/topics.ts';
 
-/** An existing topic. */
+/** What Kafka reports of an existing topic. */
 export interface TopicFacts {
   readonly partitions: number;
   readonly replicationFactor: number;
@@ -13,7 +13,7 @@ const weekMs = 604_800_000;
 
 const limit = (value: string): number => (Number(value) < 0 ? Number.POSITIVE_INFINITY : Number(value));
 
-/** The settings that a retry topic takes from its sources, each with a measure by which more is safer. */
+/** The settings that a retry topic takes from its source topics. Each function rates a value, and a higher rating is safer. */
 const safety: Readonly<Record<string, (value: string) => number>> = {
   'min.insync.replicas': Number,
   'unclean.leader.election.enable': (value) => (value.toLowerCase() === 'false' ? 1 : 0),
@@ -25,8 +25,8 @@ const safety: Readonly<Record<string, (value: string) => number>> = {
 export const settingNames: readonly string[] = [...Object.keys(safety), 'cleanup.policy'];
 
 /**
- * A retry topic holds the only copy of a message that will still be handled, so it gets the safest value that any source has. For one
- * that exists, the result has only the settings in which it falls short.
+ * Returns the options of a retry topic. It holds the only copy of a message that will still be handled, so each setting gets the safest
+ * value that any source topic has. If the retry topic exists, only the settings in which it is less safe are returned.
  */
 export function retryTopicOptions(
   sources: readonly TopicFacts[],
@@ -39,7 +39,8 @@ export function retryTopicOptions(
     const safest = candidates.find((one) => candidates.every((other) => measure(one.value!) >= measure(other.value!)));
     if (safest === undefined) continue;
     const current = existing?.settings.get(name)?.value;
-    // Hosted services refuse to set some settings, even to the value that they have.
+    // A new topic is not given a value that its source only inherits from the broker, since hosted services refuse to set some settings,
+    // even to the value that they have.
     if (current ? measure(current) < measure(safest.value!) : safest.isOwn) config[name] = safest.value!;
   }
   const most = (field: 'partitions' | 'replicationFactor'): number | undefined =>
@@ -57,7 +58,10 @@ function retentionsOf(sources: readonly TopicFacts[], leastMs: number): TopicSet
   return values.map((value) => ({ value, isOwn: true }));
 }
 
-/** A week, but no longer than keys, or a replay would repeat effects. In any case a message outlasts its delay by a margin. */
+/**
+ * Returns the least retention of a retry topic. That is a week, but no longer than deduplication keys are kept, or reading the topic again
+ * would repeat effects. In any case it is the delay plus a margin, so that no message expires before it is due.
+ */
 export function leastRetentionMs(afterMs: number, keyRetentionMs: number = weekMs): number {
   return Math.ceil(Math.max(Math.min(weekMs, keyRetentionMs), afterMs + Math.min(afterMs, weekMs)));
 }

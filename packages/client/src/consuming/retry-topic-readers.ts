@@ -9,11 +9,17 @@ interface Reader {
   consumer?: Consumer;
 }
 
-/** A group's retry topics are assigned to any of its members, so all of a client's members must be able to handle the same topics. */
+/**
+ * Keeps one client from starting two consumers of a group that use retry topics but subscribe to different topics. The group's retry topics
+ * are assigned to any of its members, so one handler would get the other's messages.
+ */
 export class RetryTopicReaders {
   readonly #readers = new Set<Reader>();
 
-  /** @throws {ConfigError} instead of calling `start`, if another consumer reads the same retry topics for other topics. */
+  /**
+   * Starts a consumer with `start`, and remembers its topics.
+   * @throws {ConfigError} without calling `start`, if another consumer reads the same retry topics for other topics.
+   */
   async admit<Started extends { readonly consumer: Consumer }>(
     options: ConsumeOptions,
     start: () => Promise<Started>,

@@ -9,20 +9,20 @@ import type { Log } from '../model/log.ts';
 import type { ConsumeOptions } from './options.ts';
 import { leastRetentionMs, retryTopicOptions, settingNames, type TopicFacts } from './retry-topic-options.ts';
 
-/** Numbered, so that a changed delay strands no message. */
+/** Retry topics are named by number and not by delay, so that changing a delay leaves no message in a topic that nobody reads. */
 const nameOf = (groupId: string, index: number): string => `${groupId}.retry-${index + 1}`;
 
 export function retryTopicsOf(groupId: string, delaysMs: readonly number[]): readonly RetryTopic[] {
   return delaysMs.map((afterMs, index) => ({ topic: nameOf(groupId, index), afterMs }));
 }
 
-/** The option `topics` in any of its forms. The consumer refuses what is left out here. */
+/** Returns the names and patterns in the option `topics`, whichever form it has. Invalid entries are left out; the consumer refuses them. */
 export function subscriptionOf({ topics }: ConsumeOptions): readonly (string | RegExp)[] {
   const listed: readonly unknown[] = typeof topics === 'string' ? listFromText(topics) : [topics].flat();
   return listed.filter((each) => typeof each === 'string' || isRegExp(each));
 }
 
-/** The retry topics, with options taken from those of the consumer's topics that exist. */
+/** Plans the retry topics. Their partitions, replicas and settings are taken from the subscribed topics that already exist. */
 export async function topicsFor(
   retryTopics: readonly RetryTopic[],
   options: ConsumeOptions,
@@ -40,7 +40,7 @@ export async function topicsFor(
   const facts = new Map<string, TopicFacts>();
   const reasons: string[] = [];
   for (const { name, errorCode, partitions } of body.topics) {
-    // `ensureTopics` reports a retry topic that cannot be read.
+    // Only a source topic's unreadable settings are noted here, since `ensureTopics` reports those of a retry topic.
     const onUnknown = (reason: string): void => void (own.includes(name!) || reasons.push(reason));
     if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) onUnknown(forbiddenSettings(name!));
     if (!name || partitions.length === 0 || !(own.includes(name) || names.includes(name) || isMatched(name))) continue;
@@ -63,7 +63,10 @@ export async function topicsFor(
   );
 }
 
-/** After `retryDelaysMs` was shortened, messages may still wait in a topic that is no longer read. Never rejects. */
+/**
+ * Warns if the retry topic after the last one in use exists: `retryDelaysMs` was shortened, and messages may still wait there. Never
+ * rejects.
+ */
 export async function warnOfUnreadRetryTopic(
   transport: ProtocolTransport,
   groupId: string,

@@ -2,21 +2,24 @@ import { type Activity, onPrimary, type Results, type Transactions } from '@send
 import type { Log } from '../model/log.ts';
 import { probeTimeoutMs } from './probe.ts';
 
-/** Pgpool-II sends a request of several statements to the primary, as it does a write. */
+/** The health check. It has two statements, so Pgpool-II sends it to the primary as it does a write, and not to a read-only standby. */
 const sql = `SHOW transaction_read_only;
 SELECT pg_catalog.date_part('epoch', pg_catalog.current_setting('idle_in_transaction_session_timeout')::interval)::pg_catalog.text AS seconds`;
 
 /** A statement that has run for this long may be waiting for a lock. */
 const lockWaitMs = 5_000;
 
-/** Checks that Postgres accepts writes, and reports transactions that it would have ended without our keep-alives, or that wait long for a lock. */
+/**
+ * Checks that Postgres accepts writes. Also reports this process's transactions that wait long for a lock, or that have been idle for so
+ * long that Postgres would have ended them without our keep-alives.
+ */
 export class PostgresWatch {
   readonly #transactions: Transactions<unknown>;
   readonly #log: Log;
   /** The server's `idle_in_transaction_session_timeout`; 0 for none. */
   #limitMs = 0;
   #hasWarned = false;
-  /** Describes a long wait for a lock, as of the last check. */
+  /** A description of a long wait for a lock that the last check found, or `null` if it found none. */
   lockWait: string | null = null;
 
   constructor(transactions: Transactions<unknown>, log: Log) {
@@ -24,7 +27,7 @@ export class PostgresWatch {
     this.#log = log;
   }
 
-  /** Rejects with why Postgres is unavailable. A read-only connection ends, so that the next check can reach a new primary. */
+  /** Rejects with the reason if Postgres is unavailable. A read-only connection is closed, so that the next check can reach a new primary. */
   async check(): Promise<void> {
     const problem = this.idleTransactions();
     if (problem !== null && !this.#hasWarned) this.#log(problem, { code: 'SENDONCE_IDLE_TRANSACTION' });
@@ -38,7 +41,10 @@ export class PostgresWatch {
     this.lockWait = lockWait;
   }
 
-  /** Postgres cannot detect a deadlock in which the lock's holder waits in this process, as for a mutex. */
+  /**
+   * Describes a slow statement of ours that is blocked by a lock, or returns `null`. This may be a deadlock that Postgres cannot detect,
+   * because the lock's holder is waiting inside this process, as for a mutex.
+   */
   async #findLockWait(): Promise<string | null> {
     const activities = this.#transactions.activities();
     const slow = activities.filter(({ statementMs, processId }) => statementMs > lockWaitMs && processId !== null);

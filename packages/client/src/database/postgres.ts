@@ -24,7 +24,8 @@ export const readPostgres: FieldReader<Postgres> = (given, field) => {
   const has = (...methods: readonly string[]): boolean =>
     methods.every((method) => typeof (given as Record<string, unknown> | null)?.[method] === 'function');
   if (has('createQueryRunner')) return readPostgres(poolOf(given as DataSource, field), field);
-  // A single pg Client has escapeLiteral; the relay's statements would run inside the application's transactions.
+  // `escapeLiteral` identifies a single pg Client. It is refused, since the relay's statements would run inside the application's
+  // transactions.
   if ((has('connect', 'query') && !has('escapeLiteral')) || has('exec', 'transaction'))
     return poolBehind(given as Postgres);
   // The value is not echoed: it may be a URL with a password.
@@ -40,7 +41,7 @@ function poolOf({ driver }: DataSource, field: string): unknown {
   throw new ConfigError(`${field} needs a DataSource of the type 'postgres'. Await its initialize() first.`, [field]);
 }
 
-/** The first row of a query whose columns are text. */
+/** Runs a query whose columns are all text, and returns its first row. */
 export async function selectRow(
   postgres: Postgres,
   text: string,

@@ -3,7 +3,7 @@ import { TimeLimit } from '../model/time.ts';
 
 export interface DatabaseHealth {
   readonly isAvailable: boolean;
-  /** Why it is not available; otherwise `null`. */
+  /** Why the database is unavailable, or `null` if it is available. */
   readonly reason: string | null;
 }
 
@@ -27,7 +27,7 @@ export class Probe {
     return { isAvailable: this.#reason === null, reason: this.#reason };
   }
 
-  /** Resolves after the first check. Never rejects. */
+  /** Starts the periodic checks. Resolves when the first has ended or timed out, and never rejects. */
   async start(runtime: Runtime): Promise<void> {
     const checking = this.#check().then(
       () => null,
@@ -36,7 +36,7 @@ export class Probe {
     const timeout = `${this.#name} has not responded for ${probeTimeoutMs / 1_000} s, or no connection is free.`;
     const reason = await new TimeLimit(probeTimeoutMs).wait(checking);
     this.#reason = reason === undefined ? timeout : reason;
-    // One check at a time, or they would queue up in the pool during an outage.
+    // The next check is scheduled only when this one has ended, or checks would queue up in the pool during an outage.
     void checking.then((late) => {
       this.#reason = late;
       if (this.#isClosed) return;

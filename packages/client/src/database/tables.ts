@@ -7,7 +7,7 @@ import { type Postgres, selectRow } from './postgres.ts';
 export interface ClientTables {
   readonly outbox: string;
   readonly keys: string;
-  /** Whether `public` has the tables as well, where they are not used. */
+  /** Whether the tables exist both in the schema `sendonce` and in `public`. The client then ignores those in `public`. */
   readonly inBothSchemas: { readonly outbox: boolean; readonly keys: boolean };
 }
 
@@ -20,17 +20,20 @@ export const readSchema: FieldReader<string> = (given, field) =>
         given,
       );
 
-/** The schemas that have a table of this name, a regular expression: `public`, `sendonce`, both with a comma, or none. */
+/** Returns a subquery that lists which of the schemas `public` and `sendonce` have a table matching the regular expression `table`. */
 const schemasOf = (table: string): string =>
   `(SELECT coalesce(string_agg(DISTINCT nspname::text, ','), '') FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
     WHERE relname ~ '^${table}$' AND nspname IN ('public', 'sendonce'))`;
 
-/** Where both have the table, the client's own is in use: it would not have been created beside the other. */
+/**
+ * Chooses `public` only if it alone has the table. If both have it, the one in `sendonce` is in use, since the client would not have
+ * created it beside an existing one in `public`.
+ */
 const schemaIn = (schemas: string): string => (schemas === 'public' ? 'public' : 'sendonce');
 
 /**
  * Finds a client's tables. They are in the schema `sendonce`, because `drizzle-kit push` and `prisma db push` drop unknown tables from
- * `public`. Those that already exist in `public` stay in use, unless `schema` names another place.
+ * `public`. Tables that already exist in `public` stay in use, unless `schema` names another schema.
  * @throws {SendonceError} `POSTGRES_UNAVAILABLE`
  */
 export async function locateTables(postgres: Postgres, schema?: string): Promise<ClientTables> {

@@ -7,10 +7,12 @@ import { TimeLimit } from '../model/time.ts';
 import type { Settings } from '../settings/options.ts';
 import { isOutage } from './outage.ts';
 
-/** Long enough to report wrong credentials as an error of `createClient`. */
+/** How long a client with an outbox waits for its producer at start-up: long enough for wrong credentials to make `createClient` reject. */
 const firstAttemptMs = 3_000;
 
-/** With an outbox, events can be accepted while Kafka is down, so only what waiting cannot fix is an error. */
+/**
+ * Starts the client's producer. With an outbox, events can be accepted while Kafka is down, so it rejects only for what waiting cannot fix.
+ */
 export async function startProducer(
   settings: Settings,
   log: Log,
@@ -31,7 +33,8 @@ export async function startProducer(
         hooks,
         transport,
       }).catch((error: unknown) => {
-        // The producer's advice to set waitForBrokersMs does not apply: the relay retries.
+        // The producer's error advises setting waitForBrokersMs. With an outbox the relay retries anyway, so only the error's cause is
+        // thrown.
         throw postgres !== undefined && isOutage(error) && isOutage(error.cause) ? error.cause : error;
       });
     },
@@ -46,7 +49,7 @@ export async function startProducer(
     await new TimeLimit(firstAttemptMs).wait(starting);
   }
   const cluster: ClusterSource = {
-    // Asking for its health makes the pool try again to create its producer, which nothing else does without a relay.
+    // Calling `health()` also makes the pool try again to create its producer. Without a relay, nothing else would.
     id: () => (pool.health().state === 'ready' ? (transport!.clusterId ?? null) : undefined),
     refresh: async () => transport?.metadata([]),
   };

@@ -3,7 +3,7 @@ import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 export interface TopicSetting {
   readonly value: string | null;
-  /** Set on the topic, rather than inherited from the broker. */
+  /** Whether the value is set on the topic itself, rather than inherited from the broker. */
   readonly isOwn: boolean;
 }
 
@@ -13,7 +13,7 @@ const topicSource = 1;
 export const forbiddenSettings = (topic: string): string =>
   `This user needs DESCRIBE_CONFIGS on topic "${topic}" to read its settings.`;
 
-/** By name. If they cannot be read, it is empty, and `onUnknown` gets a sentence that says why. */
+/** Returns a topic's settings by name. If they cannot be read, the map is empty, and `onUnknown` gets a sentence that says why. */
 export async function readSettings(
   transport: ProtocolTransport,
   topic: string,

@@ -13,25 +13,25 @@ export interface TopicOptions {
   readonly replicationFactor?: number | undefined;
   /**
    * Topic settings, such as `{ 'min.insync.replicas': 2 }`.
-   * @defaultValue the broker's
+   * @defaultValue the broker's defaults
    */
   readonly config?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 
-/** By name. */
+/** The options of each topic, by topic name. */
 export type Topics = Readonly<Record<string, TopicOptions>>;
 
-/** A `caveat` says why a topic's options may be wrong. */
+/** The topics to create, by name. A `caveat` is a warning to log, which says why the topic's options may be wrong. */
 export type PlannedTopics = Readonly<Record<string, TopicOptions & { readonly caveat?: string | undefined }>>;
 
-/** Topics whose options depend on the cluster. It may throw what a request throws. */
+/** Computes the topics to create, for options that depend on the cluster. It may throw whatever a request throws. */
 export type TopicPlan = (transport: ProtocolTransport) => PlannedTopics | Promise<PlannedTopics>;
 
 const codes = protocolErrorCodes;
 const requestOptions = { timeoutMs: 15_000, connection: 'admin' };
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
 const leadersTimeoutMs = 30_000;
-/** The next metadata response shows what became of the topic. */
+/** The CreateTopics error codes that do not mean a refusal. After these, the next metadata response shows whether the topic exists. */
 const undecided: readonly number[] = [
   codes.NONE,
   codes.TOPIC_ALREADY_EXISTS,
@@ -97,7 +97,7 @@ export async function ensureTopics(
   }
 }
 
-/** Resolves to the topics that are not ready. */
+/** Asks Kafka to create the missing topics, and resolves to the names of the topics that are not ready yet. */
 async function createMissing(
   transport: ProtocolTransport,
   topics: Topics,
@@ -138,7 +138,10 @@ async function createMissing(
   return [...missing, ...pending];
 }
 
-/** An existing topic is never changed: adding partitions would move keys, and others may have chosen its settings. */
+/**
+ * Warns if an existing topic differs from its options. It is never changed: adding partitions would move keys to other partitions, and
+ * others may have chosen its settings.
+ */
 async function warnOfDifferences(
   transport: ProtocolTransport,
   topic: string,
@@ -166,7 +169,7 @@ function warnOfUnknownSettings(topic: string, message: string, log: Log): void {
   log(message, { code: 'SENDONCE_TOPIC_SETTINGS_UNKNOWN', topic });
 }
 
-/** The least of any partition, since one that is being reassigned has more replicas. */
+/** Returns the smallest replica count of a topic's partitions, since a partition that is being reassigned has extra replicas. */
 export function replicationFactorOf(partitions: readonly { readonly replicaNodes: readonly number[] }[]): number {
   return partitions.reduce((least, { replicaNodes }) => Math.min(least, replicaNodes.length), Number.POSITIVE_INFINITY);
 }

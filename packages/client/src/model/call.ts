@@ -1,15 +1,21 @@
-/** What the function of a `call` gets. */
+/** The argument of the function that is passed to `call`. */
 export interface CallContext {
-  /** For the provider. A UUID that is the same whenever this group makes the call of this name for this event, and different otherwise. */
+  /**
+   * The idempotency key to pass to the provider. It is a UUID that is the same whenever this group makes the call of this name for this
+   * event, and different otherwise.
+   */
   readonly idempotencyKey: string;
-  /** Aborted when the call's timeout or the consumer's drain time ends, and not when a rebalance or `close()` begins. */
+  /**
+   * Aborts when the call times out, or when the consumer stops waiting for its handlers. It does not abort as soon as a rebalance or
+   * `close()` begins.
+   */
   readonly signal: AbortSignal;
 }
 
 export interface CallOptions {
   /**
-   * When the call's `signal` aborts. The call fails at most two seconds later, with an unknown outcome, and is tried again as after an error
-   * with `retriable: true`.
+   * How long the call may run before its `signal` aborts. The call fails at most two seconds later, with an unknown outcome, and is tried
+   * again as after an error with `retriable: true`.
    * @defaultValue `30_000`
    */
   readonly timeoutMs?: number | undefined;
@@ -21,7 +27,7 @@ export interface CallOptions {
   readonly maxWaitMs?: number | undefined;
 }
 
-/** A value after it has been through JSON. */
+/** The type of a call's result after it has been stored as JSON and parsed again. */
 export type Recorded<T> = unknown extends T
   ? T
   : T extends { toJSON(): infer Json }
@@ -50,5 +56,5 @@ export interface CallTelemetry {
   readonly countUnsettledCall?: ((groupId: string) => void) | undefined;
 }
 
-/** Runs a call in a span. `wasRecorded` says afterwards whether an earlier result was used. */
+/** Runs a call in a tracing span. Once `work` has ended, `wasRecorded` says whether a recorded outcome was replayed. */
 export type TraceCall = <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;

@@ -19,11 +19,12 @@ export interface PublishOptions {
   /**
    * An open transaction of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js. The events are published
    * if it commits.
-   * @defaultValue that of the handler or of `transaction`, or else a new one
+   * @defaultValue the transaction of the running handler or `transaction` function, or else a new one
    */
   readonly transaction?: OutboxClient | undefined;
   /**
-   * In `handleBatch`, the message that caused the events, or one for each event. Their keys are derived from it.
+   * In `handleBatch`, the message that caused the events, or an array with one message for each event. An event's idempotency key is
+   * derived from its message.
    * @defaultValue the message being handled
    */
   readonly message?: AddOptions['message'];
@@ -43,9 +44,9 @@ export type CancelOptions = Pick<PublishOptions, 'transaction'>;
  */
 export type Cancel = (idempotencyKey: string, options?: CancelOptions) => Promise<boolean>;
 
-/** What a transaction's function gets. */
+/** The argument of the function that is passed to `transaction`. */
 export interface TransactionContext<Sql = SqlClient> {
-  /** Write through this: it commits together with the events. */
+  /** The transaction's SQL client. What you write through it commits together with the events. */
   readonly client: Sql;
   readonly publish: Publish;
   readonly cancel: Cancel;

@@ -2,7 +2,10 @@ import type { OutboxHooks } from '@sendonce/outbox';
 
 type Hook = (...args: unknown[]) => unknown;
 
-/** For the deduplicator and the outbox: calls each set's hook in order, and returns the first result. The part ignores a hook's error. */
+/**
+ * Merges sets of hooks for the deduplicator or the outbox. A merged hook calls that hook of each set in order, and returns the first result
+ * that is not `null` or `undefined`. It catches no error, since both callers ignore the errors of hooks.
+ */
 export function mergedHooks<Hooks extends object>(...sets: readonly (Hooks | undefined)[]): Hooks {
   const merged: Record<string, Hook> = {};
   for (const set of sets) {
@@ -13,7 +16,7 @@ export function mergedHooks<Hooks extends object>(...sets: readonly (Hooks | und
       merged[name] = (...args) => {
         const first = earlier?.(...args);
         const own = hook.apply(set, args);
-        // The part guards only the result that it gets.
+        // The caller handles the rejection only of the promise that is returned, so any other would be unhandled.
         if (own instanceof Promise) own.catch(() => {});
         return first ?? own;
       };
@@ -22,7 +25,7 @@ export function mergedHooks<Hooks extends object>(...sets: readonly (Hooks | und
   return merged as Hooks;
 }
 
-/** `onAdd` replaces the headers, so the second hook gets those of the first. */
+/** Like `mergedHooks`, but chains the two `onAdd` hooks: each returns the record's new headers, so the second gets those of the first. */
 export function mergedOutboxHooks(first: OutboxHooks | undefined, second: OutboxHooks | undefined): OutboxHooks {
   const merged = mergedHooks(first, second);
   if (first?.onAdd === undefined || second?.onAdd === undefined) return merged;
@@ -33,7 +36,7 @@ export function mergedOutboxHooks(first: OutboxHooks | undefined, second: Outbox
   return { ...merged, onAdd };
 }
 
-/** Those of a class too. */
+/** Returns the names of a set's hooks, including the methods that it inherits from a class. */
 function hookNamesOf(set: object): Set<string> {
   const names = new Set(Object.keys(set));
   for (let each = Object.getPrototypeOf(set); each !== null; each = Object.getPrototypeOf(each))

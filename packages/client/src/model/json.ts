@@ -1,7 +1,7 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 
 /**
- * An event's value as JSON; `null` for `undefined` or a function.
+ * Returns an event's value as JSON, or `null` for `undefined` or a function.
  * @throws {ConfigError} if JSON would lose part of it.
  */
 export function jsonOf(value: unknown, replacer = refuseLossy): string | null {
@@ -18,22 +18,25 @@ export function jsonOf(value: unknown, replacer = refuseLossy): string | null {
 }
 
 /**
- * What a reader parses from an event's JSON.
- * @throws {ConfigError} if that loses part of it.
+ * Returns the value as a consumer will see it after parsing the event's JSON.
+ * @throws {ConfigError} if that would lose part of the value.
  */
 export function jsonCopyOf(value: unknown): unknown {
   return JSON.parse(jsonOf(value, refuseRounded) ?? 'null');
 }
 
-/** A replacer. JSON.stringify would silently write these values as `{}` or `null`. */
+/** A replacer that throws for the values that `JSON.stringify` would silently write as `{}` or `null`, such as a `Map` or `NaN`. */
 export function refuseLossy(this: unknown, name: string, value: unknown): unknown {
-  // The `toJSON` of an invalid date, also a date library's, has already turned it into `null`.
+  // The `toJSON` of an invalid date, also of a date library's, has already turned it into `null`, so the original is read from its parent.
   if (value === null && Number.isNaN(Object(this)[name]?.valueOf?.())) refuse(name, 'is an invalid date');
   const kind = lossyKindOf(value);
   return kind === undefined ? value : refuse(name, `is ${kind}, which JSON cannot hold`);
 }
 
-/** `JSON.rawJSON` is the standard way to write a bigint. */
+/**
+ * Like `refuseLossy`, but also throws for a number that parsing would round. `JSON.rawJSON`, the standard way to write a bigint, can make
+ * one.
+ */
 function refuseRounded(this: unknown, name: string, value: unknown): unknown {
   const raw = typeof value === 'object' && (value as { readonly rawJSON?: string } | null)?.rawJSON;
   const isRaw = typeof raw === 'string' && Object.getPrototypeOf(value) === null;
@@ -46,10 +49,10 @@ function refuse(name: string, problem: string): never {
   throw new TypeError(`${name === '' ? 'it' : JSON.stringify(name)} ${problem}`);
 }
 
-/** The members that JSON leaves out because they are a prototype's: getters, and defaults. */
+/** Returns the names of the getters and default values on a value's prototypes, which `JSON.stringify` leaves out. */
 export function inheritedMembersOf(value: object): string[] {
   const names: string[] = [];
-  // Up to Object.prototype, of whichever realm.
+  // The loop stops before Object.prototype, which it recognises in any realm by its having no prototype.
   for (
     let at = Object.getPrototypeOf(value);
     at !== null && Object.getPrototypeOf(at) !== null;
@@ -64,7 +67,7 @@ export function inheritedMembersOf(value: object): string[] {
 function lossyKindOf(value: unknown): string | undefined {
   if (typeof value === 'string') return undefined;
   if (typeof value === 'number') return Number.isFinite(value) ? undefined : String(value);
-  // An ORM's query that was not awaited is no native promise.
+  // Any thenable counts, since an ORM's query that was not awaited is not a native promise.
   if (typeof (value as Partial<PromiseLike<unknown>> | null)?.then === 'function') return 'Promise';
   return /^\[object (Map|Set|ArrayBuffer|BigInt)\]$/.exec(Object.prototype.toString.call(value))?.[1];
 }

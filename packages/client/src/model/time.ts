@@ -1,7 +1,7 @@
 import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
 
-/** On the platform's runtime, which a test's fake timers do not stop. */
+/** A deadline. It runs on the platform's runtime, which a test's fake timers do not stop. */
 export class TimeLimit {
   readonly #atMs: number;
 

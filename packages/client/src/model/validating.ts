@@ -1,12 +1,15 @@
 import type { OutgoingEvent, OutgoingEvents } from './event.ts';
 import { wireFormatOf } from './wire-format.ts';
 
-/** From the global registry, since the module that defines a topic may have its own copy of this package. */
+/** Marks a value that is still being validated. The symbol is global, since a topic's module may have its own copy of this package. */
 const mark = Symbol.for('sendonce.validating');
 
-/** Stands for the key and value of an event whose schema is asynchronous. Being a promise, it cannot be published by mistake. */
+/**
+ * Returns the placeholder value of an event whose schema is asynchronous: a promise of its key and value. JSON encoding refuses a promise,
+ * so the placeholder cannot be published by mistake.
+ */
 export function validating(content: Promise<object>): object {
-  // The event may never be published.
+  // If the event is never published, nothing awaits this promise, and its rejection would be unhandled.
   content.catch(() => {});
   return Object.assign(content, { [mark]: true });
 }
@@ -15,13 +18,16 @@ function isPending(event: OutgoingEvent | undefined): boolean {
   return mark in Object(event?.value);
 }
 
-/** Whether there is a schema or a codec to wait for. */
+/** Whether `publish` has to wait for an asynchronous schema or for a codec before it can write these events. */
 export function isValidating(events: OutgoingEvents): boolean {
   const waits = (event: OutgoingEvent): boolean => isPending(event) || wireFormatOf(event)?.encode !== undefined;
   return Array.isArray(events) ? events.some(waits) : waits(events as OutgoingEvent);
 }
 
-/** @throws {ConfigError} for an invalid event. */
+/**
+ * Waits for the events' asynchronous schemas, and replaces each placeholder with the event's key and value.
+ * @throws {ConfigError} for an invalid event.
+ */
 export function validated(events: OutgoingEvents): Promise<OutgoingEvent[]> {
   const withContent = async (event: OutgoingEvent): Promise<OutgoingEvent> => {
     const { key, value } = await (event.value as Promise<OutgoingEvent>);

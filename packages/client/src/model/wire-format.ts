@@ -1,19 +1,22 @@
-/** What a codec gets beside the value. */
+/** The second argument of a codec's `encode` and `decode`. */
 export interface CodecContext {
-  /** For a message in a retry topic, its original topic. */
+  /** The record's topic. For a message in a retry topic, this is its original topic. */
   readonly topic: string;
   /** The last value of each header. `encode` may change them. */
   readonly headers: Record<string, Buffer | string | undefined>;
 }
 
-/** What `publish` has left to do for an event of a defined topic. */
+/** The steps that `publish` still has to apply to an event from `defineTopic`: the headers to write, and the codec to run. */
 export interface WireFormat {
   readonly typeHeader: readonly [name: string, type: string] | undefined;
   readonly keyHeader: string | undefined;
   readonly encode: ((value: object, context: CodecContext) => unknown) | undefined;
 }
 
-/** The event's property. From the global registry, since the module that defines a topic may have its own copy of this package. */
+/**
+ * The property under which an event carries its `WireFormat`. The symbol is global, since the module that defines a topic may have its own
+ * copy of this package.
+ */
 export const wireFormat: unique symbol = Symbol.for('sendonce.wire-format');
 
 export function wireFormatOf(event: unknown): WireFormat | undefined {

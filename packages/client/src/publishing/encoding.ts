@@ -7,7 +7,8 @@ import { type CodecContext, wireFormatOf } from '../model/wire-format.ts';
 import { copyOf } from '../typed-topics/event-fields.ts';
 
 /**
- * Applies the codec of the event's topic. That is left to `publish`, so that the same event can be published again after an outage.
+ * Applies the codec of the event's topic. This happens in `publish` and not in `event()`, so that the same event can be published again
+ * after an outage of a service that the codec needs.
  * @throws {ConfigError | SendonceError} if the codec refuses the event, or `ENCODER_UNAVAILABLE`.
  */
 export async function encoded(event: OutgoingEvent): Promise<OutgoingEvent> {
@@ -26,7 +27,7 @@ export async function encoded(event: OutgoingEvent): Promise<OutgoingEvent> {
   );
   const headers = { ...before };
   try {
-    // A codec may change its value, as Confluent's field encryption does.
+    // The codec gets a copy, since it may change the value that it is given, as Confluent's field encryption does.
     const value = await encode(copyOf(event.value as object), { topic, headers });
     if (typeof value !== 'string' && !(value instanceof Uint8Array))
       throw new TypeError('encode must return text or bytes');

@@ -51,17 +51,21 @@ const warnings: Readonly<Record<Finding['kind'], { code: string; problem: string
   },
 };
 
-/** Table names may be generated. */
+/** Limits the number of distinct warnings. They are told apart by table names, of which an application may generate any number. */
 const maxWarnings = 100;
 const maxProblemsShown = 5;
 
-/** Warns of code that may give another result in a handler than outside one, once for each cause. With `rerunHandlers` it also fails `idle()`. */
+/**
+ * Warns, once for each cause, of application code that may behave differently inside a handler's transaction than outside it. With
+ * `rerunHandlers`, such a finding also makes `idle()` reject.
+ */
 export class Findings {
   readonly #log: Log;
   readonly #isStrict: boolean;
   readonly #warned = new Set<string>();
-  /** Since `idle()` last rejected, by cause or message. */
+  /** The problems found since `idle()` last rejected. The key is a finding's cause, or names the message whose two runs differed. */
   readonly #problems = new Map<string, string>();
+  /** Resolves when a handler is found to be waiting for its own lock or connection. */
   #deadlock = Promise.withResolvers<void>();
 
   constructor(log: Log, isStrict: boolean) {
@@ -82,14 +86,18 @@ export class Findings {
     if (kind === 'own-lock' || kind === 'own-connection') this.#deadlock.resolve();
   };
 
-  /** Only a message's last run counts, since that is the one that commits. */
+  /**
+   * Notes how a handler's rerun differed from its first run, or `null` if it did not. A later rerun for the same message replaces the note,
+   * since only the last run commits.
+   */
   noteRerun(subject: string, difference: string | null): void {
     if (difference === null) this.#problems.delete(subject);
     else this.#problems.set(subject, `${subject} ${difference}`);
   }
 
   /**
-   * Waits for `idle`, but not for a handler that waits for itself.
+   * Waits for `idle`. With `rerunHandlers` it then throws the problems that were found, and stops waiting if a handler has deadlocked
+   * itself.
    * @throws {SendonceError} `UNSAFE_HANDLER`
    */
   async checkAfter(idle: (signal: AbortSignal) => Promise<void>): Promise<void> {

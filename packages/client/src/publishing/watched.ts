@@ -1,6 +1,7 @@
 /**
- * `promise` behaves like `work`, but its rejection is never unhandled. Instead `check` waits for it, and rejects if the caller has not looked at
- * the result.
+ * Wraps `work` so that a forgotten `await` neither loses its error nor causes an unhandled rejection. `promise` is for the application, and
+ * behaves like `work`. `check` waits for `work`, and rejects with its error only if the application has attached nothing to `promise`.
+ * `isAwaited` says whether the application has used `await` or `then` on it.
  */
 export function watched<T>(work: Promise<T>): {
   readonly promise: Promise<T>;
@@ -10,7 +11,7 @@ export function watched<T>(work: Promise<T>): {
   let isObserved = false;
   let isAwaited = false;
   work.catch(() => {});
-  // `await` reads `then` from a proxy, which it skips for a native promise.
+  // Only a proxy can notice an `await`: on a native promise, `await` does not read `then`.
   const promise = new Proxy(work, {
     get(target, name): unknown {
       const member: unknown = Reflect.get(target, name);

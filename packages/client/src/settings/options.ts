@@ -23,12 +23,12 @@ import { type DataSource, type Postgres, readPostgres } from '../database/postgr
 import { readSchema } from '../database/tables.ts';
 import type { CallTelemetry } from '../model/call.ts';
 
-/** Opens a connection for each part. The in-memory cluster is one. */
+/** Creates a Kafka transport for each producer, consumer or admin task of the client. The in-memory cluster implements this interface. */
 export interface TransportSource {
   transport(): ProtocolTransport;
 }
 
-/** The part of `createTelemetry()`'s result that is used. */
+/** The part of `createTelemetry()`'s result that the client uses. */
 export interface ClientTelemetry extends CallTelemetry {
   readonly producerHooks: ProducerHooks;
   readonly consumerHooks: ConsumerHooks;
@@ -42,8 +42,8 @@ export interface ClientOptions<
   Redis extends RedisClient | undefined = RedisClient | undefined,
 > {
   /**
-   * Connection settings, with `propertiesFile` for a Java or librdkafka file, or an in-memory cluster. Settings override `KAFKA_*`
-   * variables, which override the file.
+   * Kafka's connection settings, or an in-memory cluster. `propertiesFile` names a Java or librdkafka properties file. Settings given here
+   * override the `KAFKA_*` environment variables, which override the file.
    * @defaultValue the `KAFKA_*` variables
    */
   readonly kafka?:
@@ -87,12 +87,12 @@ export interface ClientOptions<
    */
   readonly waitForBrokersMs?: number | undefined;
   /**
-   * For all parts: pino, winston, `console`, Nest's `Logger`, or your own.
+   * The logger for the client and all its components: pino, winston, `console`, Nest's `Logger`, or your own.
    * @defaultValue none: warnings go to `process.emitWarning`
    */
   readonly logger?: AnyLogger | undefined;
   /**
-   * For all parts: the result of `createTelemetry()`.
+   * The result of `createTelemetry()`, which instruments the client and all its components.
    * @defaultValue none
    */
   readonly telemetry?: ClientTelemetry | undefined;
@@ -126,7 +126,7 @@ export interface Settings {
   readonly migrate: boolean;
   readonly rerunHandlers: boolean;
   readonly maxTransactionMs: number | undefined;
-  /** `undefined`: calls finish in the background. */
+  /** If this is `undefined`, `consume` and `ensureTopics` resolve during an outage of Kafka, and finish in the background. */
   readonly waitForBrokersMs: number | undefined;
   readonly logger: AnyLogger | undefined;
   readonly telemetry: ClientTelemetry | undefined;
@@ -136,7 +136,10 @@ export interface Settings {
   readonly store: object | undefined;
 }
 
-/** Each part validates its own options. This refuses those that the client must set itself. */
+/**
+ * Returns a reader for the options of one component, such as the producer. It refuses only the `reserved` options, which the client sets
+ * itself. The component validates the rest.
+ */
 export function partOptions<T>(...reserved: readonly string[]): FieldReader<T | undefined> {
   return optional((given, field) => {
     // The value is not echoed: it may be a URL with a password.
@@ -151,7 +154,7 @@ export function partOptions<T>(...reserved: readonly string[]): FieldReader<T | 
 
 const readKafka: FieldReader<TransportSource> = (given = {}, field) => {
   if (typeof (given as Partial<TransportSource> | null)?.transport === 'function') return given as TransportSource;
-  // Text is not echoed: it may be an address with a password.
+  // The error does not quote the value, which may be an address with a password.
   if (!isPlainObject(given)) {
     throw new ConfigError(`${field} must be an object such as { brokers: 'localhost:9092' }, or a memory cluster.`, [
       field,
@@ -173,7 +176,7 @@ const readRedis: FieldReader<RedisClient> = (given, field) => {
 
 /** @throws {ConfigError} naming the invalid option. */
 export function resolveOptions(options: ClientOptions<Postgres | DataSource | undefined>): Settings {
-  // Otherwise the service would start, and fail later with a TypeError.
+  // Without this check, the service would start on an older Node, and fail later with a TypeError.
   if (typeof Promise.withResolvers !== 'function')
     throw new ConfigError(`sendonce needs Node 22.12 or newer, and this is ${process.version}. Upgrade Node.`, []);
   const settings = readOptions<Settings>('createClient', options, {

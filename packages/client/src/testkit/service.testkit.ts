@@ -6,7 +6,7 @@ import { createClient } from '../index.ts';
 export const tables =
   'CREATE TABLE orders (id text PRIMARY KEY, total int); CREATE TABLE invoices (id text, total int)';
 
-/** One database for a test file, emptied before each test. */
+/** Returns one database for a whole test file, which is emptied before each test. */
 export function usePGlite() {
   const db = new PGlite();
   beforeEach(async () => {

@@ -25,7 +25,7 @@ export async function expectWaitForDeploy(clientOptions, options) {
   await vi.waitFor(() => expect(sendonce.health().reasons).toEqual([expect.stringMatching(waiting)]), 20_000);
   expect(logs.find(({ level }) => level === 'warn').message).toMatch(waiting);
   expect(sendonce.health()).toMatchObject({ isLive: true, isReady: true });
-  // What another process sees: the group's offset is that of the event.
+  // The group's committed offset must be that of the unknown event, since that is where another process would start.
   await vi.waitFor(async () => expect((await old.lag())[0]).toMatchObject({ partition: 0, lag: 2n }), 20_000);
   await old.close();
   expect(seen).toEqual(['placed']);

@@ -11,18 +11,18 @@ import type {
   TypeSource,
 } from './types.ts';
 
-/** From the global registry, since the module that defines a topic may have its own copy of this package. */
+/** Marks a topic definition. The symbol is global, since the module that defines a topic may have its own copy of this package. */
 const definitionMark = Symbol.for('sendonce.topic-definition');
 
 /**
- * Describes a topic's events, for its producers and consumers to share. By default their values are JSON objects with a `type`.
+ * Describes a topic's events, for its producers and consumers to share. By default an event's value is a JSON object with a `type`.
  * @throws {ConfigError} naming the invalid option.
  */
 export function defineTopic<const Name extends string, Events extends EventSchemas>(
   name: Name,
   options: DefineTopicOptions<Events>,
 ): TopicDefinition<Name, Events>;
-/** With the option `type` or `tombstones`, which change what a handler gets. */
+/** Describes a topic's events with the option `type` or `tombstones`, which change the type of the value that a handler gets. */
 export function defineTopic<
   const Name extends string,
   Events extends EventSchemas,

@@ -8,17 +8,23 @@ export function isFields(value: unknown): value is Fields {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** Stays synchronous if the schema is, so that an invalid event throws where it is created. */
+/**
+ * Like `then`, but calls `next` at once if `given` is no promise, so that with a synchronous schema an invalid event throws where it is
+ * created.
+ */
 export function andThen<Given extends object, Result>(
   given: Given | PromiseLike<Given>,
   next: (given: Given) => Result | Promise<Result>,
 ): Result | Promise<Result> {
-  // The promise may be from another realm, as under Jest.
+  // `instanceof Promise` would miss a promise from another realm, as under Jest.
   const isPending = typeof (given as Partial<PromiseLike<Given>>).then === 'function';
   return isPending ? Promise.resolve(given).then((each) => next(each)) : next(given as Given);
 }
 
-/** A schema gets `type` only if it asks for it, since a strict one would refuse it. Its copy of the fields is its own to change. */
+/**
+ * Validates an event's fields without `type`, which a strict schema would refuse, and again with it if the schema reports an issue about
+ * `type`. The schema gets a copy of the fields, since it may change its input.
+ */
 export function validateFields(
   { '~standard': schema }: EventSchema,
   type: string,
@@ -29,7 +35,7 @@ export function validateFields(
   );
 }
 
-/** A deep copy of parsed JSON, which keeps the bigints of long numbers, and the getters of a probe unread. */
+/** Returns a deep copy of parsed JSON. Bigints are kept, and getters are copied without being read, since `FieldProbe` watches for reads. */
 export function copyOf<Value>(value: Value): Value {
   if (Array.isArray(value)) return value.map(copyOf) as Value;
   if (!isPlainObject(value)) return value;
@@ -43,14 +49,17 @@ export function copyOf<Value>(value: Value): Value {
   return copy as Value;
 }
 
-/** Includes inherited fields, which is where protobufjs keeps defaults. */
+/** Returns an instance's data fields as a plain object. Inherited fields are included, since protobufjs keeps defaults on the prototype. */
 export function fieldsOf(instance: Fields): Fields {
   const fields: [string, unknown][] = [];
   for (const name in instance) if (typeof instance[name] !== 'function') fields.push([name, instance[name]]);
   return Object.fromEntries(fields);
 }
 
-/** For a codec, whose format may hold more than JSON does. Entities become plain objects; dates, bytes and the like stay. */
+/**
+ * Copies a value for a topic with a codec, whose format may hold more than JSON does. Class instances become plain objects; dates, bytes
+ * and the like stay as they are.
+ */
 export function plainCopyOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plainCopyOf);
   if (Object.prototype.toString.call(value) !== '[object Object]') return value;
@@ -62,7 +71,7 @@ function isAboutType({ path: [first] = [] }: SchemaIssue): boolean {
   return (typeof first === 'object' ? first.key : first) === 'type';
 }
 
-/** Keeps the prototype of an output that is an instance of a class. */
+/** Adds `type` to a schema's output, in place if possible, so that an instance of a class keeps its prototype. */
 export function withType(type: string, output: object): object {
   return Object.isExtensible(output) ? Object.assign(output, { type }) : { ...output, type };
 }

@@ -2,15 +2,26 @@ import { type FieldPath, holderOf, type Probing, pathId, visitParts } from '@sen
 import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { copyOf, type Fields } from './event-fields.ts';
 
-/** A schema's output and everything in it, by `pathId`. */
+// An event must not carry fields that its schema strips (see sent-fields.ts), but a Standard Schema offers only `validate`, and no list of
+// its fields. Comparing input with output is not enough: a field that is missing from the output may have been renamed or transformed, and
+// consumers still need it. So the schema is probed: it validates copies of the input in which some fields hold "nonsense", a unique symbol.
+// If the schema rejects that, or its output changes, it declares the field. If the output stays the same, also without the field, it strips
+// it.
+//
+// The functions are generators that yield an input and get the schema's result back, so that `runProbes` can drive the same code for
+// synchronous and asynchronous schemas.
+
+/** A schema's output and every value nested in it, by the `pathId` of its path. */
 export type Parts = ReadonlyMap<string, unknown>;
 
+/** The probed fields, sorted by what the schema does with them. A field is `undecided` if the schema's output does not show that. */
 export interface FieldUses {
   readonly declared: FieldPath[];
   readonly stripped: FieldPath[];
   readonly undecided: FieldPath[];
 }
 
+/** A field name that no schema declares. */
 const unknownName = 'sendonce probe';
 
 /** Finds out which fields a schema declares: it rejects a nonsensical value for them, or its output depends on them. */
@@ -23,7 +34,9 @@ export class FieldProbe {
     this.output = partsOf(output);
   }
 
-  /** Tries the fields together, and in smaller groups only if the result does not tell them apart. */
+  /**
+   * Finds out what the schema does with these fields. Probes them all at once, and in smaller groups only if that does not tell them apart.
+   */
   *usesOf(paths: readonly FieldPath[]): Probing<FieldUses> {
     const uses: FieldUses = { declared: [], stripped: [], undecided: [] };
     const groups = [paths];
@@ -46,18 +59,19 @@ export class FieldProbe {
   }
 
   /**
-   * A schema may check or copy every field before it strips some, as `z.json().pipe(…)` does, and so reject nonsense in a field that it
-   * does not declare. These are the fields that it treats like one of an unknown name, which it strips.
+   * Returns those of `paths` that only seemed to be declared. A schema may check or copy every field before it strips some, as
+   * `z.json().pipe(…)` does, and so reject nonsense in a field that it does not declare. A field counts as stripped if the schema treats it
+   * like a field of an unknown name: it rejects nonsense in both, and neither affects the output.
    */
   *strippedLate(paths: readonly FieldPath[]): Probing<FieldPath[]> {
     let stripped: FieldPath[] = [];
-    if (paths.length === 0 || !(yield* this.rejectsNonsense(paths.map(twinOf)))) return stripped;
+    if (paths.length === 0 || !(yield* this.rejectsNonsense(paths.map(unknownSiblingOf)))) return stripped;
     for (const group of byName(paths)) {
-      const withTwins = copyOf(this.#fields);
-      for (const path of group) holderOf(withTwins, path)[unknownName] = holderOf(withTwins, path)[path.at(-1)!];
+      const withSiblings = copyOf(this.#fields);
+      for (const path of group) holderOf(withSiblings, path)[unknownName] = holderOf(withSiblings, path)[path.at(-1)!];
       const isStripped =
-        (yield* this.isUnchanged(yield* outputFor(withTwins))) &&
-        (yield* this.rejectsNonsense(group.map(twinOf))) &&
+        (yield* this.isUnchanged(yield* outputFor(withSiblings))) &&
+        (yield* this.rejectsNonsense(group.map(unknownSiblingOf))) &&
         (yield* this.#canOmit(stripped.concat(group)));
       if (isStripped) stripped = stripped.concat(group);
     }
@@ -68,7 +82,7 @@ export class FieldProbe {
     return (yield* this.#withNonsense(paths)).output === null;
   }
 
-  /** Ignores the parts that differ for the same input too, such as a random default. */
+  /** Whether `output` equals the original output. Parts that also differ for the same input, such as a random default, are ignored. */
   *isUnchanged(output: Parts | null): Probing<boolean> {
     if (output === null) return false;
     const changed = differences(this.output, output);
@@ -81,6 +95,10 @@ export class FieldProbe {
     return yield* this.isUnchanged(yield* outputFor(without(this.#fields, paths)));
   }
 
+  /**
+   * Validates the input with nonsense in these fields. `noticed` are the fields that the schema rejected or copied to its output, and
+   * `read` those that it accessed at all. `output` is `null` if it rejected the input.
+   */
   *#withNonsense(
     paths: readonly FieldPath[],
   ): Probing<{ output: Parts | null; noticed: Set<FieldPath>; read: Set<FieldPath> }> {
@@ -104,7 +122,8 @@ export class FieldProbe {
     const { value, issues } = yield input;
     const output = issues === undefined ? partsOf(value) : null;
     const signs = new Set<unknown>(output?.values() ?? Array.from(issues ?? [], ({ path }) => pathId(path)));
-    // A schema that renames before it validates reports other paths, but one for each item of a list.
+    // A schema that renames a field before it validates reports the issue under another path. So if the paths are one field of a list's
+    // items, and there are as many issues as paths, each field that was read counts as rejected.
     const isEachRejected = output === null && signs.size === paths.length && byName(paths).length === 1;
     const isNoticed = (path: FieldPath, index: number): boolean =>
       [pathId(path), markers[index]].some((sign) => signs.has(sign)) || (isEachRejected && read.has(path));
@@ -112,12 +131,12 @@ export class FieldProbe {
   }
 }
 
-/** A field beside this one that no schema declares. */
-export function twinOf(path: FieldPath): FieldPath {
+/** Returns the path of a field in the same object as `path`, under a name that no schema declares. */
+export function unknownSiblingOf(path: FieldPath): FieldPath {
   return path.with(-1, unknownName);
 }
 
-/** `null` if the schema rejects the input. */
+/** Returns the schema's output for `input`, or `null` if the schema rejects it. */
 export function* outputFor(input: Fields): Probing<Parts | null> {
   const { value, issues } = yield input;
   return issues === undefined ? partsOf(value) : null;
@@ -140,11 +159,12 @@ export function without(fields: Fields, paths: readonly FieldPath[]): Fields {
   return copy;
 }
 
-/** Groups the same field of a list's items. */
+/** Groups the paths that differ only in array indexes, such as `items.0.id` and `items.1.id`. */
 export function byName(paths: readonly FieldPath[]): FieldPath[][] {
   return [...Map.groupBy(paths, (path) => pathId(path.filter((name) => typeof name === 'string'))).values()];
 }
 
+/** Whether an object may hold data that comparing outputs cannot see, as an instance of a class with private fields does. */
 function hasHiddenState(part: unknown): boolean {
   if (Object(part) !== part || isPlainObject(part) || Symbol.iterator in Object(part)) return false;
   return Object.keys(Object(part)).length === 0 || String(Object(part).constructor).includes('this.#');

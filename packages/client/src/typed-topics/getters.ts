@@ -2,20 +2,20 @@ import { type FieldPath, holderOf, type Probing } from '@sendonce/kafka-protocol
 import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { inheritedMembersOf } from '../model/json.ts';
 import { copyOf, type Fields, isFields } from './event-fields.ts';
-import { byName, FieldProbe, outputFor, twinOf } from './field-probe.ts';
+import { byName, FieldProbe, outputFor, unknownSiblingOf } from './field-probe.ts';
 
-/** The value that an event was given, of which the schema gets a copy. */
+/** The value that was passed to `event()`, and the function that copies it, or a part of it, for the schema. */
 export interface Original {
   readonly value: unknown;
   copy(part: unknown): unknown;
 }
 
-/** For getters that return objects with getters. Those may lead back to their owner. */
+/** How many levels of getters are followed. A getter may return an object whose own getters lead back to the first. */
 const maxDepth = 4;
 
 /**
- * Adds what a copy leaves out and the schema declares, which would otherwise be lost or replaced by a default. Other getters stay unread
- * unless the schema is strict, since an entity's may query the database.
+ * Adds to `copied` the values of inherited getters that the schema declares. Copying leaves them out, so they would be lost or replaced by
+ * a default. Other getters stay unread unless the schema is strict, since a getter of an ORM's entity may query the database.
  */
 export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnType: boolean): Probing<Fields> {
   let fields = copied;
@@ -27,7 +27,7 @@ export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnTy
       const probe = new FieldProbe(fields, null);
       if (!(yield* probe.rejectsNonsense(paths))) continue;
       // A strict schema rejects nonsense under any name, and shows a declared field only by accepting its value.
-      const isDeclared = !(yield* probe.rejectsNonsense(paths.map(twinOf)));
+      const isDeclared = !(yield* probe.rejectsNonsense(paths.map(unknownSiblingOf)));
       const candidate = copyOf(fields);
       let inner: Owner[];
       try {
@@ -42,7 +42,7 @@ export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnTy
         continue;
       }
       if ((yield* outputFor(candidate)) !== null) [fields, owners] = [candidate, owners.concat(inner)];
-      // So that the event is refused.
+      // The schema rejects the value of a getter that it declares. Returning that value makes the caller refuse the event.
       else if (isDeclared) return candidate;
     }
   }
@@ -51,7 +51,7 @@ export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnTy
 
 type Owner = [getter: FieldPath, owner: Fields];
 
-/** An object with `toJSON` decides for itself. */
+/** Finds the inherited members that `copied` lacks, each with the object that has it. An object with `toJSON` chooses its own fields. */
 function ownersIn(original: unknown, copied: unknown, path: FieldPath): Owner[] {
   if (Array.isArray(original) && Array.isArray(copied))
     return copied.flatMap((each, index) => ownersIn(original[index], each, [...path, index]));

@@ -23,7 +23,8 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
   const { codec, location, keyHeader } = topic;
   const isJson = codec.decode === undefined;
   if (!isJson && codec.encode === undefined) throw invalid('its codec has no encode');
-  // Consumers apply the schema to the JSON. So that is what is validated, and what is sent is the schema's input, not its output.
+  // Consumers apply the schema to the JSON that they receive. So the JSON form of the value is validated here too, and the event carries
+  // the schema's input, not its output.
   const copy = isJson ? jsonCopyOf : plainCopyOf;
   const given = copy(value);
   if (!isFields(given)) throw invalid('its value must be an object');
@@ -40,7 +41,7 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
     const sentValue = location.valueOf(type, sent.fields);
     if (isJson && sent.keyed !== sent.fields) {
       const [json, basis] = [sentValue, location.valueOf(type, sent.keyed)].map((each) => JSON.stringify(each));
-      // A value that the application has changed since is another event.
+      // If the application changes the value after `event()`, it is another event, and its key is derived from the value itself.
       Object.defineProperty(sentValue, keyBasis, { get: () => (jsonOf(sentValue) === json ? basis : undefined) });
     }
     return andThen(location.eventOf(schema, type, sent.output), (received) => ({
@@ -56,7 +57,7 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
   ) as OutgoingEvent;
 }
 
-/** A definition belongs to no client, so this is a process warning. */
+/** Warns once for each event type. A topic definition belongs to no client and so has no logger, which makes this a process warning. */
 function warnOfVarying({ name, warnedTypes }: Topic, type: string, field: string): void {
   if (warnedTypes.has(type)) return;
   warnedTypes.add(type);
@@ -67,6 +68,6 @@ function warnOfVarying({ name, warnedTypes }: Topic, type: string, field: string
 function keyOf({ key: read }: Topic, event: object): string | Uint8Array | null {
   const key = read === undefined ? null : read(event);
   if (typeof key === 'string' || key === null || key instanceof Uint8Array) return key;
-  // Without its key, an event would silently lose its order.
+  // `undefined` is refused and not taken as "no key", since the event would silently lose its order.
   return Number.isFinite(key) ? String(key) : fail('key', 'a function that returns text, a number, bytes or null', key);
 }

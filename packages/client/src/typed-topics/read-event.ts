@@ -8,7 +8,7 @@ import type { EventSchema } from './types.ts';
 
 type Result = SchemaResult<object>;
 
-/** How a consumer reads the topic's records. */
+/** Returns the rules and the decoder with which a consumer reads the topic's records. */
 export function recordFormatOf(topic: Topic): RecordFormat {
   const { codec, location, dedup, tombstones } = topic;
   const payloads = new WeakMap<object, unknown>();
@@ -17,7 +17,7 @@ export function recordFormatOf(topic: Topic): RecordFormat {
     rules: { ...dedup, tombstones, typeHeader: location.header, payloadOf },
     readerFor(bytes, context) {
       const type = location.header && context.headers.get(location.header)?.toString();
-      // The codec may be unable to read an event of an unknown type.
+      // This throws for an unknown event type before the codec runs, since the codec may be unable to read such an event.
       if (type && bytes !== null) schemaFor(topic, type);
       if (codec.decode === undefined || bytes === null) return { validate: (json) => readEvent(topic, json, type) };
       const headers = Object.fromEntries(context.headers.flatMap(([name, value]) => (value ? [[name, value]] : [])));
@@ -33,7 +33,10 @@ export function recordFormatOf(topic: Topic): RecordFormat {
   };
 }
 
-/** @throws {SendonceError} `UNKNOWN_EVENT_TYPE`, for which the consumer waits. */
+/**
+ * Validates a decoded value with the schema of its event type, and returns the event that the handler gets.
+ * @throws {SendonceError} `UNKNOWN_EVENT_TYPE`, which makes the consumer wait for a release that knows the type.
+ */
 export function readEvent(topic: Topic, value: unknown, typeInHeader?: string): Result | Promise<Result> {
   const { name, schemas, location } = topic;
   const { header, path } = location;

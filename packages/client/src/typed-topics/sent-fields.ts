@@ -12,28 +12,38 @@ import { copyOf, type Fields, isFields, plainCopyOf } from './event-fields.ts';
 import { byName, differences, FieldProbe, outputFor, type Parts, without } from './field-probe.ts';
 import { type Original, withGetters } from './getters.ts';
 
+// Decides which fields an event carries. Consumers validate what they receive, so sending the schema's output would apply its transforms
+// twice. Sending the given value unchanged would publish the fields that the schema strips, and let each consumer compute its own defaults,
+// such as a random ID. So the event carries the given value without the stripped fields and with the defaults filled in. field-probe.ts
+// explains how those fields are found.
+
 export interface SentFields {
+  /** The fields to send. */
   readonly fields: Fields;
-  /** What a key is derived from outside a handler's transaction. It has no defaults, which may differ when the handler runs again. */
+  /**
+   * The fields from which an idempotency key is derived when a handler publishes outside its transaction. They include no defaults, since a
+   * default may differ when the handler runs again.
+   */
   readonly keyed: Fields;
+  /** The schema's output for the given value. */
   readonly output: object;
-  /** A field of the output that each reader will compute differently. */
+  /** The name of an output field that each consumer will compute differently, such as the current time, or `null` if there is none. */
   readonly varying: string | null;
 }
 
 interface Format {
   readonly isJson: boolean;
-  /** Whether a field named `type` is the payload's. */
+  /** Whether a field named `type` belongs to the payload, because the topic keeps the event type elsewhere. */
   readonly hasOwnType: boolean;
 }
 
 type Invalid = (problem: string) => Error;
 
-/** The schema's input as it is sent: with the getters that the schema declares, without the fields that it strips, and with its defaults. */
+/** Returns the fields to send: the given ones and the getters that the schema declares, without what it strips, and with its defaults. */
 export function* sentFields(copied: Fields, original: Original, invalid: Invalid, format: Format): Probing<SentFields> {
   const sent = yield* declaredFields(copied, invalid, format);
   const given = yield* withGetters(copied, original, format.hasOwnType);
-  // Stored keys were derived without getters.
+  // `keyed` leaves the getters out, because the idempotency keys that consumers have already stored were derived without them.
   return given === copied ? sent : { ...(yield* declaredFields(given, invalid, format)), keyed: sent.keyed };
 }
 
@@ -45,7 +55,7 @@ function* declaredFields(given: Fields, invalid: Invalid, format: Format): Probi
   if (isDeepStrictEqual(output, given)) return { fields: given, keyed: given, output, varying: null };
   let declared = given;
   const probe = new FieldProbe(given, output);
-  // From the outside in, since the fields of a stripped object need no probe.
+  // The fields are probed level by level from the top, since the fields inside a stripped object need no probe.
   for (let level = fieldsIn(given, []); level.length > 0; ) {
     const doubtful = level.filter((path) => !isInOutput(valueAt(given, path), path, probe.output));
     const { stripped, undecided, declared: noticed } = yield* new FieldProbe(declared, output).usesOf(doubtful);
@@ -61,17 +71,20 @@ function* declaredFields(given: Fields, invalid: Invalid, format: Format): Probi
     level = level.filter((path) => !gone.has(path)).flatMap((path) => fieldsIn(valueAt(given, path), path));
   }
   const fields = yield* withDefaults(declared, output, format);
-  // Stored keys depend on this choice of fields, which is coarser than that of the fields to send.
+  // `keyed` is chosen by a coarser rule than the fields to send. The rule must not change, since stored idempotency keys depend on it.
   const kept = shared(given, output) as Fields;
   const keyed = isDeepStrictEqual(kept, declared) || (yield* probe.isUnchanged(yield* outputFor(kept))) ? kept : given;
   if (isDeepStrictEqual(output, fields)) return { fields, keyed, output, varying: null };
   const received = yield* outputFor(fields);
   if (received === null) throw invalid('its schema accepts it only at times, or only with fields that it strips');
-  const varying = differences(probe.output, received)[0] ?? clockReading(received, fields, startMs);
+  const varying = differences(probe.output, received)[0] ?? currentTimeField(received, fields, startMs);
   return { fields, keyed, output, varying: varying?.replaceAll('"', '').slice(0, -1) ?? null };
 }
 
-/** A default is a field that only the output has, that the schema declares, and that it reads back unchanged. */
+/**
+ * Adds the schema's defaults to `given`. A default is a field that only the output has, that the schema declares, and that the schema
+ * returns unchanged when it is passed as input.
+ */
 function* withDefaults(given: Fields, output: object, { isJson, hasOwnType }: Format): Probing<Fields> {
   const added = addedFields(given, output, []).filter((path) => hasOwnType || path[0] !== 'type');
   if (added.length === 0) return given;
@@ -95,7 +108,7 @@ function addedFields(input: unknown, output: unknown, path: FieldPath): FieldPat
   if (Array.isArray(input) && Array.isArray(output))
     return input.flatMap((each, index) => addedFields(each, output[index], [...path, index]));
   if (!isPlainObject(input) || !isFields(output)) return [];
-  // A schema that turns user_id into userId may accept both.
+  // A renamed field is not a default, although a schema that turns user_id into userId may accept both names.
   const folded = (name: string): string => name.replace(/[_-]/g, '').toLowerCase();
   const renamed = new Set(
     Object.keys(input)
@@ -116,8 +129,11 @@ function asJson(value: unknown): unknown {
   }
 }
 
-/** The current time is the same in two validations within a millisecond, but not for a reader. */
-function clockReading(output: Parts, fields: Fields, startMs: number): string | undefined {
+/**
+ * Returns the `pathId` of an output field that holds the current time and is not sent. Comparing two outputs misses such a field, since two
+ * validations within a millisecond agree on the time, but a consumer will compute another.
+ */
+function currentTimeField(output: Parts, fields: Fields, startMs: number): string | undefined {
   const endMs = Date.now();
   const isNow = (part: unknown): boolean => {
     const time = typeof part === 'string' && part.endsWith('Z') ? Date.parse(part) : part;

@@ -3,6 +3,7 @@ import { callback, checkFields, fail, isPlainObject, optional } from '@sendonce/
 import { readTypeLocation, type TypeLocation } from './type-location.ts';
 import type { DefineTopicOptions, EventSchema, EventSchemas, TopicCodec, TopicDedup, TypeSource } from './types.ts';
 
+/** The validated options of `defineTopic`. */
 export interface Topic {
   readonly name: string;
   readonly schemas: ReadonlyMap<string, EventSchema>;
@@ -10,9 +11,10 @@ export interface Topic {
   readonly codec: TopicCodec;
   readonly location: TypeLocation;
   readonly dedup: TopicDedup;
-  /** The header that gets an event's idempotency key. */
+  /** The header, named in `dedup.key`, to which `publish` writes an event's idempotency key. */
   readonly keyHeader: string | undefined;
   readonly tombstones: 'skip' | 'handle' | undefined;
+  /** The event types for which `SENDONCE_VALUE_VARIES` has been logged. */
   readonly warnedTypes: Set<string>;
 }
 

@@ -6,17 +6,17 @@ import type { EventSchema } from './types.ts';
 
 type Result = SchemaResult<object> | Promise<SchemaResult<object>>;
 
-/** Where a topic's records say their event type: the option `type`. */
+/** Where a topic's records carry their event type, as the option `type` says, and how to convert their values accordingly. */
 export interface TypeLocation {
   readonly header?: string;
-  /** In the value. */
+  /** The path of the field that holds the event type, if it is in the record's value. */
   readonly path?: readonly string[];
-  /** The schema's input for a value. */
+  /** Converts a record's value to the schema's input. */
   inputOf(value: Fields): Fields;
-  /** The value to send for a schema's input. */
+  /** Converts the schema's input to the record's value. */
   valueOf(type: string, input: Fields): Fields;
   validate(schema: EventSchema, type: string, input: Fields): Result;
-  /** What a handler gets for a schema's output. */
+  /** Converts the schema's output to the event that a handler gets. */
   eventOf(schema: EventSchema, type: string, output: object): object | Promise<object>;
 }
 
@@ -35,10 +35,10 @@ const nowhere: TypeLocation = {
   eventOf: (_, __, output) => output,
 };
 
-/** By a schema's output. */
+/** Maps each output of a schema to the input that it came from, for `withTypeUnlessOwn`. */
 const inputs = new WeakMap<object, Fields>();
 
-/** Outside the field `type`, which may be the payload's. */
+/** The base for topics that keep the event type in a header or another field, so that a field `type` may belong to the payload. */
 const elsewhere: TypeLocation = {
   ...nowhere,
   validate: (schema, type, input) =>
@@ -70,7 +70,7 @@ function atPath(path: readonly string[]): TypeLocation {
     ...elsewhere,
     path,
     valueOf: (type, input) => withField(input, path, type),
-    // A strict schema refuses the field unless it declares it.
+    // A strict schema refuses the field that holds the event type unless it declares it, so a refused input is tried again without it.
     validate: (schema, type, input) =>
       andThen(elsewhere.validate(schema, type, input), (whole) =>
         whole.issues === undefined
@@ -82,7 +82,10 @@ function atPath(path: readonly string[]): TypeLocation {
   };
 }
 
-/** A copy with the field set, or for `undefined` removed. The getters of a probe stay unread. */
+/**
+ * Returns a copy with the field at this path set to `text`, or removed for `undefined`. Getters stay unread, since `FieldProbe` watches
+ * them.
+ */
 function withField(value: unknown, [name, ...below]: readonly string[], text: string | undefined): Fields {
   const fields: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(value ?? {});
   const inner: unknown = fields[name!]?.value;
@@ -94,11 +97,16 @@ function withField(value: unknown, [name, ...below]: readonly string[], text: st
   return Object.defineProperties<object>(Array.isArray(value) ? [] : {}, fields) as Fields;
 }
 
-type Answer = { readonly isTrue: boolean } | Promise<{ readonly isTrue: boolean }>;
+/** The boolean is wrapped because `andThen` takes only objects. */
+type TestResult = { readonly isTrue: boolean } | Promise<{ readonly isTrue: boolean }>;
 
-const declarations = new WeakMap<EventSchema, Answer>();
+/** For each schema, whether it looks for a field named `type` in its input. */
+const declarations = new WeakMap<EventSchema, TestResult>();
 
-/** An optional `type` of the payload that is absent stays so, unless the schema would have renamed it. */
+/**
+ * Adds the event type to a schema's output as `type`, unless the payload has a `type` of its own. If the schema declares an optional `type`
+ * and the payload omits it, the field stays absent, unless the schema would have renamed it.
+ */
 function withTypeUnlessOwn(schema: EventSchema, type: string, output: object): object | Promise<object> {
   if ('type' in output) return output;
   const input = inputs.get(output)!;
@@ -106,13 +114,13 @@ function withTypeUnlessOwn(schema: EventSchema, type: string, output: object): o
   if (!declarations.has(schema)) declarations.set(schema, looksForType(schema, input));
   const isOwn = andThen(declarations.get(schema)!, (declares) =>
     declares.isTrue
-      ? ask(schema, copyOf({ ...input, type: undefined }), (value) => value === null || 'type' in value)
+      ? testSchema(schema, copyOf({ ...input, type: undefined }), (value) => value === null || 'type' in value)
       : declares,
   );
   return andThen(isOwn, ({ isTrue }) => (isTrue ? output : withType(type, output)));
 }
 
-function looksForType(schema: EventSchema, sample: Fields): Answer {
+function looksForType(schema: EventSchema, sample: Fields): TestResult {
   let hasLooked = false;
   const seen = (name: PropertyKey): PropertyKey => {
     hasLooked ||= name === 'type';
@@ -122,18 +130,18 @@ function looksForType(schema: EventSchema, sample: Fields): Answer {
     has: (target, name) => seen(name) in target,
     get: (target, name) => Reflect.get(target, seen(name)),
   });
-  return ask(schema, input, () => hasLooked);
+  return testSchema(schema, input, () => hasLooked);
 }
 
-/** `test` gets the schema's output, or `null` if it refuses the input or throws. */
-function ask(schema: EventSchema, input: object, test: (output: object | null) => boolean): Answer {
-  const answer = (result?: SchemaResult<object>) => ({
+/** Validates `input`, and returns what `test` says of the schema's output. `test` gets `null` if the schema refuses the input or throws. */
+function testSchema(schema: EventSchema, input: object, test: (output: object | null) => boolean): TestResult {
+  const resultFor = (result?: SchemaResult<object>) => ({
     isTrue: test(result === undefined || result.issues !== undefined ? null : result.value),
   });
   try {
     const result = withRejectionsHandled(() => schema['~standard'].validate(input));
-    return 'then' in result ? Promise.resolve(result).then(answer, () => answer()) : answer(result);
+    return 'then' in result ? Promise.resolve(result).then(resultFor, () => resultFor()) : resultFor(result);
   } catch {
-    return answer();
+    return resultFor();
   }
 }

@@ -13,10 +13,10 @@ export interface EventSchema {
   };
 }
 
-/** By event type. */
+/** A topic's schemas, by event type. */
 export type EventSchemas = Readonly<Record<string, EventSchema>>;
 
-/** What a schema accepts or returns. Declaring that is optional. */
+/** The type that a schema accepts (`'input'`) or returns (`'output'`), or `object` if the schema does not declare its types. */
 export type FieldsOf<Schema extends EventSchema, Side extends 'input' | 'output'> =
   NonNullable<Schema['~standard']['types']> extends Readonly<Record<Side, infer Fields>>
     ? unknown extends Fields
@@ -24,12 +24,12 @@ export type FieldsOf<Schema extends EventSchema, Side extends 'input' | 'output'
       : Fields
     : object;
 
-/** The events of these schemas, which `type` tells apart. */
+/** The union of the events that these schemas describe. The field `type` tells them apart. */
 export type EventUnion<Events extends EventSchemas> = {
   [Type in keyof Events & string]: Tagged<Type, FieldsOf<Events[Type], 'output'>>;
 }[keyof Events & string];
 
-/** The events of these schemas with this option `type`. */
+/** The union of the events that a handler gets for these schemas, given the topic's option `type`. */
 export type EventsWith<Events extends EventSchemas, TypeOption> = {
   [Type in keyof Events & string]: TypeOption extends undefined | { readonly jsonPointer: '/type' }
     ? Tagged<Type, FieldsOf<Events[Type], 'output'>>
@@ -38,7 +38,10 @@ export type EventsWith<Events extends EventSchemas, TypeOption> = {
       : TaggedUnlessOwn<Type, FieldsOf<Events[Type], 'output'>>;
 }[keyof Events & string];
 
-/** Distributes over a schema that is a union. Unlike an intersection, it also suits `Record<string, never>`, the type of an empty object. */
+/**
+ * Adds the event type to `Fields` as `type`, and to each member if `Fields` is a union. Unlike a plain intersection, it also works for
+ * `Record<string, never>`, the type of an empty object.
+ */
 export type Tagged<Type, Fields> =
   Fields extends Readonly<Record<string, never>>
     ? string extends keyof Fields
@@ -46,24 +49,24 @@ export type Tagged<Type, Fields> =
       : { readonly type: Type } & Fields
     : { readonly type: Type } & Fields;
 
-/** A payload's own `type` is kept. */
+/** Like {@link Tagged}, but leaves `Fields` unchanged if the payload has a `type` of its own. */
 export type TaggedUnlessOwn<Type, Fields> = Fields extends unknown
   ? 'type' extends keyof { [Name in keyof Fields as string extends Name ? never : Name]: 0 }
     ? Fields
     : Tagged<Type, Fields>
   : never;
 
-/** What `event` takes for a schema. `type` may be left out even if the schema declares it. */
+/** The value that `event()` takes for a schema with this input. `type` may be left out even if the schema declares it. */
 export type EventFields<Fields> = Fields extends { readonly type: unknown } ? Omit<Fields, 'type'> : Fields;
 
-/** Where a record has its event type. `false`: nowhere, since the topic has one kind of event. */
+/** Where a record carries its event type: in a header, in a field of its value, or with `false` nowhere, if the topic has only one type. */
 export type TypeSource = { readonly header: string } | { readonly jsonPointer: string } | false;
 
 /** Converts between a schema's input and a record's value. It never sees a tombstone. */
 export interface TopicCodec {
-  /** Without it, the topic can only be read. */
+  /** Encodes an event's value. Without `encode`, the topic can only be read. */
   encode?(value: object, context: CodecContext): Uint8Array | string | PromiseLike<Uint8Array | string>;
-  /** May be async. Without it, values are read as JSON. */
+  /** Decodes a record's value, and may be async. Without `decode`, values are read as JSON. */
   decode?(bytes: Buffer, context: CodecContext): unknown;
 }
 
@@ -97,7 +100,7 @@ export interface DefineTopicOptions<
    */
   readonly type?: TypeOption | undefined;
   /**
-   * Overrides the consumer's options for this topic. A header that is the key is also written.
+   * Overrides the consumer's `dedup` options for this topic. If `key` names a header, `publish` also writes the idempotency key to it.
    * @defaultValue `{}`
    */
   readonly dedup?: TopicDedup | undefined;
@@ -110,15 +113,15 @@ export interface DefineTopicOptions<
 
 /** The other fields of an event to publish, such as `idempotencyKey` and `headers`. */
 export type EventOptions = Omit<OutgoingEvent, 'topic' | 'value' | 'headers' | 'at'> & {
-  /** Those that are `undefined` are left out. */
+  /** The record's headers. A header whose value is `undefined` is left out. */
   readonly headers?:
     | OutgoingEvent['headers']
     | Readonly<Record<string, RecordBytes | readonly RecordBytes[] | undefined>>;
-  /** When to publish it. */
+  /** When to publish the event. */
   readonly at?: OutgoingEvent['at'] | string;
 };
 
-/** A topic with any events. It is also the schema of its values, for the option `decode`. */
+/** A topic definition with any events. It is also a schema for the topic's values, so it can be passed as the option `decode`. */
 export interface AnyTopicDefinition<Name extends string = string, Event = unknown> extends ValueSchema<Event> {
   readonly name: Name;
 }
@@ -131,8 +134,8 @@ export interface TopicDefinition<
   Event = EventUnion<Events>,
 > extends AnyTopicDefinition<Name, Event> {
   /**
-   * An event to pass to `publish`.
-   * @throws {ConfigError} if it is invalid. With an asynchronous schema, `publish` rejects instead.
+   * Validates an event, and returns it in the form that `publish` takes.
+   * @throws {ConfigError} if the event is invalid. With an asynchronous schema, `publish` rejects instead.
    */
   event<Type extends keyof Events & string>(
     type: Type,
@@ -143,21 +146,21 @@ export interface TopicDefinition<
   ): OutgoingEvent;
 }
 
-/** The events of a topic: `EventOf<typeof orders>`. */
+/** The union of a topic's events, as in `EventOf<typeof orders>`. */
 export type EventOf<Topic> = Topic extends AnyTopicDefinition<string, infer Event> ? Event : never;
 
-/** The option `topics` without definitions. */
+/** The forms of `consume`'s option `topics` that contain only names and patterns, and no topic definitions. */
 export type TopicNames = string | RegExp | readonly (string | RegExp)[];
 
-/** The option `topics`. */
+/** The type of `consume`'s option `topics`: names, patterns and topic definitions. */
 export type Subscription = TopicNames | AnyTopicDefinition | readonly (string | RegExp | AnyTopicDefinition)[];
 
-/** What a handler of these topics gets. Names and patterns have values of the type `Value`. */
+/** The message that a handler of these topics gets. Topics that are given by name or pattern have values of the type `Value`. */
 export type MessageOf<Topics extends Subscription, Value = Buffer | null> = [Topics] extends [TopicNames]
   ? ConsumerMessage<Value>
   : MessageOfEntry<Topics extends readonly (infer Entry)[] ? Entry : Topics, Value>;
 
-/** A member of the union, which `sourceTopic` tells apart. */
+/** The message type for one entry of `topics`. A handler tells the entries apart by `sourceTopic`. */
 export type MessageOfEntry<Entry, Value> =
   Entry extends AnyTopicDefinition<infer Name, infer Event>
     ? ConsumerMessage<Event> & { readonly sourceTopic: Name }
