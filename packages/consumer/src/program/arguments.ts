@@ -32,8 +32,8 @@ export interface Arguments {
 }
 
 /**
- * Declares the arguments, and returns their reader for after the parsing. The action is an argument and no subcommand, so that options
- * may precede it.
+ * Declares the command's arguments, and returns a function that reads them after parsing. The action is an argument and not a subcommand,
+ * so that options may precede it.
  */
 export function declareArguments(command: Command, name: string): () => Arguments {
   command
@@ -75,14 +75,15 @@ interface GivenOption {
   readonly value: string | undefined;
 }
 
-/** Refuses what would make a run change other messages than were meant. */
+/** Refuses repeated, misplaced and valueless options, which could make a run change other messages than the operator meant. */
 function checkOptions(command: Command, action: Arguments['action'], given: readonly GivenOption[]): void {
   for (const [index, { name, value }] of given.entries()) {
     const refuse = (problem: string): never => {
       throw new ConfigError(`--${name} ${problem}.`, [name]);
     };
     if (name !== 'header' && given.findIndex((other) => other.name === name) < index) refuse('is given twice');
-    // After an unset shell variable, it would swallow --dry-run.
+    // With an unset shell variable, as in `--key $KEY --dry-run`, an option would take the next one as its value, and the run would be
+    // real.
     if (command.options.some(({ long }) => long === value?.split('=')[0])) refuse('has no value');
     if (Object.values(optionsOf).flat().includes(name) && !optionsOf[action].includes(name))
       refuse(`is not an option of ${action}`);
@@ -93,7 +94,7 @@ function checkOptions(command: Command, action: Arguments['action'], given: read
 function readArguments(command: Command, given: readonly GivenOption[]): Arguments {
   const [action, topic] = command.args;
   const flags = command.opts();
-  // They are not quoted: a misplaced one may be a password.
+  // The error does not quote the arguments, since a misplaced one may be a password.
   if ((action !== 'list' && action !== 'replay' && action !== 'discard') || !topic)
     throw new ConfigError('Expected "list TOPIC", "replay TOPIC" or "discard TOPIC".', ['command']);
   checkOptions(command, action, given);

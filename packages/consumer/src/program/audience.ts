@@ -5,7 +5,7 @@ import type { KafkaAccess } from '../tools/topic-reader.ts';
 
 const groupsNamed = 20;
 
-/** Returns the function that reports who will see the replays of a route. */
+/** Returns an `onRoute` callback that tells the operator where replays go, and which other groups read that topic. */
 export function audienceReporter(
   access: KafkaAccess,
   report: (line: string) => void,
@@ -19,7 +19,7 @@ export function audienceReporter(
   };
 }
 
-/** `readers` is `null` if they are unknown. */
+/** Describes who will see the replays of a route. `readers` are the groups that read its topic, or `null` if they could not be listed. */
 function audienceOf({ origin, target: { topic }, group }: ReplayRoute, readers: readonly string[] | null): string {
   const others = readers?.filter((id) => id !== group);
   const sentences = [`The replay goes to ${topic}, for ${group === null ? 'every group' : `group ${group}`}.`];

@@ -15,30 +15,33 @@ import { audienceReporter } from './audience.ts';
 import { jsonLines, type StateOf, table } from './format.ts';
 import type { CallLookup } from './surroundings.ts';
 
-/** What a command works with. */
-export interface Session {
+/** The connections, output and signals that `list` and `resolve` use. */
+export interface CommandContext {
   createTransport(): ProtocolTransport;
-  /** Writes results, and resolves once the reader has room for more. False if it has gone. */
+  /** Writes results to stdout, and resolves once its reader has room for more. Resolves to false if the reader has closed the pipe. */
   print(lines: readonly string[]): Promise<boolean>;
-  /** Writes a line for the operator, apart from the results. */
+  /** Writes a line for the operator to stderr, where it does not mix with the results. */
   report(line: string): void;
   callsOf(letters: readonly ConsumerMessage[]): ReturnType<CallLookup>;
-  /** Restarts the timeout. */
+  /** Restarts the `--timeout` timer. */
   onProgress(): void;
-  /** Sets the exit code for a result that may lack messages. */
+  /** Makes the command exit with the code for "incomplete", because its result may lack messages. */
   onIncomplete(): void;
   readonly signal: AbortSignal;
 }
 
-/** The topic's own limit decides what fits. */
+/** The producer's size limit is set high, so that the destination topic's own limit decides which records fit. */
 const maxRequestSize = 104_857_600;
 const reportEveryMs = 1_000;
 
-/** Prints the selected messages. For a dry run, only those that it would resolve, and returns what it would count. */
-export async function list(args: Arguments, session: Session): Promise<ReturnedCounts> {
+/**
+ * Prints the selected messages. A dry run of `replay` or `discard` prints those that it would resolve, and returns the counts it would
+ * have.
+ */
+export async function list(args: Arguments, context: CommandContext): Promise<ReturnedCounts> {
   const { action, isAll } = args;
-  const { signal, report, onProgress: onFetched } = session;
-  const transport = session.createTransport();
+  const { signal, report, onProgress: onFetched } = context;
+  const transport = context.createTransport();
   const access = { transport, runtime: platformRuntime, onRetry: retryReporter(report), onFetched, signal };
   const topic = new DeadLetterTopic(access, args.topic, args.groupId);
   const selector = new Selector(access, args);
@@ -52,7 +55,7 @@ export async function list(args: Arguments, session: Session): Promise<ReturnedC
     });
     if (topic.gap !== null) report(topic.gap);
     const isKnown = resolutions !== null && topic.gap === null;
-    if (!isKnown) session.onIncomplete();
+    if (!isKnown) context.onIncomplete();
     const format = (args.isJson ? jsonLines : table)(isAll ? stateIn(isKnown ? resolutions : null) : undefined);
     const onRoute = audienceReporter(access, report);
     const review = resolutions && new Review({ ...args, ...access, onRoute }, topic, resolutions);
@@ -62,9 +65,9 @@ export async function list(args: Arguments, session: Session): Promise<ReturnedC
       await review?.add(choices);
       counts = countsWith(counts, choices);
       const shown = choices.filter(isSelected).map(({ letter }) => letter);
-      if (shown.length > 0 && !(await session.print(format(shown, await session.callsOf(shown))))) return counts;
+      if (shown.length > 0 && !(await context.print(format(shown, await context.callsOf(shown))))) return counts;
     }
-    await review?.settle(riskReporter(session));
+    await review?.settle(riskReporter(context));
   } finally {
     await transport.close();
   }
@@ -74,14 +77,14 @@ export async function list(args: Arguments, session: Session): Promise<ReturnedC
 }
 
 /** Replays or discards the selected messages. */
-export async function resolve(args: Arguments, session: Session): Promise<ReturnedCounts> {
+export async function resolve(args: Arguments, context: CommandContext): Promise<ReturnedCounts> {
   const { action, groupId, isJson, compression } = args;
   const done = action === 'discard' ? 'Discarded' : 'Replayed';
   const soFar = `So far: ${done.toLowerCase()}`;
-  const logger = { info: () => {}, warn: (line: string) => session.report(line) };
-  const { signal } = session;
-  const transport = session.createTransport();
-  // `createProducer` takes no signal.
+  const logger = { info: () => {}, warn: (line: string) => context.report(line) };
+  const { signal } = context;
+  const transport = context.createTransport();
+  // The transport is connected here because `createProducer` takes no signal, and so could not be interrupted while it connects.
   await transport.connect(signal).catch(async (error: unknown) => {
     await transport.close();
     throw error;
@@ -92,37 +95,44 @@ export async function resolve(args: Arguments, session: Session): Promise<Return
     compression,
     maxRequestSize,
     bufferMemory: 2 * maxRequestSize,
-    // The run reports this itself. The producer's advice would lead to a second replay group.
-    logger: { ...logger, warn: (line: string) => void (line.includes('has fenced') || session.report(line)) },
+    // The producer's warning that it was fenced is dropped. The run reports that itself, and the producer's advice to change the
+    // transactional ID would lead to a second replay group.
+    logger: { ...logger, warn: (line: string) => void (line.includes('has fenced') || context.report(line)) },
   });
   let reportedAtMs = Number.NEGATIVE_INFINITY;
   let unreported: ReturnedCounts | null = null;
   const onProgress = (counts: ReturnedCounts): void => {
-    session.onProgress();
+    context.onProgress();
     const isDue = performance.now() - reportedAtMs >= reportEveryMs;
     unreported = isDue ? null : counts;
     if (!isDue) return;
     reportedAtMs = performance.now();
-    session.report(summaryOf(soFar, counts));
+    context.report(summaryOf(soFar, counts));
   };
   try {
     const access = {
-      transport: session.createTransport(),
+      transport: context.createTransport(),
       runtime: platformRuntime,
-      onFetched: session.onProgress,
+      onFetched: context.onProgress,
       signal,
     };
-    const onRoute = audienceReporter(access, session.report);
-    const onSelected = action === 'discard' ? callReporter(session) : undefined;
-    const reports = { onRoute, onSelected, onProgress, onRisk: riskReporter(session), onGap: session.onIncomplete };
+    const onRoute = audienceReporter(access, context.report);
+    const onSelected = action === 'discard' ? callReporter(context) : undefined;
+    const reports = {
+      onRoute,
+      onSelected,
+      onProgress,
+      onRisk: riskReporter(context),
+      onUncertain: context.onIncomplete,
+    };
     const counts = await resolveDeadLetters({ ...args, ...access, ...reports, producer, logger });
     const { returned: discarded, ...others } = counts;
-    await session.print([
+    await context.print([
       isJson ? JSON.stringify(action === 'discard' ? { discarded, ...others } : counts) : summaryOf(done, counts),
     ]);
     return counts;
   } catch (error) {
-    if (unreported !== null) session.report(summaryOf(soFar, unreported));
+    if (unreported !== null) context.report(summaryOf(soFar, unreported));
     throw error;
   }
 }
@@ -135,12 +145,12 @@ function stateIn(resolutions: Resolutions | null): StateOf {
   };
 }
 
-/** The operator's page recognises a risk by this prefix. */
-function riskReporter({ report }: Session): (risk: string) => void {
+/** Returns a function that reports a risk. The web UI of the `sendonce` command recognises a risk by the prefix "Warning: ". */
+function riskReporter({ report }: CommandContext): (risk: string) => void {
   return (risk) => report(`Warning: ${risk}`);
 }
 
-function callReporter({ callsOf, report }: Session): (letters: readonly ConsumerMessage[]) => Promise<void> {
+function callReporter({ callsOf, report }: CommandContext): (letters: readonly ConsumerMessage[]) => Promise<void> {
   return async (letters) => {
     const calls = await callsOf(letters);
     for (const [index, { partition, offset }] of letters.entries())

@@ -3,7 +3,7 @@ import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { fieldOf } from '../model/thrown.ts';
 
-/** Options for `parseArgs`. */
+/** The command-line flags for connecting to Kafka, in the form of `parseArgs` options. */
 export const connectionFlags = {
   brokers: { type: 'string' },
   'properties-file': { type: 'string' },
@@ -50,8 +50,8 @@ const flagByVariable = new Map(
 );
 
 /**
- * Flags override the environment.
- * @throws {ConfigError} which quotes no secret.
+ * Reads the Kafka connection settings from flags and environment variables. Flags override the environment.
+ * @throws {ConfigError} whose message quotes no secret.
  */
 export async function connectionOf(
   flags: ConnectionFlags,
@@ -73,7 +73,7 @@ export async function connectionOf(
   }
 }
 
-/** The transport is an optional peer dependency, since the library works with any. */
+/** Imports the Kafka transport on demand. It is an optional peer dependency, since the consumer works with any transport. */
 async function loadTransport() {
   try {
     return await Promise.all([import('@sendonce/transport-kafka'), import('@sendonce/transport-kafka/settings')]);

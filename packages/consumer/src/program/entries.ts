@@ -27,7 +27,7 @@ export interface DeadLetter extends MoveReason {
   readonly headers: readonly (readonly [name: string, value: JsonBytes])[];
 }
 
-/** Where a moved message comes from, and why. */
+/** Where a message in a retry or dead-letter topic comes from, and why it was moved. */
 export interface Move extends MoveReason {
   readonly origin: { readonly topic: string; readonly partition: number; readonly offset: string };
   /** The timestamp of the original record. */
@@ -36,7 +36,7 @@ export interface Move extends MoveReason {
 
 const numberOf = (text: string | null | undefined): number | null => (typeof text === 'string' ? Number(text) : null);
 
-/** The entry that `dead-letters list --json` prints. */
+/** Returns the entry that `dead-letters list --json` prints for a message. */
 export function deadLetterOf(message: ConsumerMessage): DeadLetter {
   const { topic, partition, offset, timestamp, key, value, headers } = message;
   const [from, fromPartition, fromOffset = null] = ['topic', 'partition', 'offset'].map((field) =>
@@ -55,11 +55,12 @@ export function deadLetterOf(message: ConsumerMessage): DeadLetter {
   };
 }
 
-/** `null` unless the headers for this kind of topic name a position in another topic. */
+/** Reads a message's retry or dead-letter headers. Returns `null` unless they name a valid position in another topic. */
 export function moveOf(message: ConsumerMessage, kind: 'retry' | 'dead-letter'): Move | null {
   const prefix = kind === 'retry' ? retryPrefix : deadLetterPrefix;
   const origin = positionIn(message, prefix, () => undefined);
-  // Any producer can write these headers, and their text ends up in SQL parameters and suggested commands.
+  // The position is validated because any producer can write these headers, and their text ends up in SQL parameters and suggested
+  // commands.
   if (origin === null || origin.topic === message.topic || !isTopicName(origin.topic) || origin.partition >= 2 ** 31)
     return null;
   return {
@@ -79,12 +80,12 @@ function reasonIn({ headers }: ConsumerMessage, prefix: string): MoveReason {
   };
 }
 
-/** Loses no bytes. */
+/** Converts bytes for JSON without loss: to text if they are valid UTF-8, and otherwise to base64. */
 export function jsonBytes(bytes: Buffer | null): JsonBytes {
   return bytes && (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') });
 }
 
-/** In ISO 8601; `null` for a record without a timestamp, or with one that no date has. */
+/** Formats a record's timestamp in ISO 8601. Returns `null` if the record has no timestamp, or one that is out of the range of dates. */
 export function timeOf(timestamp: number): string | null {
   return timestamp < 0 ? null : new Date(timestamp).toJSON();
 }

@@ -27,20 +27,21 @@ type Filters = { readonly [Name in (typeof textFilters)[number]]?: string | unde
 export const hasFilter = (filters: Filters): boolean =>
   filters.header !== undefined || textFilters.some((name) => filters[name] !== undefined);
 
-/** The text of a `parked-*` header. */
+/** Returns the text of the dead-letter header `parked-<field>`. */
 export function deadLetterHeader({ headers }: ConsumerMessage, field: string): string | undefined {
   return headers.get(`${deadLetterPrefix}${field}`)?.toString();
 }
 
 /**
- * The filter for a change also throws, at the second of two keys that `key` may stand for.
- * @throws {ConfigError}
+ * Builds the message filter from the command's options. For a replay or discard (`isForChange`), the filter throws if `key` matches two
+ * different keys that are printed alike.
+ * @throws {ConfigError} for an empty or malformed option.
  */
 export function filterOf(
   { error, code, origin, group, key, before, header = [] }: Filters,
   { isForChange = false } = {},
 ): (message: ConsumerMessage) => boolean {
-  // As from an unset shell variable. Taken literally, it could replay everything.
+  // An empty value, as from an unset shell variable, is refused. Taken literally, it could select every message for the replay.
   const empty = Object.entries({ error, code, origin, group, key }).find(([, given]) => given === '')?.[0];
   if (empty !== undefined) throw new ConfigError(`--${empty} is empty.`, [empty]);
   const position = origin === undefined ? [] : /^([^:]+)(?::(\d+)(?::(\d+))?)?$/.exec(origin);

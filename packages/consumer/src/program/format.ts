@@ -6,16 +6,19 @@ import { deadLetterHeader } from './filter.ts';
 import { printedKey } from './printed-key.ts';
 import type { CallLookup } from './surroundings.ts';
 
-/** Turns each page of messages into lines. Any producer chooses their text, so nothing in it may control a terminal. */
+/** Turns a page of messages into output lines. Any producer can choose the messages' text, so terminal control characters are escaped. */
 export type Format = (messages: readonly ConsumerMessage[], calls: Awaited<ReturnType<CallLookup>>) => string[];
 
-/** For `list --all`: `resolved` if a run has kept no record of what it did, and `unknown` if the records cannot be read. */
+/**
+ * Returns the state that `list --all` shows for a dead letter. It is `resolved` if the run that replayed or discarded it kept no record,
+ * and `unknown` if the records cannot be read.
+ */
 export type StateOf = (letter: ConsumerMessage) => 'open' | 'resolved' | Resolution['action'];
 
-/** `JSON.stringify` escapes only the ASCII control characters. */
+/** The characters that `jsonLine` escapes. `JSON.stringify` escapes only the ASCII control characters among them. */
 const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
-/** JSON on one line, in which nothing can control a terminal. */
+/** Returns JSON on one line, with every character escaped that could control a terminal. */
 export function jsonLine(value: object): string {
   return JSON.stringify(value).replace(unprintable, (character) =>
     character
@@ -49,7 +52,7 @@ export function alignedRows(rows: readonly (readonly string[])[], widths: number
   );
 }
 
-/** Rows are printed as they are read, so a column may widen from one page to the next. */
+/** Returns the format that prints a table. Rows are printed as they are read, so a column may widen from one page to the next. */
 export function table(stateOf?: StateOf): Format {
   const widths: number[] = [];
   return (messages, calls) => {

@@ -3,10 +3,10 @@ import { type Command, CommanderError, Option } from 'commander';
 import { type ConnectionFlags, connectionFlags, connectionUsage } from './connection.ts';
 import type { Surroundings } from './surroundings.ts';
 
-/** Keys, names and reasons are chosen by others, so nothing in a line may control a terminal. */
+/** Makes a line safe to print. Keys, names and error texts come from other programs, and must not be able to control the terminal. */
 export const printable = (line: string): string => inOneLine(line, 2_000);
 
-/** The value of a misspelt option, or a misplaced argument, may be a password. */
+/** Removes values from Commander's error messages, since the value of a misspelt option, or a misplaced argument, may be a password. */
 const withoutValues = (message: string): string => message.replace(/(?<=but got \d+):.*\./s, '.').replace(/=.*'/s, "'");
 
 /**
@@ -19,9 +19,9 @@ export async function runProgram(
   { stdout, stderr }: Surroundings,
   define: (setExitCode: (code: number) => void) => void,
 ): Promise<number> {
-  // A closed pipe is handled where the results are written.
+  // A stream error must not end the process: `print` handles a closed pipe when it writes the results.
   for (const stream of [stdout, stderr]) stream.on('error', () => {});
-  // First, since subcommands inherit this when they are added.
+  // These settings come before `define`, since a subcommand inherits them at the moment it is added.
   program
     .exitOverride()
     .showHelpAfterError('Add --help to list the options.')
@@ -48,13 +48,13 @@ const kafkaOptions = (): Option[] =>
     ([name, { type }]) => new Option(`--${name}${type === 'string' ? ' <value>' : ''}`),
   );
 
-/** Adds the {@link connectionFlags}. */
+/** Adds the {@link connectionFlags} and their help text to a command. */
 export function withKafkaOptions(command: Command): Command {
   for (const option of kafkaOptions()) command.addOption(option.hideHelp());
   return command.addHelpText('after', `\n${connectionUsage}`);
 }
 
-/** Reads what {@link withKafkaOptions} has added. */
+/** Returns the parsed values of the options that {@link withKafkaOptions} has added. */
 export function kafkaFlagsOf(command: Command): ConnectionFlags {
   return Object.fromEntries(kafkaOptions().map((each) => [each.name(), command.getOptionValue(each.attributeName())]));
 }

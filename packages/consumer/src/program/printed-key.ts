@@ -3,19 +3,22 @@ import { ConfigError, inOneLine } from '@sendonce/kafka-protocol/common';
 
 const charactersShown = 60;
 
-/** A key as `list` prints it: in hexadecimal unless it is text, with escapes for control characters, and shortened. */
+/** Formats a key as `list` prints it: in hexadecimal unless it is text, with escapes for control characters, and shortened. */
 export function printedKey(key: Buffer, maxCharacters: number = charactersShown): string {
   return inOneLine(isUtf8(key) ? key.toString() : `0x${key.toString('hex')}`, maxCharacters);
 }
 
 /** Recognises the key that `--key` names. */
 export interface KeyFilter {
-  /** Whether only the text's own bytes match. */
+  /** Whether the text can only be the key itself, and not a printed form with hexadecimal, escapes or an ellipsis. */
   readonly isLiteral: boolean;
   matches(key: Buffer | null): boolean;
 }
 
-/** Different keys can be printed alike. With `mustBeUnique`, the filter throws a `ConfigError` at the second one. */
+/**
+ * Returns the filter for `--key`. Different keys can have the same printed form, so with `mustBeUnique` the filter throws a `ConfigError`
+ * when a second key matches.
+ */
 export function keyFilterOf(text: string, mustBeUnique: boolean): KeyFilter {
   const literal = Buffer.from(text);
   const isLiteral = !/^0x|\\u\{|… \(/.test(text);

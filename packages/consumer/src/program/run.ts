@@ -4,7 +4,7 @@ import { ConfigError, platformRuntime, within } from '@sendonce/kafka-protocol/c
 import { Command } from 'commander';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { type Arguments, declareArguments } from './arguments.ts';
-import { list, resolve, type Session } from './commands.ts';
+import { type CommandContext, list, resolve } from './commands.ts';
 import { connectionOf } from './connection.ts';
 import { printable, runProgram } from './parser.ts';
 import type { Surroundings } from './surroundings.ts';
@@ -25,7 +25,7 @@ export function run(
   );
 }
 
-/** Makes `command` the dead-letter command. `name` is the command in `--help`. */
+/** Adds the dead-letter command's arguments and action to `command`. `name` is how `--help` and error messages refer to the command. */
 export function defineDeadLetters(
   command: Command,
   name: string,
@@ -54,7 +54,7 @@ export function defineDeadLetters(
 async function execute(
   args: Arguments,
   { environment, stdout, interrupt, callsOf = async () => [] }: Surroundings,
-  report: Session['report'],
+  report: CommandContext['report'],
 ): Promise<number> {
   const { createTransport } = await connectionOf(args.connection, environment, 'sendonce-dead-letters');
   const stalled = new AbortController();
@@ -63,13 +63,13 @@ async function execute(
   let isPrinting = false;
   let isIncomplete = false;
   const timer = setTimeout(() => {
-    // A pager that is not reading is no fault of the cluster.
+    // The timeout does not apply while output is blocked, as by a pager that is not reading, since the cluster is not at fault.
     if (isPrinting) return;
     const advice =
       'Check the cluster and the connection settings, or raise --timeout. It is safe to run the command again.';
     stalled.abort(new Error(`No progress for ${args.timeoutMs / 1_000} s. ${advice}`));
   }, args.timeoutMs);
-  const session: Session = {
+  const context: CommandContext = {
     createTransport,
     print: async (lines) => {
       isPrinting = true;
@@ -86,7 +86,7 @@ async function execute(
     },
     signal,
   };
-  const working = (args.action === 'list' || args.isDryRun ? list : resolve)(args, session);
+  const working = (args.action === 'list' || args.isDryRun ? list : resolve)(args, context);
   const stopped = once(signal, 'abort').then(async () => {
     await within(
       cleanUpMs,
@@ -105,7 +105,7 @@ async function execute(
   }
 }
 
-/** False if the reader has closed the pipe, as `head` does. */
+/** Writes lines to `stdout`. Resolves to false if the reader has closed the pipe, as `head` does. */
 export function print(stdout: Writable, lines: readonly string[]): Promise<boolean> {
   return new Promise((resolve, reject) => {
     stdout.write(`${lines.join('\n')}\n`, (error) => {

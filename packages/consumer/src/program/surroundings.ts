@@ -2,18 +2,18 @@ import type { Writable } from 'node:stream';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Environment } from './connection.ts';
 
-/** For each dead letter, the external calls that its handler has made. It reports what it cannot read, and never rejects. */
+/** Looks up the external calls that each dead letter's handler has made. It passes any failure to `report`, and never rejects. */
 export type CallLookup = (
   letters: readonly ConsumerMessage[],
   report: (line: string) => void,
 ) => Promise<readonly (readonly { readonly json: object; readonly line: string }[])[]>;
 
-/** The program's surroundings. */
+/** What the program gets from its process, passed in so that tests and the `sendonce` command can supply their own. */
 export interface Surroundings {
   readonly environment: Environment;
   readonly stdout: Writable;
   readonly stderr: Writable;
   readonly interrupt: AbortSignal;
-  /** Only the `sendonce` command has a database. */
+  /** Looks up recorded calls. Only the `sendonce` command supplies this, since `sendonce-dead-letters` has no database. */
   readonly callsOf?: CallLookup | undefined;
 }

@@ -2,7 +2,7 @@ import { type LeaseStore, memoryStore } from '@sendonce/consumer-dedup';
 
 const refused = new Error('connection refused');
 
-/** A store in memory that can be out of reach. */
+/** Returns an in-memory lease store whose claims fail with a connection error while `state.isAway` is true. */
 export function breakableStore(store = memoryStore()) {
   const state = { isAway: false };
   const breakable: LeaseStore = {

@@ -1,6 +1,6 @@
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 
-/** The same transport, with other methods in the place of some of its own. */
+/** Wraps a transport, and replaces some of its methods with those in `changes`. */
 export function changedTransport(transport: ProtocolTransport, changes: Partial<ProtocolTransport>): ProtocolTransport {
   return new Proxy(transport, {
     get: (target, name) => {

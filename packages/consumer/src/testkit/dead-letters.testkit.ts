@@ -4,7 +4,7 @@ import { type ConsumerMessage, messagesOf, type ReplayDeadLettersOptions, replay
 import { TopicReader } from '../tools/topic-reader.ts';
 import type { SimulatedGroup } from './simulated-group.testkit.ts';
 
-/** The committed messages of a topic that no earlier call has returned. */
+/** Returns the committed messages of a topic that no earlier call of this function has returned. */
 export async function readAll({ cluster, runtime }: SimulatedGroup, topic: string): Promise<ConsumerMessage[]> {
   const options = { transport: cluster.transport(), groupId: `${topic}.reader`, topics: [topic], runtime };
   const messages: ConsumerMessage[] = [];
@@ -12,7 +12,7 @@ export async function readAll({ cluster, runtime }: SimulatedGroup, topic: strin
   return messages;
 }
 
-/** The committed records of a topic by partition, including replays for any group. */
+/** Returns all committed records of a topic, partition by partition, including replays that are addressed to any group. */
 export async function recordsIn({ cluster, runtime }: SimulatedGroup, topic = 'payments'): Promise<ConsumerMessage[]> {
   const transport = cluster.transport();
   await transport.connect();
@@ -23,7 +23,10 @@ export async function recordsIn({ cluster, runtime }: SimulatedGroup, topic = 'p
   return records;
 }
 
-/** Replays then keep their progress as earlier releases do. */
+/**
+ * Makes the creation of topics fail. A replay then has no resolutions topic, and keeps its progress only in offsets, as earlier releases
+ * do.
+ */
 export function forbidNewTopics({ cluster }: SimulatedGroup): { cancel(): void } {
   return cluster.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, {
     api: 'createTopics',

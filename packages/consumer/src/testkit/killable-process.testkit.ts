@@ -1,12 +1,18 @@
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 
-/** The first request of a kind, by Kafka's name of it: about to be sent, or carried out, and nobody learns of it. */
+/**
+ * Kills the process at its first request of the Kafka API `api`: `before` it is sent, or `after` the broker has carried it out, but before
+ * the response arrives.
+ */
 export interface LastRequest {
   readonly api: string;
   readonly when: 'before' | 'after';
 }
 
-/** A process that is killed at a request: the one with that number, before it is sent, or the one that is described. */
+/**
+ * Simulates a process that is killed at a request, after which its transports never respond. `last` is either a `LastRequest`, or the
+ * number of the request before which it dies.
+ */
 export class KillableProcess {
   readonly #last: number | LastRequest;
   readonly #death = Promise.withResolvers<'killed'>();

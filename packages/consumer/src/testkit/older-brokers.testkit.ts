@@ -2,7 +2,10 @@ import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { changedTransport } from './changed-transport.testkit.ts';
 import { tapFetches } from './tap-fetches.testkit.ts';
 
-/** Where brokers use topic IDs: Kafka 2.8 has them in Metadata, unless its cluster was upgraded from an earlier protocol, and 3.1 in Fetch. */
+/**
+ * Where the simulated brokers use topic IDs. Kafka 2.8 has them in Metadata, unless its cluster was upgraded from an earlier protocol, and
+ * Kafka 3.1 also in Fetch.
+ */
 export type TopicIds = 'in Fetch' | 'in Metadata' | 'nowhere';
 
 export function withTopicIds(topicIds: TopicIds, transport: ProtocolTransport): ProtocolTransport {

@@ -1,8 +1,8 @@
 import type { ProtocolTransport, TransportError } from '@sendonce/producer-core/transport';
 
 /**
- * A transport whose requests fail as long as `refusalOf` says why: of all brokers, or of some of their responses only. `api` is the kind of request,
- * as in the protocol's tables.
+ * Wraps a transport so that a request fails with the error that `refusalOf` returns for it, and is sent if that is `null`. `api` is the
+ * request's Kafka API key, or `'metadata'`. Produce and InitProducerId requests are always sent.
  */
 export function refuseRequests(
   transport: ProtocolTransport,

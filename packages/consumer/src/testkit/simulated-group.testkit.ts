@@ -67,7 +67,7 @@ export class SimulatedGroup {
     return this.cluster.committedOffset('ledger', 'payments', partition);
   }
 
-  /** Lets virtual time pass until something is so. */
+  /** Lets virtual time pass until the condition is true. */
   async until(isSo: () => boolean): Promise<void> {
     while (!isSo()) await this.pause(1);
   }

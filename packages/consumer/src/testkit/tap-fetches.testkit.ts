@@ -30,7 +30,7 @@ export function recordBytesIn({ body }: Response): number {
   return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** Requests and responses with their size on the wire. */
+/** Wraps a transport, and logs each Fetch request with its response and their size on the wire. */
 export function fetchLog(transport: ProtocolTransport) {
   const log: (Pick<TappedFetch, 'brokerId' | 'body'> & {
     response: Response['body'];

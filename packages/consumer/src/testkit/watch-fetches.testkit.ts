@@ -2,7 +2,9 @@ import { fetch } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { changedTransport } from './changed-transport.testkit.ts';
 
-/** Shows what fetches bring, before the consumer sees it: it may be damaged on the way. */
+/**
+ * Passes the record bytes of each Fetch response to `onRecords` before the consumer sees them, so that a test can inspect or corrupt them.
+ */
 export function watchFetches(
   transport: ProtocolTransport,
   onRecords: (records: Uint8Array) => void,

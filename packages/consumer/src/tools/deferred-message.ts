@@ -2,7 +2,7 @@ import { type DecodedRecord, decodeRecordBatch, readBatchHeader } from '@sendonc
 import { type ConsumerMessage, headersOf, type MessageHeaders } from '../model/message.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
 
-/** The lengths whose varint has one byte. */
+/** A record encodes a length below this in one byte, which as a zigzag varint is twice the length. */
 const shortLength = 64;
 
 interface Batch {
@@ -10,7 +10,10 @@ interface Batch {
   records?: readonly DecodedRecord[];
 }
 
-/** Its batch is decoded only once more than its position is read. Decoding headers is most of the cost of reading dead letters. */
+/**
+ * A message whose batch is decoded only when something other than its topic, partition or offset is read. This saves decoding headers,
+ * which is most of the cost of reading dead letters.
+ */
 class DeferredMessage implements ConsumerMessage {
   readonly topic: string;
   readonly partition: number;
@@ -54,7 +57,10 @@ class DeferredMessage implements ConsumerMessage {
   }
 }
 
-/** The messages of a batch that are in a range; `null` if it is compressed or compacted, and so must be decoded to tell. */
+/**
+ * Returns a batch's messages within `range`, without decoding them. Returns `null` for a compressed or compacted batch, which has to be
+ * decoded at once.
+ */
 export function deferredMessagesOf(
   bytes: Buffer,
   range: TopicPartition & { readonly from: number; readonly to: number },
@@ -68,7 +74,10 @@ export function deferredMessagesOf(
   return messages;
 }
 
-/** Returns a test that decodes nothing. It is false only for a message that lacks one of these as its key or as a header's value. */
+/**
+ * Returns a quick filter that searches the raw bytes of a message's batch. If it returns false, the message certainly lacks one of `fields`
+ * as its key or a header's value. If it returns true, the message still has to be checked.
+ */
 export function mayHave(fields: readonly Buffer[]): (message: ConsumerMessage) => boolean {
   const encoded = fields.map((each) =>
     each.length < shortLength ? Buffer.concat([Buffer.of(2 * each.length), each]) : each,

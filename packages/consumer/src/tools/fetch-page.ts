@@ -22,18 +22,21 @@ export interface OffsetRange extends TopicPartition {
 
 /** Options of {@link fetchPage}. */
 export interface PageRequest {
-  /** A broker returns at least one batch. */
+  /** The size limit of the fetch. A broker returns at least one batch, even if that is larger. */
   readonly maxBytes?: number;
-  /** Also reads aborted and open transactions. */
+  /** Whether to read the records of aborted and open transactions too. */
   readonly readsUncommitted?: boolean;
-  /** Records that it rejects are never made into messages, which is most of their cost. */
+  /** Filters the records before they are converted to messages, which is most of the cost of reading them. */
   readonly keep?: (record: DecodedRecord) => boolean;
-  /** Instead of `keep`: decodes a message when it is read. Its fields are then getters, which a spread omits. */
+  /**
+   * Whether to decode a message only when its content is read; an alternative to `keep`. Its timestamp, key, value and headers are then
+   * getters, which a spread omits.
+   */
   readonly isDeferred?: boolean;
   readonly timeoutMs?: number;
 }
 
-/** The result of one fetch. Its messages are views of the whole response. */
+/** The result of one fetch. The messages' bytes are views of the response, so keeping one message keeps the whole response in memory. */
 export interface Page {
   readonly messages: ConsumerMessage[];
   /** Where the next fetch starts. */
@@ -41,7 +44,7 @@ export interface Page {
 }
 
 /**
- * Fetches once from the start of a range, outside any group. `null` if that offset is not in the log.
+ * Fetches once from the start of a range, without joining a group. Returns `null` if that offset is not in the log.
  * @throws {SendonceError} `FETCH`
  */
 export async function fetchPage(

@@ -7,8 +7,8 @@ const patterns = {
 };
 
 /**
- * Whether Kafka refused a request for a missing ACL. A consumer retries such errors until an operator grants the right, so some are marked
- * retriable. A tool reports them at once, since its operator is waiting for it.
+ * Whether Kafka refused a request because an ACL is missing. Some such errors are marked retriable, since a consumer retries until an
+ * operator grants the permission. A tool reports them at once, since its operator is waiting for it.
  */
 export function isForbidden(thrown: unknown, resource: keyof typeof patterns = 'any'): boolean {
   return [thrown, ...causesOf(thrown)].some((error) => patterns[resource].test(messageOf(error)));

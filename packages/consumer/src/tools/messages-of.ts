@@ -31,7 +31,7 @@ export interface MessagesOfOptions<Value = Buffer | null>
   readonly untilEnd?: boolean | undefined;
 }
 
-/** A message that the loop has not finished yet. */
+/** A message that the consumer has handed to the caller's loop. The consumer's handler waits until `handled` is called. */
 interface Offered<Value> {
   readonly message: ConsumerMessage<Value>;
   readonly handled: () => void;
@@ -55,7 +55,7 @@ const idleCheckEveryMs = 5_000;
 export function messagesOf<Value = Buffer | null>(
   options: MessagesOfOptions<Value>,
 ): AsyncGenerator<ConsumerMessage<Value>, void, undefined>;
-/** Without `decode`. As the last signature, it keeps values as bytes in `ReturnType<typeof messagesOf>`. */
+/** Iterates over messages whose values are bytes. This signature is last so that `ReturnType<typeof messagesOf>` has such values too. */
 export function messagesOf(options: MessagesOfOptions): AsyncGenerator<ConsumerMessage, void, undefined>;
 export async function* messagesOf<Value>({
   untilEnd = false,

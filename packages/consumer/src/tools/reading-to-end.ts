@@ -12,14 +12,14 @@ import { isForbidden } from './forbidden.ts';
 
 type Source = Pick<ResolvedOptions, 'transport' | 'topics' | 'patterns' | 'isolation' | 'runtime'>;
 
-/** Outlasts a leader election, and the creation of a topic. */
+/** How long the lookup of the end offsets is retried: long enough for a leader election, or for the creation of a topic. */
 const lookUpForMs = 30_000;
 const longestBackoffMs = 2_000;
-/** How long a consumer may deliver nothing before the reason is looked for. */
+/** How long the consumer may deliver nothing before `isOver` checks whether the end offsets can still be reached. */
 const idleMs = 5_000;
 
 /**
- * The end offset of every partition, by name.
+ * Returns the end offset of every partition, by the partition's name.
  * @throws {SendonceError} `TOPIC_UNKNOWN` if none of the named topics can be read, or `OFFSETS_UNKNOWN`.
  */
 export async function endOffsets(source: Omit<Source, 'runtime'>): Promise<Map<string, number>> {
@@ -46,7 +46,10 @@ export class ReadingToEnd {
   readonly #ends: Map<string, number>;
   #activeAtMs: number;
 
-  /** @throws the last error, if the end offsets stay unknown. */
+  /**
+   * Looks up the end offsets, and retries for up to `lookUpForMs` unless an ACL is missing.
+   * @throws the last error, if the end offsets stay unknown.
+   */
   static async start(consumer: Consumer, source: Source): Promise<ReadingToEnd> {
     const { runtime } = source;
     const endMs = runtime.monotonicMs() + lookUpForMs;
@@ -67,7 +70,10 @@ export class ReadingToEnd {
     this.#activeAtMs = source.runtime.monotonicMs();
   }
 
-  /** Whether the message is beyond the end. If so, its partition stops before it, whatever its handler does next. */
+  /**
+   * Whether the message is at or beyond its partition's end offset. If so, the partition is paused and rewound to the message, so that the
+   * message is not committed even if its handler returns.
+   */
   async stopsAt({ topic, partition, offset }: TopicPartition & { readonly offset: bigint }): Promise<boolean> {
     this.#activeAtMs = this.#source.runtime.monotonicMs();
     if (offset < this.#endOf({ topic, partition })) return false;
@@ -87,10 +93,10 @@ export class ReadingToEnd {
     if (nowMs - this.#activeAtMs < idleMs) return false;
     this.#activeAtMs = nowMs;
     try {
-      // Other members have its partitions, or the topics were deleted.
+      // This consumer has no partitions, because other members own them or the topics were deleted. So the group's commits decide.
       if (health.partitions.length === 0)
         return (await this.#consumer.committed()).every((each) => (each.committed ?? 0) >= this.#endOf(each));
-      // A log that was truncated or recreated may never reach its former end.
+      // A log that was truncated or recreated may never reach its former end, so each end is lowered to the current one.
       for (const [name, end] of await endOffsets(this.#source))
         this.#ends.set(name, Math.min(end, this.#ends.get(name) ?? 0));
     } catch {
@@ -109,7 +115,7 @@ export class ReadingToEnd {
  * is in progress, or other members own them all and it may inherit what they leave.
  */
 export function hasReached(ends: ReadonlyMap<string, number>, { partitions }: ConsumerHealth): boolean {
-  // A partition that was added since has nothing to wait for.
+  // A partition that was added after the lookup has no end offset, and counts as finished.
   const isReached = partitions.every(
     (each) => each.offset !== null && Number(each.offset) >= (ends.get(nameOf(each)) ?? 0),
   );
@@ -117,8 +123,8 @@ export function hasReached(ends: ReadonlyMap<string, number>, { partitions }: Co
 }
 
 /**
- * The health of a tool's own consumer.
- * @throws {SendonceError} if it has closed itself after an internal error, since the tool would wait for ever.
+ * Returns the health of a consumer that a tool has started.
+ * @throws {SendonceError} if the consumer has closed itself after an internal error, since the tool would otherwise wait for ever.
  */
 export function runningHealth(consumer: { health(): ConsumerHealth }): ConsumerHealth {
   const health = consumer.health();

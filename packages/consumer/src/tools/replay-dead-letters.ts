@@ -24,22 +24,18 @@ export type { ReturnedCounts, ReturningProducer };
 
 /** Options of `replayDeadLetters`. */
 export interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 'transport' | 'logger' | 'runtime'> {
-  /**
-   * Replays the messages in transactions. Use the same `transactionalId` for every run. It is not
-   * closed.
-   */
+  /** The transactional producer that writes the replays. Use the same `transactionalId` for every run. The producer is not closed. */
   readonly producer: ReturningProducer;
   /** The dead-letter topic. */
   readonly topic: string;
   /**
-   * Chooses the messages to replay, for example by their `parked-error-code` header. The others
-   * stay in the dead-letter topic and are offered again in the next run. It sees every message before
-   * the first one is replayed.
+   * Chooses the messages to replay, for example by their `parked-error-code` header. The others stay in the dead-letter topic and are
+   * offered again in the next run. `select` sees every message before the first one is replayed.
    * @defaultValue all messages
    */
   readonly select?: ((message: ConsumerMessage) => boolean | Promise<boolean>) | undefined;
   /**
-   * A retry topic of the group that failed. Other readers of the original topic then see nothing.
+   * The topic to replay to, which should be a retry topic of the group that failed. Other readers of the original topic then see nothing.
    * @defaultValue each message's original topic
    */
   readonly to?: string | undefined;
@@ -54,7 +50,7 @@ export interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 'transpo
    */
   readonly force?: boolean | undefined;
   /**
-   * The consumer group whose offsets follow the progress. Use the same for every run.
+   * The consumer group whose offsets track the progress through the dead-letter topic. Use the same group for every run.
    * @defaultValue the topic's name followed by `.return`
    */
   readonly groupId?: string | undefined;
@@ -115,7 +111,10 @@ export async function replayDeadLetters(options: ReplayDeadLettersOptions): Prom
 /** @deprecated Use {@link replayDeadLetters}. */
 export const returnParked: typeof replayDeadLetters = replayDeadLetters;
 
-/** As {@link replayDeadLetters}, but `discard` writes the selected messages nowhere, and counts them as `returned`. */
+/**
+ * Replays or discards dead letters, as {@link replayDeadLetters} describes. A discard only marks the selected messages as resolved, and
+ * counts them as `returned`.
+ */
 export async function resolveDeadLetters(options: RunOptions): Promise<ReturnedCounts> {
   const { transport, signal } = options;
   signal?.throwIfAborted();
@@ -128,19 +127,20 @@ export async function resolveDeadLetters(options: RunOptions): Promise<ReturnedC
     return run.counts;
   } finally {
     signal?.removeEventListener('abort', abort);
-    // Ends the reads that a failed transaction has left behind.
+    // Stopping the run also ends any reads that a failed transaction has left running.
     abort();
     await transport.close();
   }
 }
 
+/** Resolves the dead letters with a `RecordingPass`, or with a `CopyingPass` if the resolutions topic cannot be used. */
 async function recordOrCopy(run: Run): Promise<void> {
   const warn = (what: string): void => run.observer.warn(what, 'SENDONCE_RESOLUTIONS_NOT_KEPT');
   const resolutions = await run.unlessStopped(run.topic.resolutions({ isStable: true }));
   const ranges = resolutions.openRanges;
   if (run.topic.gap !== null) {
     warn(run.topic.gap);
-    run.options.onGap?.();
+    run.options.onUncertain?.();
   }
   await run.unlessStopped(run.choose(resolutions));
   const recording = new RecordingPass(run, resolutions);

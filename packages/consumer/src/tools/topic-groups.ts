@@ -25,11 +25,11 @@ export async function topicsOfGroup({ transport, runtime }: KafkaAccess, groupId
 /** A group's running members. */
 export interface Members {
   readonly count: number;
-  /** The topics that they read; `null` during a rebalance. */
+  /** The topics that the members subscribe to, or `null` if a rebalance hides them. */
   readonly topics: ReadonlySet<string> | null;
 }
 
-/** A group that does not exist has no members. */
+/** Describes a group's members, under either group protocol. A group that does not exist has no members. */
 export async function membersOf({ transport, runtime }: KafkaAccess, groupId: string): Promise<Members> {
   const coordinator = new Coordinator(transport, groupId, runtime);
   const exists = (errorCode: number): boolean => {
@@ -40,7 +40,7 @@ export async function membersOf({ transport, runtime }: KafkaAccess, groupId: st
   const ofClassic = async (): Promise<(readonly string[])[] | null> => {
     const { errorCode, groupState, members } = (await coordinator.request(describeGroups, { groups: [groupId] })).body
       .groups[0]!;
-    // A group of the other protocol is described as dead, and during a rebalance a member has no metadata.
+    // DescribeGroups reports a KIP-848 group as dead. During a rebalance it returns no member metadata, so the topics are then unknown.
     if (!exists(errorCode) || groupState === 'Dead') return null;
     return members.map(({ memberMetadata }) =>
       groupState === 'Stable' ? consumerSubscription.decode(memberMetadata).topics : [],
@@ -49,7 +49,7 @@ export async function membersOf({ transport, runtime }: KafkaAccess, groupId: st
   const ofConsumerProtocol = async (): Promise<(readonly string[])[]> => {
     const response = await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] }).catch((error) => {
       if (error instanceof SendonceError && error.retriable) throw error;
-      // A broker before Kafka 4.0 has neither the request nor such groups.
+      // A broker before Kafka 4.0 has neither ConsumerGroupDescribe nor KIP-848 groups.
       return null;
     });
     const group = response?.body.groups[0];
@@ -63,7 +63,7 @@ export async function membersOf({ transport, runtime }: KafkaAccess, groupId: st
   return { count: members.length, topics: members.every(({ length }) => length > 0) ? new Set(members.flat()) : null };
 }
 
-/** As {@link topicsOfGroup}, for each group that this user may list. */
+/** For each group that this user may list, returns the topics in which it has committed offsets. */
 export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Promise<Map<string, Set<string>>> {
   const { transport } = access;
   const { brokers } = await transport.metadata([anyTopic], { allowAutoTopicCreation: false });
@@ -73,7 +73,7 @@ export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Prom
     throw new SendonceError(`Broker ${id} returned ${protocolErrorName(body.errorCode)}.`, { code: 'OFFSETS_UNKNOWN' });
   });
   const ids = (await Promise.all(listing)).flat();
-  // A group that stores skips reads nothing.
+  // A group whose offsets only store another group's skip requests reads no topic, and is left out.
   const queue = ids.filter((id) => !id.endsWith(skipGroupOf(''))).values();
   const topics = new Map<string, Set<string>>();
   const work = async (): Promise<void> => {

@@ -10,10 +10,10 @@ import { isForbidden } from './forbidden.ts';
 
 /** How a tool reaches Kafka. */
 export interface KafkaAccess {
-  /** Connected. */
+  /** A transport that is already connected. */
   readonly transport: ProtocolTransport;
   readonly runtime: Runtime;
-  /** Called for retriable errors that persist. Requests are retried until it throws, or `signal` aborts. */
+  /** Called when a retriable error persists. The request is retried until this callback throws, or `signal` aborts. */
   readonly onRetry?: ((error: unknown) => void) | undefined;
   /** Called after each fetch. */
   readonly onFetched?: (() => void) | undefined;
@@ -23,7 +23,7 @@ export interface KafkaAccess {
 const firstPauseMs = 10;
 const longestPauseMs = 250;
 
-/** Reads a topic. It joins no group and commits nothing, so it needs no more than the right to read. */
+/** Reads a topic without joining a group or committing offsets, so it needs only the permission to read that topic. */
 export class TopicReader {
   readonly topic: string;
   readonly cluster: ClusterView;
@@ -50,7 +50,7 @@ export class TopicReader {
   }
 
   /**
-   * What each partition holds now, by its number.
+   * Returns the range of offsets that each partition holds now, indexed by partition number.
    * @throws {SendonceError} `TOPIC_UNKNOWN` if the topic does not exist or may not be described.
    */
   ranges(isolation: LogLookup['isolation'] = 'read_committed'): Promise<OffsetRange[]> {
@@ -71,7 +71,7 @@ export class TopicReader {
     });
   }
 
-  /** Yields the messages of ranges, a fetch at a time. */
+  /** Yields the messages in these ranges, one array for each fetch. */
   async *pages(ranges: readonly OffsetRange[], request: PageRequest = {}): AsyncGenerator<ConsumerMessage[]> {
     for (const range of ranges)
       for (let from = range.from; from < range.to; ) {
@@ -84,7 +84,7 @@ export class TopicReader {
 
   async #fetch(range: OffsetRange, request: PageRequest, isRetry: boolean): Promise<Page> {
     if (isRetry) {
-      // Retention or a truncation may have removed records meanwhile.
+      // Retention or a truncation may have removed records since the range was looked up. Those offsets are skipped.
       const now = (await this.ranges('read_uncommitted'))[range.partition];
       if (now === undefined || now.to <= range.from) return { messages: [], next: range.to };
       if (now.from > range.from) return { messages: [], next: now.from };

@@ -22,20 +22,20 @@ const endsOf = (ranges: readonly OffsetRange[]): Map<string, number> =>
   new Map(ranges.map((each) => [nameOf(each), each.to]));
 
 /**
- * For a user who cannot record resolutions. Only the replay group's offsets say what is resolved, so a dead letter that stays is copied
- * to the end of its partition. Membership of the group keeps other such runs out.
+ * Replays or discards dead letters when the resolutions topic cannot be used. Only the replay group's offsets then say what is resolved, so
+ * a dead letter that is to stay open is copied to the end of its partition. The pass joins the group, which keeps other such runs out.
  */
 export class CopyingPass {
   readonly #run: Run;
   readonly #resolutions: Resolutions;
-  /** By partition name. Never raised: later messages have been passed over. */
+  /** The offset at which the pass ends, by partition name. An end is never raised, since messages beyond it may have been skipped already. */
   readonly #ends: Map<string, number>;
-  /** A log was truncated or recreated, and may never reach its former end. */
+  /** Whether a log was truncated or recreated since `#ends` was last lowered, and so may never reach its former end. */
   #mayEndSooner = false;
-  /** Partitions run concurrently, but the producer has one transaction at a time. */
+  /** The last batch in the queue. Partitions are handled concurrently, but the producer can have only one transaction at a time. */
   #last: Promise<unknown> = Promise.resolve();
 
-  /** Without ranges it only joins the group, which keeps the offsets from expiring. */
+  /** With empty `ranges`, the pass only joins the replay group, which keeps the group's offsets from expiring. */
   constructor(run: Run, resolutions: Resolutions, ranges: readonly OffsetRange[]) {
     this.#run = run;
     this.#resolutions = resolutions;
@@ -71,7 +71,7 @@ export class CopyingPass {
       },
     });
     await run.unlessStopped(this.#lowerEnds());
-    // The consumer's own commits could arrive later and overwrite those of the transactions.
+    // The consumer must not commit offsets itself: its commits could arrive late, and overwrite those of the transactions.
     const consumer = new Consumer(options, { commits: false });
     try {
       while (!hasReached(this.#ends, runningHealth(consumer)))
@@ -94,7 +94,7 @@ export class CopyingPass {
     const run = this.#run;
     if (this.#mayEndSooner) await run.unlessStopped(this.#lowerEnds());
     const first = messages[0]!;
-    // If the offsets have expired, a resolutions topic that this user may read still has them.
+    // If the group's offsets have expired, the consumer starts too early. A resolutions topic that this user may read still has them.
     const from = this.#resolutions.progress[first.partition]?.committed ?? 0;
     const to = this.#ends.get(nameOf(first)) ?? 0;
     const letters = messages.filter((each) => each.offset >= from && each.offset < to && !this.#resolutions.of(each));
@@ -111,7 +111,7 @@ export class CopyingPass {
     const { letter, route } = choice;
     if (isSelected(choice)) return route ? [recordBack(letter, route)] : [];
     const { topic, partition, key, value, headers } = letter;
-    // One that stays must not block the others.
+    // If the copy was too large, it is sent without the added header, so that a dead letter that stays does not block the others.
     if (this.#run.isTooLarge(letter)) return [{ topic, partition, key, value, headers }];
     return [recordAgain(letter, this.#resolutions.topicId)];
   }

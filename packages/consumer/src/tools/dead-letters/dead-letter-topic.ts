@@ -12,13 +12,17 @@ import { isForbidden } from '../forbidden.ts';
 import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
 import { Resolutions, resolutionsTopicOf } from './resolutions.ts';
 
-/** Ends the metadata of an offset before which dead letters may be open. */
+/**
+ * A run that records resolutions appends this to the metadata of its offset commits. It shows that dead letters before the offset may still
+ * be open, and that only the resolutions topic says which.
+ */
 const recordedMark = '; sendonce resolutions';
 const longestPauseMs = 512;
 
-/** Reads a dead-letter topic, its resolutions topic, and the offsets of its replay group. */
+/** Reads a dead-letter topic, its resolutions topic, and the offsets of its replay group. resolutions.ts explains these terms. */
 export class DeadLetterTopic {
   readonly letters: TopicReader;
+  /** The reader of the resolutions topic, which this class calls the log. */
   readonly log: TopicReader;
   readonly #access: KafkaAccess;
   readonly #groupId: string;
@@ -27,7 +31,7 @@ export class DeadLetterTopic {
   #logReadTo = 0;
   #hasLog = false;
   #isMarked = false;
-  /** The resolutions topic is known to hold records, and this user may not read them. */
+  /** Whether the resolutions topic is known to hold records that this user may not read. */
   #isLogForbidden = false;
 
   constructor(access: KafkaAccess, topic: string, groupId = `${topic}.return`) {
@@ -43,12 +47,12 @@ export class DeadLetterTopic {
     return this.#hasLog;
   }
 
-  /** Whether dead letters before the group's offsets may be open. */
+  /** Whether the replay group's offsets were committed by a run that records resolutions, so that dead letters before them may be open. */
   get isMarked(): boolean {
     return this.#isMarked;
   }
 
-  /** Why it is uncertain which dead letters are resolved; `null` if that is known. */
+  /** A message that says why it is uncertain which dead letters are resolved, or `null` if there is no such uncertainty. */
   get gap(): string | null {
     if (this.#isLogForbidden && !this.#isMarked)
       return `This user needs READ on topic "${this.log.topic}". Without it, resolved dead letters may count as open.`;
@@ -56,7 +60,10 @@ export class DeadLetterTopic {
     return `Topic "${this.log.topic}" was deleted, or this user needs READ on it. Without it, dead letters before the last resolved one are left out.`;
   }
 
-  /** For a commit without membership: joining a new group takes three seconds. */
+  /**
+   * The group metadata with which a transaction commits the replay group's offsets without joining it. Joining a new group takes three
+   * seconds.
+   */
   get group(): GroupMetadata {
     const topicTag = this.letters.cluster.incarnationOf(this.letters.topic)?.tag ?? null;
     const offsetMetadata = encodeMetadata({ reading: null, initialCount: null, topicTag }) + recordedMark;
@@ -64,7 +71,8 @@ export class DeadLetterTopic {
   }
 
   /**
-   * Reads what is new. Returns the same object each time, until the topic is recreated. With `isStable`, it waits for open transactions.
+   * Reads the resolutions that were added since the last call. Returns the same object each time, until the dead-letter topic is recreated.
+   * With `isStable`, it first waits for other runs' open transactions.
    * @throws {SendonceError} `TOPIC_UNKNOWN`, or `OFFSETS_UNKNOWN` if this user may not describe the replay group.
    */
   async resolutions({ isStable = false } = {}): Promise<Resolutions> {
@@ -76,7 +84,8 @@ export class DeadLetterTopic {
       this.#logReadTo = 0;
     }
     const resolutions = this.#resolutions;
-    // In this order, no offset is newer than its record, and no record newer than the end offsets.
+    // Another run may commit meanwhile, so the order matters: the group's offsets, then the resolutions, then the end offsets. That way no
+    // offset is newer than the resolutions, and no resolution is newer than the end offsets.
     const lookup = { coordinator: this.#coordinator, groupId: this.#groupId, cluster };
     const committed = await this.letters
       .retried(() => committedOffsets(lookup, partitions, { isStable }))
@@ -98,7 +107,10 @@ export class DeadLetterTopic {
       yield page.filter((letter) => resolutions.of(letter) === null);
   }
 
-  /** Whether this record, of an open transaction, directly follows what was read. If not, another run may have resolved the same. */
+  /**
+   * Whether this record, which our open transaction has just written, directly follows what we have read of the resolutions topic. If it
+   * does not, another run has written in between, and may have resolved the same dead letters.
+   */
   async isNext({ value }: MovedRecord): Promise<boolean> {
     const rest = { topic: this.log.topic, partition: 0, from: this.#logReadTo, to: Number.POSITIVE_INFINITY };
     for await (const [first] of this.log.pages([rest], { readsUncommitted: true }))

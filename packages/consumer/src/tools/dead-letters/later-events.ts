@@ -10,32 +10,35 @@ import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';
 import type { Resolutions } from './resolutions.ts';
 
-// A replay lands behind everything in its partition. So every later event of its key comes first, whether or not the group has reached it
-// yet, unless that event is a dead letter too. Events are compared by the offset at which they were first published, which a replay keeps
-// in its headers: the replay of an earlier event is not a later event.
+// A replay is appended to its partition. So every later event of its key is handled before it, whether or not the group has reached that
+// event yet, unless that event is a dead letter too. Events are compared by their "first offset", at which they were first published. A
+// replay keeps that offset in its headers, so the replay of an earlier event is not mistaken for a later event.
 
-/** What replaying the dead letters of one topic of origin would do to their keys. Each figure counts dead letters. */
+/** What replaying the dead letters from one original topic would do to their keys. */
 export interface KeyEffects {
-  /** A later event of the key is handled before it. */
+  /** The number of dead letters that would be handled after a later event of the same key. */
   late: number;
-  /** It would end up as its key's last record, in place of another event or of none. */
+  /** The number of dead letters whose replay may make another event the last record of their key, or bring back a key that has no record. */
   replacing: number;
-  /** The records after it could not all be read. */
+  /** The number of dead letters for which the later records could not all be read. */
   unchecked: number;
-  /** Why some are unchecked. */
+  /** Why some dead letters are `unchecked`, or `null` if none is. */
   reason: string | null;
 }
 
 interface Replay {
-  /** The event's first offset. */
+  /** The offset at which the event was first published. */
   readonly offset: number;
   readonly failedIn: string | null;
 }
 
 interface KeyHistory {
-  /** In the order in which they would be sent. */
+  /** The key's replays, in the order in which they would be sent. */
   readonly replays: Replay[];
-  /** For each group in which one of them failed, the first offset of its earliest one, or of the latest event that it handles. */
+  /**
+   * For each group in which one of the replays failed, the first offset of the key's latest event that the group handles. It starts at the
+   * first offset of the group's earliest replay.
+   */
   readonly latestHandled: Map<string | null, number>;
   /** The first offset of the event that the key's last record holds. */
   lastInLog: number | null;
@@ -46,10 +49,10 @@ interface PartitionHistory extends TopicPartition {
   from: number;
 }
 
-/** Bounds the check, however long the topics are. */
+/** The most offsets that one review reads in total, so that it ends in reasonable time however long the topics are. */
 const maxOffsetsRead = 2_000_000;
 
-/** An event of a deleted topic precedes all that its successor holds. */
+/** Returns an event's first offset, or -1 if its topic has been recreated since, because it then precedes every event in the new topic. */
 const offsetIn = (topicId: string | undefined, first: LogPosition): number =>
   first.topicId !== undefined && topicId !== undefined && first.topicId !== topicId ? -1 : Number(first.offset);
 
@@ -61,7 +64,7 @@ export class LaterEvents {
   readonly #access: KafkaAccess;
   readonly #topic: DeadLetterTopic;
   readonly #resolutions: Resolutions;
-  /** By partition name. */
+  /** The keys to replay in each original partition, by the partition's name. */
   readonly #partitions = new Map<string, PartitionHistory>();
   #offsetsLeft = maxOffsetsRead;
   #unhandled: ReadonlySet<string> | undefined;
@@ -72,7 +75,7 @@ export class LaterEvents {
     this.#resolutions = resolutions;
   }
 
-  /** Takes the dead letters in the order of their replay. One without a key has no order to keep. */
+  /** Adds a dead letter; call it in the order of the replay. A dead letter without a key has no order to keep, and is ignored. */
   add(letter: ConsumerMessage, { origin, originTopicId }: ReplayRoute): void {
     if (letter.key === null) return;
     const first = firstPositionOf(letter);
@@ -88,7 +91,7 @@ export class LaterEvents {
     history.latestHandled.set(failedIn, Math.min(offset, history.latestHandled.get(failedIn) ?? offset));
   }
 
-  /** By topic of origin. */
+  /** Reads the original topics, and returns the effects of the replay for each of them, by topic name. */
   async effects(): Promise<Map<string, KeyEffects>> {
     const byTopic = new Map<string, KeyEffects>();
     for (const [topic, partitions] of Map.groupBy(this.#partitions.values(), (each) => each.topic)) {
@@ -133,7 +136,7 @@ export class LaterEvents {
     return { from: range.from, cutShort: to < range.to ? `The check reads at most ${maxOffsetsRead} records.` : null };
   }
 
-  /** The events whose dead letters are open or discarded. */
+  /** Returns the `eventName` of each event that its group has not handled, because its dead letter is open or was discarded. */
   async #readUnhandled(): Promise<Set<string>> {
     const { letters } = this.#topic;
     const events = new Set<string>();
@@ -151,7 +154,7 @@ export class LaterEvents {
 interface Coverage {
   /** Kafka has deleted the records before this offset. */
   readonly from: number;
-  /** Why the end was not reached; `null` if it was. */
+  /** Why the partition was not read to its end, or `null` if it was. */
   readonly cutShort: string | null;
 }
 

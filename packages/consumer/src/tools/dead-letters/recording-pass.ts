@@ -9,21 +9,24 @@ import { createResolutionsTopic, NotRecordable, settingOf } from './resolutions-
 import type { Run } from './run.ts';
 import { type Choice, isSelected } from './selector.ts';
 
-// Runs need no lock. A transaction first appends to the resolutions topic, and continues only if that record directly follows what it has
-// read there. Otherwise it aborts, and reads what the other run has resolved.
+// Two runs must not replay the same dead letter, and Kafka has no locks, so the order of the resolutions topic decides between them. A
+// transaction first appends its progress record there, and reads the topic back, including uncommitted records. It continues only if its
+// record directly follows what the run had read before. Otherwise it aborts, reads what the other run has resolved, and tries the rest
+// again.
 
 const lettersPerTransaction = 500;
 const longestBackoffMs = 2_000;
 /** How long a new topic may take to reach every broker's metadata. */
 const creationMs = 10_000;
 
+/** Aborts a transaction because another run wrote to the resolutions topic first. */
 class Overtaken extends Error {}
 
-/** Resolves the selected dead letters and records that. The others are only read. */
+/** Replays or discards the selected dead letters, and records that in the resolutions topic. The others stay where they are. */
 export class RecordingPass {
   readonly #run: Run;
   readonly #resolutions: Resolutions;
-  /** By partition, the offset of the first dead letter that stays. */
+  /** For each partition, the offset of the first dead letter that this run leaves open. */
   readonly #firstLeft = new Map<number, number>();
   #hasSelected = false;
   #isRecreated = false;
@@ -48,7 +51,7 @@ export class RecordingPass {
       await this.#take(page);
       if (this.#isRecreated) return;
     }
-    // Records what an earlier release has resolved, before its offsets expire.
+    // Even if nothing was selected, the progress is recorded, so that what an earlier release resolved stays known when its offsets expire.
     if (!this.#hasSelected && this.#resolutions.progress.some(({ committed }) => committed > 0))
       await this.#resolve([]);
   }
@@ -72,7 +75,10 @@ export class RecordingPass {
     else run.count([]);
   }
 
-  /** Bisects a batch that fails, so that the dead letters before a rejected one are resolved. */
+  /**
+   * Resolves these dead letters in one transaction. If that fails, it tries each half, so that those before a rejected one are still
+   * resolved.
+   */
   async #resolve(selected: readonly Choice[]): Promise<void> {
     const run = this.#run;
     const { runtime } = run.options;
@@ -116,17 +122,19 @@ export class RecordingPass {
     const progress = this.#resolutions.progress.map((each) =>
       each.partition === last?.partition ? this.#after(each, last) : each,
     );
-    const claim = this.#resolutions.progressRecord(progress, runtime.random());
-    // Each partition's offset is renewed, since they expire one by one.
+    const progressRecord = this.#resolutions.progressRecord(progress, runtime.random());
+    // The offsets of all partitions are committed again, not only the one that moves, since Kafka expires each offset separately.
     const consumed = progress
       .filter(({ committed }) => committed > 0)
       .map((each) => lastCommitted(options.topic, each));
     return this.#run.commit(topic.group, consumed, choices, async (send) => {
       try {
-        await send([claim]);
-        if (!(await topic.isNext(claim))) throw new Overtaken();
+        await send([progressRecord]);
+        if (!(await topic.isNext(progressRecord))) throw new Overtaken();
       } catch (error) {
-        throw isForbidden(error, 'topic') ? new NotRecordable(`This user may not use topic "${claim.topic}".`) : error;
+        throw isForbidden(error, 'topic')
+          ? new NotRecordable(`This user may not use topic "${progressRecord.topic}".`)
+          : error;
       }
       if (last === undefined) return;
       const sent = await send(choices.flatMap(({ letter, route }) => (route ? recordBack(letter, route) : [])));
@@ -147,6 +155,7 @@ export class RecordingPass {
   }
 }
 
+/** Returns a stand-in for the message before the committed offset, since `tx.consumed` takes messages and not offsets. */
 function lastCommitted(topic: string, { partition, committed }: PartitionProgress): ConsumerMessage {
   return {
     topic,

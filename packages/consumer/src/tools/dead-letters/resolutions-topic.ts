@@ -14,11 +14,11 @@ const topicResource = 2;
 const { NONE, TOPIC_ALREADY_EXISTS, NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED } = protocolErrorCodes;
 const retriableCodes: readonly number[] = [NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED];
 
-/** The resolutions topic cannot be used. The message says why. */
+/** Thrown if the resolutions topic cannot be created, read or written. The message says why. */
 export class NotRecordable extends Error {}
 
 /**
- * Creates it with as many replicas as the dead-letter topic has.
+ * Creates the resolutions topic of a dead-letter topic, with as many replicas as that topic has.
  * @throws {NotRecordable}
  */
 export async function createResolutionsTopic(transport: ProtocolTransport, deadLetterTopic: string): Promise<void> {
@@ -44,7 +44,7 @@ export async function createResolutionsTopic(transport: ProtocolTransport, deadL
   throw new NotRecordable(what);
 }
 
-/** `null` if this user may not describe it. */
+/** Returns one setting of a topic, or `null` if it cannot be read, as when this user lacks DESCRIBE_CONFIGS. */
 export async function settingOf(transport: ProtocolTransport, topic: string, name: string): Promise<string | null> {
   const resources = [{ resourceType: topicResource, resourceName: topic, configurationKeys: [name] }];
   const response = await transport.request(null, describeConfigs, { resources }, options).catch(() => null);

@@ -4,15 +4,21 @@ import type { ConsumerMessage } from '../../model/message.ts';
 import type { MovedRecord } from '../../model/moved-record.ts';
 import type { OffsetRange } from '../fetch-page.ts';
 
-// Earlier releases know only the replay group's offset, and take everything before it as resolved. It is therefore kept past the last
-// resolved dead letter: they may miss an open one, but repeat none. Where it is further than recorded, one of them has moved it.
+// A dead letter is "open" until it is "resolved", which means replayed or discarded. A run may resolve any selection of dead letters, but
+// Kafka cannot delete single records, and a group's offset can only say that everything before it is done. So each dead-letter topic has a
+// compacted "resolutions topic". The transaction that replays or discards dead letters also writes two records there: a `Batch` that lists
+// them, and the `Progress` of each partition. It also commits the offsets of the "replay group", by default `TOPIC.return`.
+//
+// Earlier releases know only the replay group's offset, and take everything before it as resolved. The offset is therefore kept past the
+// last resolved dead letter: those releases may then miss an open dead letter, but repeat none. If the offset is further than `Progress`
+// says, a run that keeps no records has moved it, and the dead letters in between count as resolved.
 
-/** Where a replay went. A producer of the application's own may not report the position. */
+/** Where a replay was written. The partition and offset are `null` if the application's own producer did not report them. */
 export interface Destination {
   readonly topic: string;
   readonly partition: number | null;
   readonly offset: number | null;
-  /** `null` for every group. */
+  /** The group that the replay is for, or `null` if it is for every group. */
   readonly group: string | null;
 }
 
@@ -21,7 +27,7 @@ export type Resolution =
   | { readonly action: 'replayed' | 'discarded'; readonly atMs: number; readonly to: Destination | null }
   | { readonly action: 'unknown'; readonly atMs: null; readonly to: null };
 
-/** The timestamp distinguishes records that had the same offset, before and after a log truncation. */
+/** Identifies a dead letter. The timestamp distinguishes two records that had the same offset, before and after a log truncation. */
 export interface LetterPosition {
   readonly partition: number;
   readonly offset: bigint | number | string;
@@ -40,45 +46,51 @@ export interface PartitionProgress {
   readonly partition: number;
   /** The replay group's offset. */
   readonly committed: number;
-  /** Everything before it is resolved. */
+  /** The offset before which every dead letter is resolved. */
   readonly openFrom: number;
-  /** What runs that kept no record have passed. */
+  /** The offset ranges that were resolved by runs that kept no records, and only moved the replay group's offset. */
   readonly passed: readonly (readonly [from: number, to: number])[];
 }
 
 interface Progress {
   readonly type: 'progress';
   readonly groupId: string;
-  /** Random, so that a transaction recognises its own record. */
+  /** A random number, by which a transaction recognises its own record when it reads the topic back. */
   readonly nonce: number;
   readonly partitions: readonly PartitionProgress[];
 }
 
-/** A record's JSON value. Brokers before Kafka 2.8 have no topic IDs. */
+/** The JSON value of a record in the resolutions topic. `topicId` is the dead-letter topic's; brokers before Kafka 2.8 have none. */
 type Entry = (Batch | Progress) & { readonly topicId?: string | undefined };
 
 const longestTopicName = 249;
 const tombstonesPerTransaction = 10;
 const unknown: Resolution = { action: 'unknown', atMs: null, to: null };
 
-/** The underscores keep it out of every release's pattern subscriptions and reports. */
+/**
+ * Returns the name of a dead-letter topic's resolutions topic. The leading underscores keep it out of the pattern subscriptions and reports
+ * of every release.
+ */
 export function resolutionsTopicOf(topic: string): string {
   const name = `__sendonce-resolutions.${topic}`;
   if (name.length <= longestTopicName) return name;
   return name.slice(0, longestTopicName - 16) + hash('sha256', topic, 'hex').slice(0, 16);
 }
 
-/** What is resolved in one incarnation of a dead-letter topic, and the records that store it. */
+/** Tracks which dead letters of a topic are resolved, and builds the records that store this. A recreated topic needs a new instance. */
 export class Resolutions {
   readonly topicId: string | undefined;
   readonly #topic: string;
   readonly #groupId: string;
-  /** By record key. */
+  /** The stored batches, by the key of their record in the resolutions topic. */
   readonly #batches = new Map<string, Batch>();
   readonly #letters = new Map<string, Resolution>();
-  /** Those of `#letters`, in any partition. Others need no timestamp, for which a dead letter must be decoded. */
+  /**
+   * The offsets that occur in `#letters`, in any partition. A dead letter at another offset has no entry there, which saves decoding it for
+   * its timestamp.
+   */
   readonly #offsets = new Set<number>();
-  /** By replay group. */
+  /** The last stored progress of each replay group, by group ID. */
   readonly #stored = new Map<string, readonly PartitionProgress[]>();
   #ranges: readonly OffsetRange[] = [];
   #progress: readonly PartitionProgress[] = [];
@@ -89,7 +101,7 @@ export class Resolutions {
     this.#groupId = groupId;
   }
 
-  /** `null` while the dead letter is open. */
+  /** Returns what became of a dead letter, or `null` while it is open. */
   of(letter: LetterPosition): Resolution | null {
     const { partition } = letter;
     const at = Number(letter.offset);
@@ -98,22 +110,22 @@ export class Resolutions {
     return this.#progress[partition]?.passed.some(([from, to]) => from <= at && at < to) ? unknown : null;
   }
 
-  /** By partition. */
+  /** The progress of each partition, indexed by partition number. */
   get progress(): readonly PartitionProgress[] {
     return this.#progress;
   }
 
-  /** By partition, the offsets among which dead letters may be open. */
+  /** For each partition, the range of offsets in which dead letters may still be open. */
   get openRanges(): OffsetRange[] {
     return this.#ranges.map((range) => ({ ...range, from: this.#progress[range.partition]!.openFrom }));
   }
 
-  /** Changes whenever more is resolved. */
+  /** A value that changes whenever more dead letters are resolved. */
   get version(): string {
     return JSON.stringify([this.topicId, this.#letters.size, this.#progress]);
   }
 
-  /** Takes the next record of the resolutions topic. Types that a later release adds are ignored. */
+  /** Applies the next record of the resolutions topic. Record types that a later release adds are ignored. */
   read({ key, value, offset }: ConsumerMessage): void {
     if (value === null) return void this.#batches.delete(String(key));
     try {
@@ -132,10 +144,11 @@ export class Resolutions {
     }
   }
 
-  /** Takes what the dead-letter topic holds now, and the replay group's offsets by partition. */
+  /** Recomputes the progress from the dead-letter topic's current offset ranges and the replay group's committed offsets, by partition. */
   update(ranges: readonly OffsetRange[], offsets: ReadonlyMap<number, number>): void {
     this.#ranges = ranges;
-    // Without a topic ID, only the offsets, which Kafka deletes with a topic, show that it is still the same.
+    // Without a topic ID, the stored progress may belong to a deleted topic of the same name. Kafka deletes a topic's committed offsets
+    // with it, so the progress is trusted only while the group has offsets.
     const stored = this.topicId === undefined && offsets.size === 0 ? [] : [...this.#stored];
     this.#progress = ranges.map(({ partition, from, to }) => {
       // An offset past the end is from a log that was truncated or deleted.
@@ -158,7 +171,7 @@ export class Resolutions {
     return this.#record(`${this.topicId ?? ''} group ${groupId}`, { type: 'progress', groupId, nonce, partitions });
   }
 
-  /** With tombstones for some batches whose dead letters Kafka has deleted. */
+  /** Returns the record that stores `batch`, and tombstones for a few earlier batches whose dead letters Kafka has deleted. */
   batchRecords(batch: Batch): MovedRecord[] {
     const [offset, timestamp] = batch.letters[0]!;
     const tombstones = [...this.#batches]

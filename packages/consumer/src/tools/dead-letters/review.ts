@@ -7,31 +7,35 @@ import type { DeadLetterTopic } from './dead-letter-topic.ts';
 import { LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
-import { type Addressee, type Risk, risksOfCompaction, risksOfOrder, risksOfRoute } from './risks.ts';
+import { type Risk, risksOfCompaction, risksOfOrder, risksOfRoute, type TargetGroup } from './risks.ts';
 import { type Choice, isRetryTopicOf } from './selector.ts';
 
-// A dead letter is replayed only once, so all that a run has selected are reviewed before it resolves the first. Only evident harm is
-// refused. The other risks are reported, since a script that replays to a stopped group or behind later events may mean to do so.
+// A dead letter can be replayed only once, so a run reviews all that it has selected before it replays the first. The replay is refused
+// only if it would evidently be lost or destroy data. Other risks are only reported, since a script that replays to a stopped group, or
+// behind later events of the same key, may mean to do so.
 
 export interface ReviewOptions extends KafkaAccess {
-  /** Replays despite evident harm. */
+  /** Whether to replay even if the review finds that the replay would be lost or would destroy data. */
   readonly force: boolean;
-  /** A program may replay to a stopped group's retry topic before it deploys the group with that topic. For an operator it is likely a mistake. */
+  /**
+   * Whether to allow a replay to a stopped group's retry topic in which the group has no offsets. A program may do that before it deploys
+   * the group with that topic. On the command line it is more likely a mistake.
+   */
   readonly acceptsUnusedRetryTopic?: boolean;
-  /** Awaited at the first dead letter of each group and destination. */
+  /** Called and awaited once for each combination of group and destination topic, at its first dead letter. */
   readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
 }
 
-/** The rest would not fit in a line of the log. */
+/** How many risks a refusal lists. More would not fit in one line of the log. */
 const risksNamed = 5;
 
-/** Collects the dead letters that a run would replay, and finds the risks in that. */
+/** Collects the dead letters that a run would replay, and finds the risks of replaying them. */
 export class Review {
   readonly #options: ReviewOptions;
   readonly #topic: DeadLetterTopic;
   readonly #laterEvents: LaterEvents;
   readonly #routes = new Map<string, ReplayRoute>();
-  /** By destination, the dead letters with a key that come from another topic. */
+  /** For each destination topic, the number of dead letters with a key whose original topic is a different one. */
   readonly #redirected = new Map<string, number>();
 
   constructor(options: ReviewOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
@@ -40,7 +44,7 @@ export class Review {
     this.#laterEvents = new LaterEvents(options, topic, resolutions);
   }
 
-  /** Ignores the choices that are not replays. */
+  /** Adds the dead letters that would be replayed to the review, and ignores the other choices. */
   async add(choices: readonly Choice[]): Promise<void> {
     for (const { letter, route } of choices) {
       if (route === undefined) continue;
@@ -55,7 +59,10 @@ export class Review {
     }
   }
 
-  /** @throws {ConfigError} if the replay is refused. Otherwise it reports each risk. */
+  /**
+   * Ends the review, and reports each risk of a replay that may go ahead.
+   * @throws {ConfigError} if the replay is refused.
+   */
   async settle(report: (risk: string) => void): Promise<void> {
     const risks = [...(await this.#risksOfRoutes()), ...(await this.#risksOfKeys())];
     const texts = [...new Set(risks.toSorted((a, b) => Number(b.isHarm) - Number(a.isHarm)).map(({ text }) => text))];
@@ -72,17 +79,18 @@ export class Review {
 
   async #risksOfRoutes(): Promise<Risk[]> {
     const risks: Risk[] = [];
-    // A replay for every group is also for any that reads the topic later.
+    // A replay that names no group is not checked, since it also reaches any group that reads the topic later.
     for (const {
       group,
       target: { topic },
       origin,
     } of this.#routes.values())
-      if (group !== null) risks.push(...risksOfRoute(group, topic, await this.#addressee(group, topic, origin.topic)));
+      if (group !== null)
+        risks.push(...risksOfRoute(group, topic, await this.#targetGroup(group, topic, origin.topic)));
     return risks;
   }
 
-  async #addressee(group: string, topic: string, origin: string): Promise<Addressee | null> {
+  async #targetGroup(group: string, topic: string, origin: string): Promise<TargetGroup | null> {
     const access = this.#options;
     const { letters } = this.#topic;
     try {
@@ -97,7 +105,10 @@ export class Review {
     }
   }
 
-  /** Other groups are only a hint, so one that cannot be listed or described counts as stopped. */
+  /**
+   * Returns a running group that has offsets in either topic, or `null`. This is only a hint, so a group that cannot be listed or described
+   * counts as stopped.
+   */
   async #runningReader(topic: string, origin: string): Promise<string | null> {
     const groups = await topicsByGroup(this.#options, topic).catch(() => []);
     for (const [id, topics] of groups)

@@ -31,15 +31,18 @@ export interface RunOptions extends KafkaAccess, Selection, ReviewOptions, Pick<
   readonly producer: ReturningProducer;
   readonly groupId: string;
   readonly onProgress: (counts: ReturnedCounts) => void;
-  /** Called if it is uncertain which dead letters are resolved, which is also logged. */
-  readonly onGap?: (() => void) | undefined;
-  /** Gets each risk of a replay that is not refused, instead of the logger. */
+  /** Called if it is uncertain which dead letters are resolved. The reason is logged as well. */
+  readonly onUncertain?: (() => void) | undefined;
+  /** Receives each risk of a replay that goes ahead. Without this callback, the risks are logged. */
   readonly onRisk?: ((risk: string) => void) | undefined;
 }
 
 type Send = (records: readonly MovedRecord[]) => Promise<unknown[]>;
 
-/** For transient errors that are not marked retriable, as when another run joins the group. */
+/**
+ * How often a dead letter is tried after errors that are not marked retriable. Some are still transient, as when another run joins the
+ * group.
+ */
 const attempts = 3;
 
 const positionOf = (letter: ConsumerMessage): string => `offset ${letter.offset} of ${nameOf(letter)}`;
@@ -64,13 +67,14 @@ export class Run {
     const { groupId, logger, runtime } = options;
     this.observer = new Observer({ groupId, logger, runtime, hooks: { onEvent: () => {} } });
     const onRetry = retryReporter((line) => this.observer.warn(line, 'SENDONCE_REPLAY_WAITING'));
-    // Later fetches are no progress: each attempt of a failing transaction reads the resolutions topic.
+    // Fetches count as progress only until the dead letters are chosen. After that, every retry of a failing transaction fetches from the
+    // resolutions topic, and would keep the command's timeout from ever expiring.
     const onFetched = (): void => (this.#hasChosen ? undefined : options.onFetched?.());
     this.options = { ...options, onRetry, onFetched, signal: this.#abort.signal };
     this.topic = new DeadLetterTopic(this.options, options.topic, groupId);
     const select = (letter: ConsumerMessage): boolean => {
       const timestamp = this.#chosen[letter.partition]?.get(Number(letter.offset));
-      // Reading a dead letter's timestamp decodes its batch.
+      // The offset is checked first, because reading a dead letter's timestamp decodes its whole batch.
       return timestamp !== undefined && timestamp === letter.timestamp;
     };
     this.selector = new Selector(this.options, { ...options, select });
@@ -78,8 +82,8 @@ export class Run {
   }
 
   /**
-   * Applies `select` to all open dead letters and reviews their replay, so that a refusal comes before the first transaction. The run
-   * then takes no others.
+   * Applies `select` to all open dead letters and reviews their replay, so that a refusal comes before the first transaction. The run then
+   * resolves only the dead letters that were chosen here.
    */
   async choose(resolutions: Resolutions): Promise<void> {
     const { options, topic, observer } = this;
@@ -97,13 +101,13 @@ export class Run {
     this.#hasChosen = true;
   }
 
-  /** Starts nothing more, and aborts a transaction that is not yet committing. */
+  /** Stops the run: no further request starts, and a transaction that is not yet committing is aborted. */
   stop(reason: unknown): void {
     this.#abort.abort(reason);
     this.#stopped.reject(reason);
   }
 
-  /** Rejects early with the reason for `stop`, once no transaction is open. */
+  /** Waits for `work`, but rejects with the reason if the run is stopped. Before any rejection, it waits for the open transaction to end. */
   async unlessStopped<T>(work: Promise<T>): Promise<T> {
     try {
       return await Promise.race([work, this.#stopped.promise]);
@@ -122,7 +126,10 @@ export class Run {
     return this.#tooLarge.has(positionOf(letter));
   }
 
-  /** A replay that is rejected as too large is tried without its first timestamp, and in its original topic then without its group's name. */
+  /**
+   * Shrinks a replay that Kafka has rejected as too large. After one rejection it omits the header with the event's first timestamp. After
+   * two, a replay to the original topic also omits its group's name.
+   */
   fitted(choice: Choice): Choice {
     const { letter, route } = choice;
     const rejections = this.#tooLarge.get(positionOf(letter)) ?? 0;
@@ -131,7 +138,7 @@ export class Run {
     return { ...choice, route: { ...route, group, omitsTimestamp: true } };
   }
 
-  /** Commits what `work` sends, with the offsets after `consumed`, and then counts `choices`. */
+  /** In one Kafka transaction, commits the records that `work` sends and the group's offsets after `consumed`. Then counts `choices`. */
   async commit(
     group: GroupMetadata,
     consumed: readonly ConsumerMessage[],
@@ -139,7 +146,7 @@ export class Run {
     work: (send: Send) => Promise<unknown>,
   ): Promise<void> {
     this.#abort.signal.throwIfAborted();
-    /** A record's own error is more specific than the transaction's. */
+    /** The error of a rejected record. It is thrown in place of the transaction's error, which is less specific. */
     let refusal: unknown = null;
     try {
       this.#transaction = this.options.producer.transaction(async (tx) => {
@@ -152,7 +159,7 @@ export class Run {
       });
       await this.#transaction;
     } catch (error) {
-      // A retry could duplicate the records.
+      // The run stops after a commit with an unknown outcome, since a retry could duplicate the records.
       if (fieldOf(error, 'outcome') === 'unknown') this.stop(error);
       else if (error instanceof TransactionError && error.code === 'PRODUCER_FENCED') this.stop(takenOver(error));
       throw refusal ?? error;
@@ -164,7 +171,7 @@ export class Run {
     }
   }
 
-  /** Stops the run, unless another attempt at this message may succeed. */
+  /** Notes a failed attempt to resolve a dead letter, and stops the run unless another attempt may succeed. */
   failed(letter: ConsumerMessage | undefined, error: unknown, attempt: number): void {
     if (letter !== undefined && isTooLarge(error))
       this.#tooLarge.set(positionOf(letter), (this.#tooLarge.get(positionOf(letter)) ?? 0) + 1);
@@ -181,7 +188,7 @@ export class Run {
   }
 }
 
-/** Reports an error once, however often it repeats. */
+/** Returns an `onRetry` callback that reports an error only if it differs from the previous one. */
 export function retryReporter(report: (line: string) => void): (error: unknown) => void {
   let reported: string | undefined;
   return (error) => {
@@ -190,7 +197,10 @@ export function retryReporter(report: (line: string) => void): (error: unknown) 
   };
 }
 
-/** The producer advises another transactional ID, which for the command means another replay group. */
+/**
+ * Replaces the producer's error for being fenced. That error advises using another transactional ID, which in the command would also select
+ * another replay group.
+ */
 function takenOver({ outcome, transactionalId, cause }: TransactionError): TransactionError {
   return new TransactionError(
     `Another replay or discard has taken over transactional ID ${transactionalId}. When it has ended, run this one again unchanged.`,

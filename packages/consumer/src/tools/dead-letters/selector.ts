@@ -21,14 +21,15 @@ export interface Selection {
   readonly select: (message: ConsumerMessage) => boolean | Promise<boolean>;
   readonly to?: string | undefined;
   readonly forGroup?: string | undefined;
-  /** Awaited before these are resolved. */
+  /** Called with the selected dead letters, and awaited before they are replayed or discarded. */
   readonly onSelected?: ((letters: readonly ConsumerMessage[]) => Promise<void>) | undefined;
 }
 
+/** What a run does with one dead letter. `count` names the counter that it adds to, which is `returned` if it is selected. */
 export interface Choice {
   readonly letter: ConsumerMessage;
   readonly count: keyof ReturnedCounts;
-  /** Only for one that is to be replayed. */
+  /** Where the dead letter is replayed to. Absent unless it is to be replayed. */
   readonly route?: ReplayRoute;
 }
 
@@ -94,7 +95,7 @@ export class Selector {
     return this.#topics.get(topic);
   }
 
-  /** A topic in which no message has an origin was named by mistake. */
+  /** Whether any message in the topic names an origin. If none does, the topic was named by mistake, and nothing in it is discarded. */
   async #hasDeadLetters(): Promise<boolean> {
     const search = async (): Promise<boolean> => {
       for await (const page of this.#reader.pages(await this.#reader.ranges()))
