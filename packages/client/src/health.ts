@@ -51,7 +51,7 @@ function waitingKeysOf({ partitions }: ConsumerHealth): string[] {
 }
 
 interface HealthFacts extends Omit<ClientHealth, 'isLive' | 'isReady' | 'reasons'> {
-  /** Why the outbox takes no events from this client. */
+  /** Why the outbox refuses this client's events, or `null` if it accepts them. */
   readonly refusal: string | null;
   readonly idleTransactions: string | null;
   readonly lockWait: string | null;

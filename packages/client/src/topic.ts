@@ -1,4 +1,4 @@
-/** Topic definitions alone, for a module that services share. It loads no Kafka or database code. */
+/** The entry point for topic definitions alone, for a module that several services share. It loads no Kafka or database code. */
 
 export type { CodecContext } from './model/wire-format.ts';
 export { defineTopic } from './typed-topics/define-topic.ts';

@@ -18,9 +18,9 @@ import { decodeError, encodeError } from './recorded-error.ts';
 // of the event's calls, and continues across runs.
 // 1. Before the request (`start`), the call is stored as "in doubt": it may have had an effect that no result shows.
 // 2. If the function returns, its result is stored before the handler gets it (`succeed`). The first stored result is final.
-// 3. If the function throws, the failure is at first only noted in memory (`fail`). It is stored with step 1 of the next call of another
-//    name, because the handler has then caught it, and may be making that call because of it. The failed call stays in doubt unless its
-//    error is a refusal: one that shows that the provider has not acted, such as status 402.
+// 3. If the function throws, the failure is at first only noted in memory (`fail`). It is stored just before the request of the next call
+//    with another name: the handler has then caught the failure, and may be making that call because of it. The failed call stays in doubt
+//    unless its error is a refusal, which shows that the provider has not acted, as status 402 does.
 // 4. The handler's commit deletes the records, except "unsettled" ones, which stay and are reported: calls that are still in doubt, and
 //    results that the committing run did not receive. A run that does not commit stores the state of all its calls instead (`allStates`).
 //
@@ -30,8 +30,9 @@ import { decodeError, encodeError } from './recorded-error.ts';
 //   again, it gets the call's next stored failure, then its result, and a request is sent only when nothing stored is left.
 // - A failure that was caught, with no other call after it, is not stored. A rerun within the same attempt (after a conflict or an outage,
 //   which the failure policy does not count) gets it from memory. A new attempt, or another consumer, sends the request again.
-// - A failure that the handler threw on, even a stored one, is dropped, so the next run sends the request again. `rethrow` has the
-//   exceptions; for one, a run that rethrows where an earlier run went on to a call that succeeded fails with `CALL_MISUSED`.
+// - A failure that the handler rethrows, even a stored one, is dropped, so the next run sends the request again. There are two exceptions
+//   (`rethrow`). If an earlier run caught it and went on to a call that succeeded or was interrupted, and this run has not reached that
+//   call, the run fails with `CALL_MISUSED`. And if a later call is in doubt after a retriable error, that call is retried first.
 // - An unknown outcome with no failure to replay, as after a crash during the request: the request is sent again with the same idempotency
 //   key, by which the provider can recognise it. Only a result ends the doubt, since a refusal says nothing about the earlier request.
 // - A changed request: what the function sends is neither stored nor compared, so the same name gets the same outcome. Only the event's

@@ -46,8 +46,8 @@ function withHiddenMembers(): (this: unknown, name: string, value: unknown) => u
 }
 
 /**
- * Returns the names of the members to add to a value's JSON. An object in a non-enumerable member is left out, except in an error, because
- * that is where an SDK hides its raw response with the credentials.
+ * Returns the names of the members to add to a value's JSON. Unless the value is an error, non-enumerable members that hold objects are
+ * left out, because an SDK may hide its raw response, with the credentials, in such a member.
  */
 function hiddenMembersOf(value: object): string[] {
   const isError = Object.prototype.toString.call(value) === '[object Error]';

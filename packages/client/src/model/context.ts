@@ -59,7 +59,7 @@ export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres',
   Lease
 > & { readonly call: Call };
 
-/** The second argument of `handleBatch`, without `markDone`. */
+/** The second argument of `handleBatch`, except for its `markDone`, which `ConsumeOptions` adds with the type of the messages. */
 export type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = CommonContext<
   Sql,
   Store,

@@ -17,7 +17,7 @@ export async function encoded(event: OutgoingEvent): Promise<OutgoingEvent> {
   const { topic } = event;
   const given = definedHeaders(event.headers ?? []);
   checkRecord({ topic, value: null, headers: given });
-  // A schema ID that was copied from another record would override the one in the value.
+  // The schema ID header is dropped: if it was copied from another record, it would override the ID that the codec writes into the value.
   const pairs = headerPairs(given).filter(([name]) => name !== '__value_schema_id');
   const before: CodecContext['headers'] = Object.fromEntries(
     [...pairs, ...(typeHeader ? [typeHeader] : [])].map(([name, value]) => [

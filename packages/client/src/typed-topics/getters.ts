@@ -26,7 +26,8 @@ export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnTy
     for (const paths of byName([...ownerOf.keys()])) {
       const probe = new FieldProbe(fields, null);
       if (!(yield* probe.rejectsNonsense(paths))) continue;
-      // A strict schema rejects nonsense under any name, and shows a declared field only by accepting its value.
+      // A strict schema rejects the probe's nonsense value under any field name, so that rejection does not show that it declares the
+      // getter. It then counts as declared only if the schema accepts the getter's real value.
       const isDeclared = !(yield* probe.rejectsNonsense(paths.map(unknownSiblingOf)));
       const candidate = copyOf(fields);
       let inner: Owner[];

@@ -100,7 +100,7 @@ export class ReadingToEnd {
       for (const [name, end] of await endOffsets(this.#source))
         this.#ends.set(name, Math.min(end, this.#ends.get(name) ?? 0));
     } catch {
-      // The consumer reports what is wrong with the cluster, and the check is repeated.
+      // The error is ignored: the consumer itself reports problems with the cluster, and this check is repeated later.
     }
     return false;
   }

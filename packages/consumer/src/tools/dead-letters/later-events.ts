@@ -40,7 +40,7 @@ interface KeyHistory {
    * first offset of the group's earliest replay.
    */
   readonly latestHandled: Map<string | null, number>;
-  /** The first offset of the event that the key's last record holds. */
+  /** The offset at which the event in the key's last record was first published, or `null` if no record of the key was found. */
   lastInLog: number | null;
 }
 
@@ -152,7 +152,7 @@ export class LaterEvents {
 
 /** How much of a partition was read. */
 interface Coverage {
-  /** Kafka has deleted the records before this offset. */
+  /** The offset at which the log starts. Kafka has deleted the records before it. */
   readonly from: number;
   /** Why the partition was not read to its end, or `null` if it was. */
   readonly cutShort: string | null;

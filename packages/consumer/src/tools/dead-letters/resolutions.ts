@@ -151,7 +151,7 @@ export class Resolutions {
     // with it, so the progress is trusted only while the group has offsets.
     const stored = this.topicId === undefined && offsets.size === 0 ? [] : [...this.#stored];
     this.#progress = ranges.map(({ partition, from, to }) => {
-      // An offset past the end is from a log that was truncated or deleted.
+      // An offset past the log's end comes from a log that was since truncated or deleted, so it counts as 0.
       const inLog = (offset = 0): number => (offset > to ? 0 : offset);
       const all = stored.flatMap(([, partitions]) => partitions[partition] ?? []);
       const recorded = inLog(new Map(stored).get(this.#groupId)?.[partition]?.committed);
