@@ -2,6 +2,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
+import { transform } from 'lightningcss';
 import { rolldown } from 'rolldown';
 
 // `npm run build:page`: everything in one file, so that it works from any web server, from a disk, and in an iframe.
@@ -43,7 +44,8 @@ export async function buildParts(which: 'story' | 'live' = 'story'): Promise<Pag
   const source = (name: string): string => readFileSync(join(pageFolder, name), 'utf8');
   const fontUrl = `data:font/woff2;base64,${readFileSync(font).toString('base64')}`;
   const face = `@font-face{font-family:Figtree;font-weight:300 900;src:url(${fontUrl}) format('woff2')}`;
-  const style = [face, source('page.css'), source('stage.css'), which === 'live' ? source('live.css') : ''].join('\n');
+  const sheets = [face, source('page.css'), source('stage.css'), which === 'live' ? source('live.css') : ''].join('\n');
+  const style = String(transform({ filename: 'page.css', code: Buffer.from(sheets), minify: true }).code);
   const [html, script] = which === 'story' ? ['index.html', 'main.ts'] : ['live.html', 'live-main.ts'];
   return { html: source(html), style, script: await bundle(join(pageFolder, script)) };
 }

@@ -117,9 +117,15 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       '@sendonce/transport-memory',
     ],
   },
-  // Runs in a browser: nothing else may get into it. Rolldown and the font are for its build.
+  // Runs in a browser: nothing else may get into it. Rolldown, Lightning CSS and the font are for its build.
   '@sendonce/explainer': {
-    imports: ['@sendonce/producer-core', '@sendonce/producer-core/*', '@sendonce/transport-memory', 'rolldown'],
+    imports: [
+      '@sendonce/producer-core',
+      '@sendonce/producer-core/*',
+      '@sendonce/transport-memory',
+      'rolldown',
+      'lightningcss',
+    ],
   },
   '@sendonce/payments-demo': {
     imports: [
