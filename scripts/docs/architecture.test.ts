@@ -9,6 +9,6 @@ test("the architecture page draws the consumer's middleware in the order of the 
   const [, list] = /const middleware\b.*= \[([^\]]+)\]/.exec(read('packages/consumer/src/middleware/pipeline.ts'))!;
   const names = list!.match(/(?<=\(next\) => )\w+/g)!;
   expect(read('docs/internals/architecture.md').replaceAll(/\s+/g, ' ')).toContain(
-    `▼ ${[...names, 'handler'].join(' ─► ')} `,
+    `▼ ${[...names, 'callHandler'].join(' ─► ')} `,
   );
 });
