@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { maxBatchMessages } from './call-checks.ts';
+import { maxBatchMessages } from './argument-checks.ts';
 import { createDeduplicator } from './deduplicator.ts';
 import { memoryStore } from './memory/memory-store.ts';
 import { ConflictError, DedupConfigError, StoreUnavailableError } from './model/errors.ts';

@@ -1,4 +1,4 @@
-import { checkHandler, maxBatchMessages } from './call-checks.ts';
+import { checkHandler, maxBatchMessages } from './argument-checks.ts';
 import { Checkpoint } from './failover/checkpoints.ts';
 import { PendingKeys } from './failover/concurrent-checkpoints.ts';
 import { type GroupWatch, StoreGroupWatch } from './groups/group-watch.ts';

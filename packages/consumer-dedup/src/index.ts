@@ -1,5 +1,5 @@
 export type { LoggedError } from '@sendonce/kafka-protocol/common';
-export { MAX_BATCH_MESSAGES, maxBatchMessages } from './call-checks.ts';
+export { MAX_BATCH_MESSAGES, maxBatchMessages } from './argument-checks.ts';
 export {
   type BatchContextOf,
   type BatchOptions,

@@ -1,4 +1,4 @@
-import { checkOptions } from './call-checks.ts';
+import { checkOptions } from './argument-checks.ts';
 import type { FingerprintSource } from './key/fingerprint.ts';
 import { idempotencyKeyHeader, type KeySource } from './key/key.ts';
 import { checkOriginalTopics, type KeyScopeOptions } from './key/key-scope.ts';

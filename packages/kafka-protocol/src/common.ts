@@ -9,6 +9,7 @@ export {
   TransportError,
   type TransportErrorKind,
 } from './errors/errors.ts';
+export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { issuesText } from './formats/schema-issues.ts';
 export {
@@ -22,6 +23,7 @@ export {
 } from './formats/schema-probes.ts';
 export { isTopicName } from './formats/topic-name.ts';
 export { guarded, runWrapped } from './hooks/guarded.ts';
+export { withoutCredentials } from './log/credentials.ts';
 export { inOneLine } from './log/in-one-line.ts';
 export { type LoggedError, loggedError } from './log/logged-error.ts';
 export {

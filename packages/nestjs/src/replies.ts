@@ -1,6 +1,7 @@
 import { Logger } from '@nestjs/common';
 import { KafkaHeaders, type Serializer } from '@nestjs/microservices';
 import type { ConsumerMessage } from '@sendonce/consumer';
+import { reasonOf } from '@sendonce/kafka-protocol/common';
 import type { Producer } from '@sendonce/producer-core';
 
 /** Where the caller waits for replies. */
@@ -112,7 +113,9 @@ export class Replies {
         await write();
         return true;
       } catch (error) {
-        this.#logger.error(`A reply to topic ${JSON.stringify(to.topic.slice(0, 249))} was not sent: ${error}`);
+        this.#logger.error(
+          `A reply to topic ${JSON.stringify(to.topic.slice(0, 249))} was not sent: ${reasonOf(error)}`,
+        );
         await this.#sendError(to, internalError).catch(() => {});
         return false;
       }

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, reasonOf } from '@sendonce/kafka-protocol/common';
 import { flagFromText, tlsFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
 
 /** Returns the TLS options for one connection. */
@@ -59,7 +59,7 @@ export async function currentSsl(ssl: SslOption, signal: AbortSignal): Promise<b
   const onAbort = (): void => reject(signal.reason);
   signal.addEventListener('abort', onAbort, { once: true });
   Promise.resolve(ssl()).then(resolve, (error: unknown) =>
-    reject(new Error(`the \`ssl\` function failed: ${error instanceof Error ? error.message : error}`)),
+    reject(new Error(`the \`ssl\` function failed: ${reasonOf(error)}`)),
   );
   return await promise.finally(() => signal.removeEventListener('abort', onAbort));
 }

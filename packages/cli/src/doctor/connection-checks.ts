@@ -1,6 +1,7 @@
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
+import { clauseOf } from '../model/error-clause.ts';
 import { type Fact, Unknown } from '../model/facts.ts';
-import { counted, reasonOf } from '../model/text.ts';
+import { counted } from '../model/text.ts';
 import {
   type Assessment,
   checkEach,
@@ -56,7 +57,7 @@ function checkTls({ brokers, ssl }: ConnectionFacts['options'], limits: readonly
 export function checkFailedConnection(error: unknown): Finding[] {
   const [check, remedy] = causeOf(error);
   return connectionChecks.flatMap((each) =>
-    each === check ? findingOf(check, failed(`${reasonOf(error)}.`, remedy)) : notConnected('Kafka', [each]),
+    each === check ? findingOf(check, failed(`${clauseOf(error)}.`, remedy)) : notConnected('Kafka', [each]),
   );
 }
 
@@ -64,7 +65,7 @@ function causeOf(error: unknown): [check: (typeof connectionChecks)[number], rem
   const codes = codesOf(error).join();
   if (/AUTHENTICATION|SASL|CREDENTIALS/.test(codes))
     return ['kafka.login', 'Check KAFKA_SASL_MECHANISM, KAFKA_SASL_USERNAME and KAFKA_SASL_PASSWORD.'];
-  if (/CERT|SIGNATURE|SSL|TLS|EPROTO/.test(codes) || reasonOf(error).includes('does not use TLS'))
+  if (/CERT|SIGNATURE|SSL|TLS|EPROTO/.test(codes) || clauseOf(error).includes('does not use TLS'))
     return ['kafka.tls', 'Check KAFKA_SSL and KAFKA_SSL_CA, and for mutual TLS KAFKA_SSL_CERT and KAFKA_SSL_KEY.'];
   return ['kafka.connection', 'Check KAFKA_BROKERS and the network, and whether the listener needs TLS or SASL.'];
 }

@@ -16,9 +16,9 @@ import {
   type ProtocolRequestOptions,
   type ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
+import { clauseOf } from '../model/error-clause.ts';
 import { type PartitionLayout, partitionsOf, type TopicLayout, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
-import { reasonOf } from '../model/text.ts';
 
 const retryAfterMs = 250;
 const retriableErrors = /^(COORDINATOR_|NOT_COORDINATOR|NOT_LEADER|OFFSET_NOT_AVAILABLE)/;
@@ -131,7 +131,7 @@ export class Cluster implements AsyncDisposable {
         return await read(isRetry);
       } catch (error) {
         if (!(error instanceof SendonceError && error.retriable) || performance.now() > deadlineMs) throw error;
-        this.#session.onProgress(`Retrying: ${reasonOf(error)}`);
+        this.#session.onProgress(`Retrying: ${clauseOf(error)}`);
         await delay(retryAfterMs);
       }
     }

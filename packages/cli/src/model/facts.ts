@@ -1,5 +1,5 @@
+import { clauseOf } from './error-clause.ts';
 import { isInvalidInput } from './session.ts';
-import { reasonOf } from './text.ts';
 
 /** Stands for a fact that could not be read. */
 export class Unknown {
@@ -15,7 +15,7 @@ export type Fact<T> = T | Unknown;
 export const factOf = <T>(reading: Promise<T>): Promise<Fact<T>> =>
   reading.catch((error: unknown) => {
     if (isInvalidInput(error)) throw error;
-    return new Unknown(reasonOf(error));
+    return new Unknown(clauseOf(error));
   });
 
 export interface PartitionLayout {

@@ -23,9 +23,3 @@ export function durationText(ms: number): string {
 
 /** The age of the oldest item, where 0 means that there is none. */
 export const ageText = (ms: number | null): string => (ms === null ? 'unknown' : ms === 0 ? '-' : durationText(ms));
-
-export function reasonOf(error: unknown): string {
-  // A failed connection to a host with several addresses has a code and no message.
-  const reason = error instanceof Error ? error.message || (error as NodeJS.ErrnoException).code : undefined;
-  return (reason ?? String(error)).replace(/\.$/, '');
-}

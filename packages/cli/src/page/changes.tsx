@@ -2,9 +2,9 @@ import type { JsonBytes } from '@sendonce/consumer/program';
 import { createContext, type VNode } from 'preact';
 import { useContext, useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { type Position, positionText } from '../model/sightings.ts';
-import { counted, reasonOf } from '../model/text.ts';
+import { counted } from '../model/text.ts';
 import type { Change, Preview } from '../ui/routes.ts';
-import { request } from './requests.ts';
+import { request, sentenceOf } from './requests.ts';
 import { visible } from './text.tsx';
 
 /** A change that waits for its confirmation. */
@@ -155,7 +155,7 @@ function usePreview(path: string | null): Preview | string | null {
     if (path === null) return;
     const stop = new AbortController();
     void request<Preview>(path, { signal: stop.signal }, () => {})
-      .catch((error: unknown) => `${reasonOf(error)}.`)
+      .catch(sentenceOf)
       .then((result) => stop.signal.aborted || setLast({ path, result }));
     return () => stop.abort();
   }, [path]);
@@ -214,7 +214,7 @@ export function Confirmation({ proposal, onChanged, onClose }: ConfirmationProps
     const path = `${route}?${new URLSearchParams({ ...query, ...(before && { before }), ...(isForced && { force: '' }) })}`;
     await request<Change>(path, { method: 'POST' }, onProgress).then(
       ({ message }) => setStep({ state: 'done', text: message }),
-      (error: unknown) => setStep({ state: 'failed', text: `${reasonOf(error)}.` }),
+      (error: unknown) => setStep({ state: 'failed', text: sentenceOf(error) }),
     );
     onChanged();
   };

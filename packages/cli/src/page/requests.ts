@@ -1,5 +1,4 @@
 import { useEffect, useState } from 'preact/hooks';
-import { reasonOf } from '../model/text.ts';
 
 const unreachable =
   'The "sendonce ui" command does not respond. If it was stopped, start it again and open the new URL.';
@@ -20,6 +19,11 @@ export async function request<T>(path: string, init: RequestInit, onProgress: (s
       onProgress(line.progress);
     }
   }
+}
+
+/** Returns the error of a {@link request} as a sentence. The server has masked any credentials in it. */
+export function sentenceOf(error: unknown): string {
+  return (error as Error).message.replace(/\.?$/, '.');
 }
 
 export interface Report<T> {
@@ -53,7 +57,7 @@ export function useReport<T>(path: string, pace: Pace, revision = 0): Report<T> 
       const startMs = performance.now();
       await request<T>(path, { signal }, (progress) => update({ progress })).then(
         (value) => update({ ...unread, value, readAt: Date.now() }),
-        (error: unknown) => update({ error: `${reasonOf(error)}.`, progress: null }),
+        (error: unknown) => update({ error: sentenceOf(error), progress: null }),
       );
       const pauseMs = pace(performance.now() - startMs);
       if (pauseMs !== null && !signal.aborted) timer = window.setTimeout(readOnceVisible, pauseMs);

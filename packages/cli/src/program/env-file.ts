@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
 import type { Environment } from '@sendonce/consumer/program';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { reasonOf } from '../model/text.ts';
+import { clauseOf } from '../model/error-clause.ts';
 
 /** Adds to `environment` itself, because `pg` reads its variables from the process. */
 export function loadEnvFile(file: string | undefined, environment: Environment): void {
@@ -11,6 +11,6 @@ export function loadEnvFile(file: string | undefined, environment: Environment):
     // The decoder drops a byte order mark.
     Object.assign(environment, { ...parseEnv(new TextDecoder().decode(readFileSync(file))), ...environment });
   } catch (cause) {
-    throw new ConfigError(`Cannot read --env-file: ${reasonOf(cause)}`, ['--env-file'], { cause });
+    throw new ConfigError(`Cannot read --env-file: ${clauseOf(cause)}`, ['--env-file'], { cause });
   }
 }

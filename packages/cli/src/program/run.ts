@@ -1,8 +1,8 @@
-import { printable, runProgram, type Surroundings } from '@sendonce/consumer/program';
+import { runProgram, type Surroundings } from '@sendonce/consumer/program';
 import { defineBroker } from '@sendonce/transport-memory/program';
 import { Command } from 'commander';
+import { clauseOf } from '../model/error-clause.ts';
 import { exitCodes, isInvalidInput } from '../model/session.ts';
-import { reasonOf } from '../model/text.ts';
 import { packageVersion } from '../version.ts';
 import { addCommands, addDeadLetters, addRelay, addUi } from './commands.ts';
 import { loadEnvFile } from './env-file.ts';
@@ -27,7 +27,7 @@ export async function run(argv: readonly string[], surroundings: Surroundings): 
       defineBroker(program.command('broker'), 'sendonce broker', surroundings);
     });
   } catch (error) {
-    stderr.write(interrupt.aborted ? 'Interrupted.\n' : `Error: ${printable(reasonOf(error))}.\n`);
+    stderr.write(interrupt.aborted ? 'Interrupted.\n' : `Error: ${clauseOf(error)}.\n`);
     if (interrupt.aborted) return exitCodes.interrupted;
     return isInvalidInput(error) ? exitCodes.invalid : exitCodes.failed;
   }

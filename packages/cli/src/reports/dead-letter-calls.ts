@@ -3,9 +3,9 @@ import type { CallLookup } from '@sendonce/consumer/program';
 import { callsWithKeys, hasCalls } from '../databases/calls.ts';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import { fieldsOf, sightingOf } from '../kafka/matching.ts';
+import { clauseOf } from '../model/error-clause.ts';
 import { callLine } from '../model/key-text.ts';
 import { originOf, type RecordedCall } from '../model/sightings.ts';
-import { reasonOf } from '../model/text.ts';
 import { callsFor, possibleKeysOf } from '../timeline/calls.ts';
 import { Gaps } from './sources.ts';
 
@@ -42,7 +42,7 @@ export function callLookupOf(databases: () => Promise<readonly InspectedDatabase
   const gaps = new Gaps();
   return async (letters, report) => {
     const reported = gaps.parts.length;
-    const opened = await databases().catch((error: unknown) => void gaps.add('Postgres', { reason: reasonOf(error) }));
+    const opened = await databases().catch((error: unknown) => void gaps.add('Postgres', { reason: clauseOf(error) }));
     const calls = await callsOfLetters(opened ?? [], letters, gaps);
     for (const { subject, reason } of gaps.parts.slice(reported))
       report(`Recorded calls are unknown: ${subject}: ${reason}.`);

@@ -1,4 +1,5 @@
 /** Gives up one failing event of a running group: finds it, records the skip, and waits until the consumer has acted. */
+
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ConsumerMessage } from '@sendonce/consumer';
 import { type Skip, skipGroupOf } from '@sendonce/consumer/program';
@@ -12,9 +13,9 @@ import { commitsOf } from '../kafka/offsets.ts';
 import { firstMessageOf } from '../kafka/records.ts';
 import { readSkips, writeSkips } from '../kafka/skips.ts';
 import { type SurveyedTopic, survey as surveyOf } from '../kafka/survey.ts';
+import { clauseOf } from '../model/error-clause.ts';
 import type { PartitionLayout } from '../model/facts.ts';
 import { isSamePosition, originOf, type Position, positionText, type RecordedCall } from '../model/sightings.ts';
-import { reasonOf } from '../model/text.ts';
 import { callsFor, possibleKeysOf } from '../timeline/calls.ts';
 import { skipRefusalOf } from '../timeline/skippable.ts';
 import { timelineOf } from './find.ts';
@@ -129,7 +130,7 @@ async function setRecorded(cluster: Cluster, event: FailingEvent, skip: Skip, is
   } catch (error) {
     if (!(error instanceof SendonceError && error.code.endsWith('AUTHORIZATION_FAILED'))) throw error;
     const advice = `This user needs READ on the topic, and on the group "${skipGroupOf(group.id)}".`;
-    throw new SkipRefusal(position, `${reasonOf(error)}. ${advice}`, error);
+    throw new SkipRefusal(position, `${clauseOf(error)}. ${advice}`, error);
   }
 }
 

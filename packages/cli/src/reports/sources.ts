@@ -2,9 +2,9 @@ import { type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
 import { databaseOf, type InspectedDatabase } from '../databases/inspected-database.ts';
 import { insufficientPrivilege, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { Cluster } from '../kafka/cluster.ts';
+import { clauseOf } from '../model/error-clause.ts';
 import { factOf, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
-import { reasonOf } from '../model/text.ts';
 
 export interface SourceFlags extends Omit<PostgresFlags, 'postgres'> {
   readonly postgres?: readonly string[];
@@ -90,7 +90,7 @@ export class Gaps {
     return this.readEach(databases, (database) =>
       read(database).catch((error: NodeJS.ErrnoException) => {
         if (error.code !== insufficientPrivilege) throw error;
-        this.add(`${what} in ${database.name}`, new Unknown(reasonOf(error)));
+        this.add(`${what} in ${database.name}`, new Unknown(clauseOf(error)));
         return [];
       }),
     );

@@ -3,8 +3,8 @@ import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { clauseOf } from '../model/error-clause.ts';
 import { isInvalidInput } from '../model/session.ts';
-import { reasonOf } from '../model/text.ts';
 import { admit, Refusal } from './guard.ts';
 import { pageFiles } from './page-files.ts';
 
@@ -46,7 +46,7 @@ export async function servePage(routes: Routes, port: number): Promise<PageServe
   const token = randomBytes(24).toString('hex');
   const server = createServer((request, response) => void respond(request, response, token, routes));
   await once(server.listen(port, '127.0.0.1'), 'listening').catch((cause: unknown) => {
-    throw new ConfigError(`Cannot serve the page: ${reasonOf(cause)}. Choose another --port.`, ['port'], { cause });
+    throw new ConfigError(`Cannot serve the page: ${clauseOf(cause)}. Choose another --port.`, ['port'], { cause });
   });
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/${token}/`,
@@ -87,7 +87,7 @@ async function respond(
   } catch (error) {
     if (!response.headersSent)
       response.statusCode = error instanceof Refusal ? error.status : isInvalidInput(error) ? 400 : 502;
-    response.end(`${JSON.stringify({ error: `${reasonOf(error)}.` })}\n`);
+    response.end(`${JSON.stringify({ error: `${clauseOf(error)}.` })}\n`);
   } finally {
     clearInterval(timer);
   }

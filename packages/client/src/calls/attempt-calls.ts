@@ -1,13 +1,13 @@
 import { UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf, reasonOf } from '@sendonce/kafka-protocol/common';
 import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import { type Attempt, type CallRecords, type Claim, type FoundCalls, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
 import { afterEnd, misused, unusableResult, waiting } from './errors.ts';
 import type { GroupCalls } from './group-calls.ts';
 import { CallHistory, type Outcome } from './history.ts';
-import { errorsIn, fieldOf, retriableIn, retryAfterMsOf } from './provider-errors.ts';
+import { errorsIn, retriableIn, retryAfterMsOf } from './provider-errors.ts';
 import { ReplayOrder } from './replay-order.ts';
 import { after, type Request, send } from './request.ts';
 import { decodeResult, encodeResult } from './result.ts';

@@ -1,5 +1,7 @@
 /** Classifies the errors that a call's function throws: whether the provider may have acted, and whether waiting can help. */
+
 import { UnprocessableError } from '@sendonce/consumer';
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 
 const maxErrors = 1_000;
 const longestRetryAfterMs = 3_600_000;
@@ -8,15 +10,6 @@ const refusingStatus = /^(4(?!08|09)\d\d|503|55[0-4])$/;
 const neverConnected = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
 const brokenConnection = /^(ECONNRESET|EPIPE|UND_ERR_SOCKET)$/;
 const interruption = new RegExp(`time_?d?_?out|abort|ConnectionError|^504$|${brokenConnection.source}`, 'i');
-
-/** Reads a field of a thrown value without throwing. The value may be anything, and its getters may throw too. */
-export function fieldOf(error: unknown, name: string): unknown {
-  try {
-    return (error as Readonly<Record<string, unknown>> | null | undefined)?.[name];
-  } catch {
-    return undefined;
-  }
-}
 
 /** Returns the error, its causes and the members of aggregates, the nearest first. It does not look inside an error that `isOpaque`. */
 export function errorsIn(error: unknown, isOpaque: (error: unknown) => boolean = () => false): unknown[] {

@@ -1,8 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { UnprocessableError } from '@sendonce/consumer';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { inheritedMembersOf } from '../model/json.ts';
-import { fieldOf } from './provider-errors.ts';
 
 /** An error as it is stored. Nested objects other than `cause` and `errors` are left out, since they hold requests with credentials. */
 interface RecordedError {

@@ -1,7 +1,7 @@
 import { types } from 'node:util';
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import { inheritedMembersOf, refuseLossy } from '../model/json.ts';
 import { unusableResult } from './errors.ts';
-import { fieldOf } from './provider-errors.ts';
 
 const maxResultBytes = 65_536;
 

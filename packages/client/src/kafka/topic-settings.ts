@@ -1,4 +1,5 @@
 import { describeConfigs, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { reasonOf } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 export interface TopicSetting {
@@ -24,7 +25,7 @@ export async function readSettings(
   const resources = [{ resourceType: topicResource, resourceName: topic, configurationKeys: [...names] }];
   const response = await transport
     .request(null, describeConfigs, { resources }, { timeoutMs: 5_000, connection: 'admin' })
-    .catch((error: Error) => onUnknown(`The settings of topic "${topic}" cannot be read: ${error.message}`));
+    .catch((error: unknown) => onUnknown(`The settings of topic "${topic}" cannot be read: ${reasonOf(error)}`));
   const { errorCode = protocolErrorCodes.NONE, configs = [] } = response?.body.results[0] ?? {};
   if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) onUnknown(forbiddenSettings(topic));
   else if (errorCode !== protocolErrorCodes.NONE)

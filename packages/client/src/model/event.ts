@@ -10,7 +10,6 @@ import {
   withIdempotencyKey,
   withoutCopiedHeaders,
 } from '@sendonce/producer-core/transport';
-import { handledMessages } from './client-attempt.ts';
 import { jsonOf } from './json.ts';
 import { keyBasis } from './key-basis.ts';
 import { type WireFormat, wireFormatOf } from './wire-format.ts';
@@ -40,8 +39,11 @@ const fields: readonly (keyof OutgoingEvent)[] = [
   'at',
 ];
 
-/** @throws {ConfigError} for an invalid event, before any of them is sent. */
-export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
+/**
+ * Turns events into records. `handled` gives the headers of the running handler's messages, so that copies of them can be recognised.
+ * @throws {ConfigError} for an invalid event, before any of them is sent.
+ */
+export function recordsOf(events: OutgoingEvents, handled: HandledHeaders | undefined): OutboxRecord[] {
   return (Array.isArray(events) ? events : [events]).map((event: OutgoingEvent) => {
     checkFields('An event', event, fields);
     const { idempotencyKey, value, delayMs, at, headers: own, ...rest } = event;
@@ -50,7 +52,6 @@ export function recordsOf(events: OutgoingEvents): OutboxRecord[] {
     checkRecord(given);
     const basis: unknown = (value as { readonly [keyBasis]?: string } | null)?.[keyBasis];
     if (basis !== undefined) Object.assign(given, { [keyBasis]: basis });
-    const handled = handledMessages()?.headers;
     const record = inFormat(withoutCopiedHeaders(given, handled), wireFormatOf(event), handled);
     if (idempotencyKey === undefined) return delay === null ? record : { ...record, ...delay };
     if (typeof idempotencyKey !== 'string' || idempotencyKey.trim() === '')

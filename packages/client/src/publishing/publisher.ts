@@ -7,7 +7,7 @@ import { Attempt, nestedTransaction, reportEscape, sessionOf } from '@sendonce/p
 import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
-import { type ClientAttempt, clientPartOf, type HandledMessages } from '../model/client-attempt.ts';
+import { type ClientAttempt, clientPartOf, type HandledMessages, handledMessages } from '../model/client-attempt.ts';
 import type {
   Cancel,
   CancelOptions,
@@ -110,7 +110,8 @@ export class Publisher {
     checkFields('publish', options, ['transaction', 'message']);
     const transaction = this.#transactionOf(options, client);
     const { message } = options;
-    const records = recordsOf(isValidating(events) ? await this.#validated(events, transaction) : events);
+    const valid = isValidating(events) ? await this.#validated(events, transaction) : events;
+    const records = recordsOf(valid, handledMessages()?.headers);
     if (this.#postgres === null) {
       if (transaction !== undefined) throw needsPostgres('publish with a transaction');
       if (records.some(({ delayMs, at }) => delayMs !== undefined || at !== undefined))

@@ -1,6 +1,6 @@
 import { withTimeout } from '@sendonce/postgres';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
-import { reasonOf, warn } from '../model/logger.ts';
+import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { Announcement, DedupStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { Activity } from './activity.ts';
@@ -140,7 +140,7 @@ export class StoreGroupWatch implements GroupWatch {
       const isLasting = ++this.#failures >= failuresBeforeWarning || err instanceof StoreSetupError;
       if (!isLasting || this.#hasWarned) return undefined;
       this.#hasWarned = true;
-      const what = `${namespace}: cannot check whether a consumer group in another process uses this namespace too: ${reasonOf(err)}`;
+      const what = `${namespace}: cannot check whether a consumer group in another process uses this namespace too: ${reasonWithCodesOf(err)}`;
       warn(settings, 'SENDONCE_NAMESPACE_UNCHECKED', what, { err });
       return undefined;
     }

@@ -1,7 +1,7 @@
-import { checkOptions, maxBatchMessages } from '../call-checks.ts';
+import { checkOptions, maxBatchMessages } from '../argument-checks.ts';
 import { DedupConfigError, PartitionBlockedError, StoreBehindError } from '../model/errors.ts';
 import type { Isolation } from '../model/handler.ts';
-import { reasonOf } from '../model/logger.ts';
+import { reasonWithCodesOf } from '../model/logger.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { snapshotOf } from '../model/message-snapshot.ts';
 import { choice, wholeNumber } from '../model/option-values.ts';
@@ -233,7 +233,7 @@ class Adapter<M extends ConsumedMessage> {
     if (resume !== undefined) setTimeout(() => void quietly(resume), retryInMs).unref();
     this.#reports.onBlocked({ at, message, outcome, error: error.cause, deliveries, retryInMs });
     throw new PartitionBlockedError(
-      `${at.topic}-${at.partition} is blocked at offset ${offset}: ${reasonOf(error.cause)}`,
+      `${at.topic}-${at.partition} is blocked at offset ${offset}: ${reasonWithCodesOf(error.cause)}`,
       error,
     );
   }

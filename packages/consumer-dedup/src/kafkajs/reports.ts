@@ -1,6 +1,6 @@
 import { readSource, reportedSource } from '../job/message-reader.ts';
 import { callHook } from '../model/hooks.ts';
-import { reasonOf, warn } from '../model/logger.ts';
+import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { Settings } from '../options.ts';
 import type { AdapterReports } from './kafkajs.ts';
 
@@ -16,7 +16,7 @@ export function adapterReports(settings: Settings, watch: AdapterReports['watch'
       warn(
         settings,
         'SENDONCE_PARTITION_BLOCKED',
-        `${namespace}: ${at.topic}-${at.partition} is blocked at offset ${source.offset} (${status}, delivery ${deliveries}): ${reasonOf(error)}. Retrying in ${retryInMs / 1_000} s; use onUncommittable to dead-letter or skip the message`,
+        `${namespace}: ${at.topic}-${at.partition} is blocked at offset ${source.offset} (${status}, delivery ${deliveries}): ${reasonWithCodesOf(error)}. Retrying in ${retryInMs / 1_000} s; use onUncommittable to dead-letter or skip the message`,
         { ...source, err: error },
       );
     },

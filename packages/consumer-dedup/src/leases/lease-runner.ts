@@ -22,7 +22,7 @@ import { encodeResult, type Job, type Runner } from '../job/runner.ts';
 import { LeaseLostError, ResultError } from '../model/errors.ts';
 import type { BatchMarks, LeaseBatchContext } from '../model/handler.ts';
 import { callHook } from '../model/hooks.ts';
-import { reasonOf, warn } from '../model/logger.ts';
+import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import { inProgress } from '../model/outcome.ts';
 import type { LeaseStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
@@ -255,7 +255,7 @@ class LeaseRun {
     const details = { ...claims[0]!.group.source, err: error };
     if (markedCount === claims.length) {
       const what = `${namespace}: the handler threw after it had marked all its messages as done, so they count as processed`;
-      warn(settings, 'SENDONCE_FAILED_AFTER_DONE', `${what}: ${reasonOf(error)}`, details);
+      warn(settings, 'SENDONCE_FAILED_AFTER_DONE', `${what}: ${reasonWithCodesOf(error)}`, details);
     }
     if (markedCount > 0 || claims.length === 1) return;
     callHook(hooks, hooks.onBatchRepeated, () => ({ namespace, keys: businessKeysOf(claims), error }));

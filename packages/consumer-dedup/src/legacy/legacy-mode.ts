@@ -1,6 +1,6 @@
 import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import { asUpkeep } from '../model/hooks.ts';
-import { reasonOf, warn } from '../model/logger.ts';
+import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { scopedKeyPattern } from './alias-reader.ts';
@@ -94,7 +94,7 @@ export class LegacyMode {
     } catch (error) {
       if (signal.aborted || this.#hasResult || !this.isOn) return;
       this.#warn(
-        `the store could not be searched for keys of earlier releases (${reasonOf(error)}), so each key is also stored in their format. Set legacyKeys: false if there are none`,
+        `the store could not be searched for keys of earlier releases (${reasonWithCodesOf(error)}), so each key is also stored in their format. Set legacyKeys: false if there are none`,
         error,
       );
     }

@@ -1,4 +1,11 @@
-import { type AnyLogger, type LoggedError, log, loggedError } from '@sendonce/kafka-protocol/common';
+import {
+  type AnyLogger,
+  type LoggedError,
+  log,
+  loggedError,
+  messageOf,
+  reasonOf,
+} from '@sendonce/kafka-protocol/common';
 import type { MessageSource } from './message.ts';
 
 /**
@@ -17,7 +24,7 @@ export interface DedupLogEntry {
   readonly namespace?: string | undefined;
   readonly topic?: string | undefined;
   readonly partition?: number | undefined;
-  /** A string, since JSON has no 64-bit integers. */
+  /** The message's offset. It is a string, since JSON has no 64-bit integers. */
   readonly offset?: string | undefined;
   readonly err?: LoggedError | undefined;
 }
@@ -27,9 +34,7 @@ export interface LogSettings {
   readonly namespace?: string;
 }
 
-/**
- * Without a logger, warnings go to `process.emitWarning`. A failing logger never fails processing.
- */
+/** Logs a warning, or without a logger passes it to `process.emitWarning`. A logger that throws never fails processing. */
 export function warn(
   { logger, namespace }: LogSettings,
   code: string,
@@ -43,28 +48,12 @@ export function warn(
 
 const maxReasonCharacters = 300;
 
-/**
- * An error's message, shortened to one line, so that untrusted text can neither forge log lines nor
- * flood the log. Of its causes only the codes are added, since their text may contain secrets.
- */
-export function reasonOf(error: unknown): string {
-  const line = textOf(error)
-    .replace(/[\p{Cc}\p{Zl}\p{Zp}]+/gu, ' ')
-    .trim();
-  const short = line.length <= maxReasonCharacters ? line : `${line.slice(0, maxReasonCharacters)}…`;
+/** Returns an error's text with the codes of its causes. The causes' messages are left out, since they may contain personal data. */
+export function reasonWithCodesOf(error: unknown): string {
+  const reason = reasonOf(messageOf(error) || error, maxReasonCharacters);
   const codes = new Set<string>();
   for (let { cause } = loggedError(error, ''); cause !== undefined; cause = cause.cause) {
-    if (cause.code !== undefined && !short.includes(cause.code)) codes.add(cause.code);
+    if (cause.code !== undefined && !reason.includes(cause.code)) codes.add(cause.code);
   }
-  return codes.size === 0 ? short : `${short} (caused by ${[...codes].join(', ')})`;
-}
-
-/** A handler can throw anything, including values that `String` rejects. */
-function textOf(error: unknown): string {
-  try {
-    const reason: unknown = error instanceof Error ? error.message || error.name : error;
-    return typeof reason === 'object' ? String(JSON.stringify(reason)) : String(reason);
-  } catch {
-    return 'an object that cannot be printed';
-  }
+  return codes.size === 0 ? reason : `${reason} (caused by ${[...codes].join(', ')})`;
 }

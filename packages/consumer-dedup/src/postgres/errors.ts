@@ -1,3 +1,4 @@
+import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { explain as explainAny, lockNotAvailable, ownRefusal, sqlState } from '@sendonce/postgres';
 import { InProgressError, StoreSetupError } from '../model/errors.ts';
 import { missingStates } from './sql-state.ts';
@@ -10,7 +11,7 @@ export function explain(cause: unknown): unknown {
   if (state === ownRefusal) return new StoreSetupError((cause as Error).message, { cause });
   if (!missingStates.has(state)) return explainAny(cause);
   return new StoreSetupError(
-    `the deduplication tables are missing or outdated: ${(cause as Error).message}; run ensureSchema() or the migration, as a user with access to them`,
+    `the deduplication tables are missing or outdated: ${reasonOf(cause)}; run ensureSchema() or the migration, as a user with access to them`,
     { cause },
   );
 }

@@ -9,11 +9,11 @@ import {
   sqlState,
   Transactions,
 } from '@sendonce/postgres';
-import { checkOptions } from '../call-checks.ts';
+import { checkOptions } from '../argument-checks.ts';
 import { findLegacyKeys } from '../legacy/postgres-search.ts';
 import { StaleRun } from '../model/calls.ts';
 import { StoreSetupError, StoreUnavailableError } from '../model/errors.ts';
-import { reasonOf, warn } from '../model/logger.ts';
+import { reasonWithCodesOf, warn } from '../model/logger.ts';
 import { choice, given, wholeNumber } from '../model/option-values.ts';
 import type {
   Announcement,
@@ -228,7 +228,7 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
       if (!mayMigrate) throw new StoreSetupError('this role does not own them');
       await this.#migrate(upgradeSql(this.#names, version), schemaLockTimeoutMs, upgradeLockTimeoutMs);
     } catch (err) {
-      const what = `The tables (${this.#names.state} and others) stay at version ${version} of ${schemaVersion}, which works. Run "sendonce migrate" as their owner. The upgrade failed: ${reasonOf(err)}`;
+      const what = `The tables (${this.#names.state} and others) stay at version ${version} of ${schemaVersion}, which works. Run "sendonce migrate" as their owner. The upgrade failed: ${reasonWithCodesOf(err)}`;
       warn({}, 'SENDONCE_MIGRATION_PENDING', what, { err });
     }
     await this.#inspect();

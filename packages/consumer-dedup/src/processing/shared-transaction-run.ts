@@ -1,4 +1,4 @@
-import { maxBatchMessages } from '../call-checks.ts';
+import { maxBatchMessages } from '../argument-checks.ts';
 import { type Entry, groupByKey, isEntry, type KeyGroup, nextOffsets, repeatOf } from '../job/batch-plan.ts';
 import { readSource } from '../job/message-reader.ts';
 import { isSamePayload, joinNotes } from '../key/fingerprint.ts';

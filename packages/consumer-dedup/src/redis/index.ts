@@ -1,4 +1,4 @@
-import { checkOptions } from '../call-checks.ts';
+import { checkOptions } from '../argument-checks.ts';
 import { fingerprintsDiffer } from '../key/fingerprint.ts';
 import { type Alias, noAliases } from '../legacy/alias.ts';
 import { AliasedLeases } from '../legacy/aliased-leases.ts';

@@ -1,8 +1,7 @@
-import { issuesText, type ProbeResult, runProbes } from '@sendonce/kafka-protocol/common';
+import { fieldOf, issuesText, messageOf, type ProbeResult, runProbes } from '@sendonce/kafka-protocol/common';
 import { type FieldReader, fail } from '@sendonce/kafka-protocol/option-reader';
 import type { DecodeContext, DecodeFunction, Decoder, ValueSchema } from '../model/decoder.ts';
 import { type RecordFormat, recordFormatIn } from '../model/record-format.ts';
-import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { longNumbersIn, withExactNumbers } from './long-numbers.ts';
 import { isOutage } from './outage.ts';

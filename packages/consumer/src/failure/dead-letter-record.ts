@@ -1,4 +1,4 @@
-import { positionsHeader } from '@sendonce/kafka-protocol/common';
+import { fieldOf, positionsHeader } from '@sendonce/kafka-protocol/common';
 import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import type { LogPosition } from '../model/deduplicator.ts';
 import type { Failure } from '../model/failure-policy.ts';
@@ -6,7 +6,6 @@ import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';
 import { timestampBeforeReplay, timestampHeader, timestampHeaderOf } from '../model/source-timestamp.ts';
-import { fieldOf } from '../model/thrown.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { addressedTo, replayFor } from './addressee.ts';
 import {

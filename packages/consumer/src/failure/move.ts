@@ -1,8 +1,7 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { causesOf, fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { forwarded } from '@sendonce/producer-core/transport';
 import type { Failure, Redactor } from '../model/failure-policy.ts';
 import type { DeadLetterProducer, MovedRecord } from '../model/moved-record.ts';
-import { causesOf, fieldOf } from '../model/thrown.ts';
 import { movedRecords } from './dead-letter-record.ts';
 import { reasonsOf } from './reason.ts';
 

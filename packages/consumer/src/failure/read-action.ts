@@ -1,5 +1,5 @@
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import type { FailureAction } from '../model/failure-policy.ts';
-import { fieldOf } from '../model/thrown.ts';
 
 const isDuration = (value: unknown): value is number => typeof value === 'number' && value >= 0;
 

@@ -1,6 +1,6 @@
+import { causesOf, messageOf, namedMessageOf, withoutCredentials } from '@sendonce/kafka-protocol/common';
 import { callback, type FieldReader, optional } from '@sendonce/kafka-protocol/option-reader';
 import type { Redactor } from '../model/failure-policy.ts';
-import { causesOf, messageOf, namedMessageOf } from '../model/thrown.ts';
 import { reasonMax, textOf } from '../observe/error-text.ts';
 
 export interface RedactOptions {
@@ -16,7 +16,7 @@ export const redactor: FieldReader<Redactor | undefined> = optional(callback<Red
 
 const separator = '; caused by: ';
 
-/** Returns the redacted texts of an error and its causes. A cause is left out if an outer error already quotes its message. */
+/** Returns the texts of an error and its causes, redacted and with credentials masked. A cause is left out if an outer error already quotes its message. */
 export async function reasonsOf(thrown: unknown, redact: Redactor = (text) => text): Promise<string[]> {
   const texts: string[] = [];
   const redacted = new Set<string>();
@@ -27,7 +27,7 @@ export async function reasonsOf(thrown: unknown, redact: Redactor = (text) => te
     try {
       const text: unknown = await redact(texts.at(-1)!, error);
       if (typeof text !== 'string') return ['The reason is withheld: redact returned no string.'];
-      if (text !== '') redacted.add(text);
+      if (text !== '') redacted.add(withoutCredentials(text));
     } catch {
       // The redactor's own error is not shown, since it may quote the unredacted text.
       return ['The reason is withheld: redact threw.'];

@@ -1,8 +1,7 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { invalidValueError, longNumberModes, rulesByContext, skippedTombstone } from '../decode/decode-function.ts';
 import { isOutage } from '../decode/outage.ts';
 import { type DecodedMessage, deepCopyOf } from '../model/message.ts';
-import { fieldOf } from '../model/thrown.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { AttemptFailure, markAsOutage, type Step } from './delivery.ts';

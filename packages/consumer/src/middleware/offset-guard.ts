@@ -1,7 +1,6 @@
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { fieldOf, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { DedupOutcome, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { fieldOf } from '../model/thrown.ts';
 import type { Partition } from '../partition/partition.ts';
 import { namespaceTag, recordMoveBack, recordStored, type StoredRange } from '../partition/reading.ts';
 import type { StoreWatch } from '../store/store-watch.ts';

@@ -1,9 +1,8 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { forwarded } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { noteCommitFailure } from '../failure/unknown-commit.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
-import { fieldOf } from '../model/thrown.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { confirmTopics } from '../partition/confirm-topics.ts';

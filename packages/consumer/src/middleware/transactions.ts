@@ -1,7 +1,6 @@
-import { within } from '@sendonce/kafka-protocol/common';
+import { fieldOf, within } from '@sendonce/kafka-protocol/common';
 import { isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { fieldOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import type { OffsetTransaction } from '../model/transaction-runner.ts';
 import type { Observer } from '../observe/observer.ts';

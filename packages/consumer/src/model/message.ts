@@ -1,6 +1,6 @@
+import { bigintAsString } from '@sendonce/kafka-protocol/common';
 import { markReceivedKey } from '@sendonce/producer-core/transport';
 import { sourceTimestampOf } from './source-timestamp.ts';
-import { bigintAsString } from './thrown.ts';
 
 /**
  * Record headers in their original order: an array of pairs that a producer accepts unchanged, with

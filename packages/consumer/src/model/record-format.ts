@@ -1,5 +1,5 @@
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import type { DecodeContext, ValueSchema } from './decoder.ts';
-import { fieldOf } from './thrown.ts';
 
 /** What a topic definition from `defineTopic` tells the consumer about reading its records. */
 export interface RecordFormat {

@@ -1,5 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { fieldOf } from './thrown.ts';
+import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 
 export interface UnprocessableErrorOptions extends ErrorOptions {
   /**

@@ -1,5 +1,4 @@
-import type { LogDetails, Runtime } from '@sendonce/kafka-protocol/common';
-import { messageOf } from '../model/thrown.ts';
+import { type LogDetails, messageOf, type Runtime, withoutCredentials } from '@sendonce/kafka-protocol/common';
 import { nameOf } from '../model/topic-partition.ts';
 import { locationOf } from './error-sources.ts';
 import { withCauses } from './error-text.ts';
@@ -71,11 +70,12 @@ export class OngoingErrors {
 
   #note(source: string, error: unknown, sinceMs: number, graceMs: number, offset: bigint | undefined): void {
     const known = this.#known.get(source);
+    const message = withoutCredentials(messageOf(error));
     const ongoing: TrackedError = {
       source,
       sinceMs,
       // The causes are not appended to a failed message's error, which already quotes them in redacted form.
-      reason: offset === undefined ? withCauses(messageOf(error), error) : messageOf(error),
+      reason: offset === undefined ? withCauses(message, error) : message,
       error,
       offset,
       graceEndMs: sinceMs + graceMs,

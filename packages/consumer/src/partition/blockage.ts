@@ -1,4 +1,4 @@
-import { causesOf, fieldOf } from '../model/thrown.ts';
+import { causesOf, fieldOf } from '@sendonce/kafka-protocol/common';
 
 /** The reason why a partition does not advance. It is stored in the offset commit's metadata, where `sendonce status` reads it. */
 export interface Blockage {

@@ -1,11 +1,9 @@
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { fieldOf, type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupErrorText } from '../group/group-errors.ts';
 import type { Membership } from '../group/membership.ts';
-import { fieldOf } from '../model/thrown.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { sourceOf } from '../observe/error-sources.ts';

@@ -1,6 +1,6 @@
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import type { GroupMetadata } from '../model/handler.ts';
 import { MessageHeaders } from '../model/message.ts';
-import { fieldOf } from '../model/thrown.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import type { Partition } from './partition.ts';
 

@@ -1,8 +1,7 @@
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
 import type { ConsumerMessage } from '../model/message.ts';
-import { messageOf } from '../model/thrown.ts';
 import { DeadLetterTopic } from '../tools/dead-letters/dead-letter-topic.ts';
 import type { Resolutions } from '../tools/dead-letters/resolutions.ts';
 import { Review } from '../tools/dead-letters/review.ts';

@@ -1,7 +1,6 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, fieldOf } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
-import { fieldOf } from '../model/thrown.ts';
 
 /** The command-line flags for connecting to Kafka, in the form of `parseArgs` options. */
 export const connectionFlags = {

@@ -1,8 +1,7 @@
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
-import { ConfigError, platformRuntime, within } from '@sendonce/kafka-protocol/common';
+import { ConfigError, fieldOf, messageOf, platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import { Command } from 'commander';
-import { fieldOf, messageOf } from '../model/thrown.ts';
 import { type Arguments, declareArguments } from './arguments.ts';
 import { type CommandContext, list, resolve } from './commands.ts';
 import { connectionOf } from './connection.ts';

@@ -1,4 +1,4 @@
-import { causesOf, messageOf } from '../model/thrown.ts';
+import { causesOf, messageOf } from '@sendonce/kafka-protocol/common';
 
 const patterns = {
   topic: /TOPIC_AUTHORIZATION_FAILED|^Not authorized to read topic/,

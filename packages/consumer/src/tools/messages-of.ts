@@ -1,9 +1,8 @@
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { fieldOf, messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
 import { createConsumer } from '../consumer.ts';
 import type { FailurePolicy } from '../model/failure-policy.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { fieldOf, messageOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { type ConsumerOptions, resolveOptions } from '../options.ts';

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { printed, SendonceError } from '@sendonce/kafka-protocol/common';
 import { readAction } from '../failure/read-action.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
@@ -6,7 +6,6 @@ import { AttemptFailure, type Delivery } from '../middleware/delivery.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { printed } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { sourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';

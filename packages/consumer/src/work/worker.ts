@@ -1,6 +1,6 @@
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import { messagesFor } from '../failure/addressee.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { fieldOf } from '../model/thrown.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';

@@ -1,3 +1,5 @@
+import { fieldOf } from '../errors/thrown.ts';
+
 /**
  * An error as it is logged. Loggers print every property of an error, and those of drivers and HTTP clients hold rows and credentials, so only
  * these are copied.
@@ -23,7 +25,7 @@ const frame = /^ {4}at [^\p{C}\p{Zl}\p{Zp}]{1,500}$/u;
 export function loggedError(thrown: unknown, line: string, depth = 0): LoggedError {
   const name = identifier.exec(textAt(thrown, 'name'))?.[0] ?? 'Error';
   const code = identifier.exec(textAt(thrown, 'code'))?.[0];
-  const deliveryStatus = valueAt(thrown, 'deliveryStatus');
+  const deliveryStatus = fieldOf(thrown, 'deliveryStatus');
   const whole = typeof thrown === 'string' ? thrown : textAt(thrown, 'message');
   const firstLine = whole
     .trim()
@@ -33,7 +35,7 @@ export function loggedError(thrown: unknown, line: string, depth = 0): LoggedErr
   // The stack begins with the whole message, whose lines may look like frames.
   const lines = textAt(thrown, 'stack').replace(whole, '').split('\n');
   const frames = lines.filter((each) => frame.test(each)).slice(0, framesMax);
-  const cause = depth < causesMax ? valueAt(thrown, 'cause') : undefined;
+  const cause = depth < causesMax ? fieldOf(thrown, 'cause') : undefined;
   return {
     name,
     message,
@@ -45,14 +47,6 @@ export function loggedError(thrown: unknown, line: string, depth = 0): LoggedErr
 }
 
 function textAt(thrown: unknown, field: string): string {
-  const value = valueAt(thrown, field);
+  const value = fieldOf(thrown, field);
   return typeof value === 'string' ? value : '';
-}
-
-function valueAt(thrown: unknown, field: string): unknown {
-  try {
-    return (thrown as Record<string, unknown> | null | undefined)?.[field];
-  } catch {
-    return undefined;
-  }
 }

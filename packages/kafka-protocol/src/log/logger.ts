@@ -1,5 +1,6 @@
 import { guarded } from '../hooks/guarded.ts';
 import { emitWarning } from '../runtime/platform-calls.ts';
+import { withoutCredentials } from './credentials.ts';
 import { type LoggedError, loggedError } from './logged-error.ts';
 
 /** What a log line is about. Each field is present only where it applies. */
@@ -54,11 +55,13 @@ export function log(
   details: LogDetails,
 ): void {
   if (logger !== undefined) guarded(() => writeLog(logger, level, message, details));
-  else if (level === 'warn') emitWarning(message, details.code!);
+  else if (level === 'warn') emitWarning(withoutCredentials(message), details.code!);
 }
 
 /** Returns or throws what the logger does, which may be a promise that rejects. */
-export function writeLog(logger: AnyLogger, level: LogEntry['level'], message: string, details: LogDetails): unknown {
+export function writeLog(logger: AnyLogger, level: LogEntry['level'], line: string, details: LogDetails): unknown {
+  // A line may quote one of our own errors, which in turn quotes a driver's.
+  const message = withoutCredentials(line);
   const { err, offset, ...rest } = details;
   const all = { ...rest, offset: offset?.toString(), err: err === undefined ? undefined : loggedError(err, message) };
   const fields: LogFields = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));

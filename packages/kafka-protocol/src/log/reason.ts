@@ -1,9 +1,16 @@
+import { fieldOf, printed } from '../errors/thrown.ts';
+import { withoutCredentials } from './credentials.ts';
 import { inOneLine } from './in-one-line.ts';
 
-/** Why a request failed, in one line. */
-export function reasonOf(error: unknown): string {
-  // No `instanceof`: under Jest, Node's own errors are not instances of Error.
-  const { message, code, name } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
+/**
+ * Turns an error, or its message, into text for a log, `health()` or another error's message: one line of limited length, with credentials
+ * masked. It never throws, and prints neither causes nor other fields, in which drivers keep rows and passwords.
+ */
+export function reasonOf(thrown: unknown, maxCharacters = 500): string {
   // A failed connection to a host with several addresses has a code and no message.
-  return inOneLine(String(message || code || name || (typeof error === 'string' && error) || 'unknown error'), 500);
+  const text =
+    typeof thrown === 'string'
+      ? thrown
+      : fieldOf(thrown, 'message') || fieldOf(thrown, 'code') || fieldOf(thrown, 'name');
+  return inOneLine(withoutCredentials(printed(text || 'unknown error')), maxCharacters);
 }

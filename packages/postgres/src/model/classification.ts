@@ -1,4 +1,5 @@
 /** Turns the driver's errors for sendonce's own statements into errors that say what happened and what to do. */
+import { reasonOf } from '@sendonce/kafka-protocol/common';
 import {
   LeaseLostError,
   networkCode,
@@ -23,7 +24,7 @@ export function explain(cause: unknown): unknown {
 }
 
 export function missingPrivilege(cause: unknown): string {
-  return `the database role lacks a privilege: ${(cause as Error).message}; grant it, or have the tables' owner run sendonce migrate --grant ROLE`;
+  return `the database role lacks a privilege: ${reasonOf(cause)}; grant it, or have the tables' owner run sendonce migrate --grant ROLE`;
 }
 
 export const endedEarly =

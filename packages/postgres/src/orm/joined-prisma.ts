@@ -5,8 +5,8 @@
  * in the async context of the first caller, so one handler's query could run in another handler's transaction. Instead:
  *
  * 1. When a query is made, `batchByAttempt` saves the caller's scope, and adds its attempt to the key by which Prisma batches.
- * 2. When Prisma sends the query or batch, the saved scope is restored, with a `lend` function that returns the attempt's connection.
- * 3. Prisma's adapter asks its pool for a connection. `routeAdapters` has replaced that pool with a view that calls `lend`.
+ * 2. When Prisma sends the query or batch, the saved scope is restored, with a `prismaConnection` function that returns the attempt's connection.
+ * 3. Prisma's adapter asks its pool for a connection. `routeAdapters` has replaced that pool with a view that calls `prismaConnection`.
  *
  * Prisma has no public API for any of this, so this file uses its internals, and refuses a client whose internals are not as expected.
  */
@@ -56,7 +56,10 @@ export function joinPrisma(prisma: object): void {
       await Attempt.within(Attempt.noScope, () => engine.start());
       if (!isRouted()) invalid('joined', 'must get the PrismaClient before its first query or $connect()');
     }
-    return await Attempt.within({ ...scope, lend: () => scope.lend?.() ?? joinedConnection(database, poolOf) }, send);
+    return await Attempt.within(
+      { ...scope, prismaConnection: () => scope.prismaConnection?.() ?? joinedConnection(database, poolOf) },
+      send,
+    );
   };
   const { transaction } = engine;
   engine.transaction = (...args) => inScope(Attempt.scope(), () => transaction.apply(engine, args));

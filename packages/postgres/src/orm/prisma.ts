@@ -8,7 +8,7 @@ import { connect, type HandlerClient } from './handler-pools.ts';
 
 /** Returns the connection that Prisma's adapter must use in the current async context, or `null` if it should use its pool. */
 export function connectionForPrisma(): PostgresClient | null {
-  return (Attempt.scope().lend?.() ?? null) as PostgresClient | null;
+  return (Attempt.scope().prismaConnection?.() ?? null) as PostgresClient | null;
 }
 
 /**
@@ -54,8 +54,8 @@ export async function withPrisma<Transaction, T>(
     if (untaken.length === 0) return work(confined(transaction as Transaction & object, connection));
     return invalid('prisma', 'its writes would not commit with the key; create it with new PrismaPg(prismaPool(pool))');
   };
-  const lend = (): PostgresClient | null => untaken.pop() ?? null;
-  return Attempt.within({ ...Attempt.scope(), lend }, async () => prisma.$transaction(checked, noTimeouts));
+  const prismaConnection = (): PostgresClient | null => untaken.pop() ?? null;
+  return Attempt.within({ ...Attempt.scope(), prismaConnection }, async () => prisma.$transaction(checked, noTimeouts));
 }
 
 type NestedWork = ((transaction: object) => Promise<unknown>) | readonly PromiseLike<unknown>[];

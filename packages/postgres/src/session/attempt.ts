@@ -47,7 +47,7 @@ export interface Scope {
   /** The external call whose function the code belongs to. */
   readonly call?: { readonly isRunning: boolean };
   /** Returns the connection on which Prisma's adapter must run the caller's queries. */
-  readonly lend?: () => object | null;
+  readonly prismaConnection?: () => object | null;
 }
 
 const current = new AsyncLocalStorage<Scope>();

@@ -58,7 +58,7 @@ export class HandlerSession implements RunnerSession {
   /** Called when a statement or an event is refused because the session is closed. */
   onLateUse: (() => void) | null = null;
   /** The attempt that runs in this session. */
-  attempt: { readonly claim: Claim | null; readonly report: ((finding: Finding) => void) | null } | null = null;
+  attempt: { readonly claim: Claim | null; report(finding: Finding): void } | null = null;
   readonly #host: SessionHost;
   readonly #runner: StatementRunner;
   readonly #queue: RequestQueue;
@@ -313,7 +313,7 @@ export class HandlerSession implements RunnerSession {
   }
 
   report(kind: Finding['kind'], what: string): void {
-    this.attempt?.report?.({ kind, what, site: () => null });
+    this.attempt?.report({ kind, what, site: () => null });
   }
 
   /** Returns the error for a request that is made after its handler or its nested `sendonce.transaction` has ended; otherwise `null`. */

@@ -19,6 +19,7 @@
  * An error in steps 1 to 4 rolls everything back. The exception is a lost response to COMMIT: then the outcome is unknown, and the error
  * says so. An instance serves one attempt, and transactions.ts creates another for each retry.
  */
+import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { endedEarly, explain, leaseLost } from '../model/classification.ts';
 import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
@@ -420,7 +421,7 @@ export class Transaction<Client> implements SessionHost {
     if (isGuardRefusal(error)) throw transactionEnded(endedEarly);
     throw (
       own[results.length - firstOwn]?.explain(error) ??
-      transactionEnded(`the database refused to commit: ${(error as Error).message}`, error)
+      transactionEnded(`the database refused to commit: ${reasonOf(error)}`, error)
     );
   }
 

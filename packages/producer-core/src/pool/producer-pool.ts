@@ -3,6 +3,7 @@ import {
   captureContext,
   outsideCallers,
   type Runtime,
+  reasonOf,
   SendonceError,
 } from '@sendonce/kafka-protocol/common';
 import {
@@ -267,7 +268,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
       },
       (error: unknown) => {
         this.#making = null;
-        const problem = `Could not create a producer: ${error instanceof Error ? error.message : kindOf(error)}`;
+        const problem = `Could not create a producer: ${error instanceof Error ? reasonOf(error) : kindOf(error)}`;
         this.#lastProblem = problem;
         const retriable = !(error instanceof SendonceError) || error.retriable;
         // A hook may send again, and that call waits for the next attempt.

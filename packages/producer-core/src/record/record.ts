@@ -1,4 +1,4 @@
-import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import type { RecordBytes, RecordHeaders } from '@sendonce/kafka-protocol/record-batch';
 import { kindOf } from '../errors.ts';
@@ -165,7 +165,7 @@ export function refusalOf(error: unknown, signal: AbortSignal | undefined): Erro
   if (error instanceof SendonceError) return error;
   if (signal?.aborted === true && error === signal.reason) return abortReason(signal);
   return new ConfigError(
-    `The record can't be read: ${error instanceof Error ? error.message : kindOf(error)}. It was not sent.`,
+    `The record can't be read: ${error instanceof Error ? reasonOf(error) : kindOf(error)}. It was not sent.`,
     ['record'],
     { cause: error },
   );

@@ -1,9 +1,8 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { Coordinator } from '../../group/coordinator.ts';
 import type { GroupMetadata } from '../../model/handler.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
 import type { MovedRecord } from '../../model/moved-record.ts';
-import { fieldOf } from '../../model/thrown.ts';
 import { encodeMetadata } from '../../partition/commit-metadata.ts';
 import { committedOffsets } from '../../partition/start-offsets.ts';
 import { Condition } from '../../time/condition.ts';

@@ -1,8 +1,8 @@
+import { fieldOf, messageOf } from '@sendonce/kafka-protocol/common';
 import { failedGroupOf, firstPositionOf, type ReplayRoute } from '../../failure/dead-letter-record.ts';
 import { firstPositionIn } from '../../failure/earlier-positions.ts';
 import type { LogPosition } from '../../model/deduplicator.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
-import { fieldOf, messageOf } from '../../model/thrown.ts';
 import { nameOf, type TopicPartition } from '../../model/topic-partition.ts';
 import type { OffsetRange } from '../fetch-page.ts';
 import { isForbidden } from '../forbidden.ts';

@@ -1,6 +1,6 @@
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import { recordBack } from '../../failure/dead-letter-record.ts';
 import { type ConsumerMessage, MessageHeaders } from '../../model/message.ts';
-import { fieldOf } from '../../model/thrown.ts';
 import { backoffMs } from '../../time/backoff.ts';
 import { Condition } from '../../time/condition.ts';
 import { isForbidden } from '../forbidden.ts';

@@ -1,11 +1,10 @@
-import { guarded, SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, guarded, SendonceError } from '@sendonce/kafka-protocol/common';
 import { TransactionError } from '@sendonce/producer-core';
 import { forwarded } from '@sendonce/producer-core/transport';
 import { isTooLarge } from '../../failure/move.ts';
 import type { GroupMetadata } from '../../model/handler.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
 import type { MovedRecord } from '../../model/moved-record.ts';
-import { fieldOf } from '../../model/thrown.ts';
 import { nameOf } from '../../model/topic-partition.ts';
 import { textOf } from '../../observe/error-text.ts';
 import { Observer } from '../../observe/observer.ts';

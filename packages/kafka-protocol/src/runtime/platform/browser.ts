@@ -50,6 +50,8 @@ export const writeUtf8: typeof node.writeUtf8 = (buffer, text, at) => buffer.wri
 
 export const warn: typeof node.warn = (message, code) => console.warn(`${code}: ${message}`);
 
+export const inspected: typeof node.inspected = (value) => String(value);
+
 export const loadNativeCrc32c: typeof node.loadNativeCrc32c = () => {
   throw new Error('A browser loads no native package.');
 };

@@ -1,5 +1,6 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { createRequire } from 'node:module';
+import { inspect } from 'node:util';
 
 export { channel } from 'node:diagnostics_channel';
 export { withRejectionsHandled } from './node-rejections.ts';
@@ -47,6 +48,8 @@ export const writeUtf8: (buffer: Buffer, text: string, at: number) => number =
 /** Emits a warning to the operator. */
 export const warn = (message: string, code: string): void =>
   process.emitWarning(message, { type: 'SendonceWarning', code });
+
+export const inspected = (value: object): string => inspect(value, { breakLength: Number.POSITIVE_INFINITY });
 
 /** The native CRC32C. @throws when its package is not there. */
 export function loadNativeCrc32c(): { crc32c(bytes: Uint8Array): number } {

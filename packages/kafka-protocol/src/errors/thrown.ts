@@ -1,6 +1,8 @@
-// Application code can throw anything: a symbol, an object without a prototype, a proxy whose getters throw. Nothing here throws.
-
-import { inspect } from 'node:util';
+/**
+ * Reads what application code has thrown. That can be anything: a symbol, an object without a prototype, a proxy whose getters throw. No
+ * function here throws. Their results are raw text: pass it through `reasonOf` before it is logged.
+ */
+import { inspected } from '../runtime/platform-calls.ts';
 
 export function fieldOf(thrown: unknown, field: PropertyKey): unknown {
   try {
@@ -10,10 +12,10 @@ export function fieldOf(thrown: unknown, field: PropertyKey): unknown {
   }
 }
 
-/** Also ends a chain that getters make endless. */
+/** The most causes that are read. The limit also ends a chain that getters make endless. */
 const causesMax = 16;
 
-/** The errors behind one: its `cause`, an AggregateError's `errors` and a SuppressedError's two, then theirs, depth first and each once. */
+/** Returns an error's causes, depth first and each once. It follows `cause`, an AggregateError's `errors` and a SuppressedError's two errors. */
 export function causesOf(thrown: unknown): unknown[] {
   const seen = new Set([thrown]);
   const visit = (error: unknown): void => {
@@ -38,16 +40,16 @@ function isArray(value: unknown): boolean {
   }
 }
 
-/** A replacer for `JSON.stringify`. */
+/** A replacer that lets `JSON.stringify` print a bigint. */
 export function bigintAsString(_: string, field: unknown): unknown {
   return typeof field === 'bigint' ? String(field) : field;
 }
 
-/** Any value as text. Objects become JSON where that shows their content. */
+/** Returns any value as text. An object becomes JSON, if that shows its content. */
 export function printed(value: unknown): string {
   try {
     if (typeof value !== 'object' || value === null) return String(value);
-    return jsonOf(value) ?? inspect(value, { breakLength: Number.POSITIVE_INFINITY });
+    return jsonOf(value) ?? inspected(value);
   } catch {
     return 'an object that cannot be printed';
   }
@@ -68,16 +70,16 @@ function jsonOf(value: object): string | undefined {
   }
 }
 
-/** An error's message, or else the thrown value itself. */
+/** Returns an error's message. A thrown value without a message is printed itself. */
 export function messageOf(thrown: unknown): string {
-  // Nothing is left of an object that was passed to `new Error` or put into a template.
+  // `[object Object]` is all that is left of an object that was passed to `new Error` or put into a template, so the text says what happened.
   return printed(fieldOf(thrown, 'message') ?? thrown).replaceAll(
     '[object Object]',
     '(an object that was converted to a string)',
   );
 }
 
-/** As `String(error)`: the message, after the error's name if it has one. */
+/** Returns the error's name and message, as `String(error)` does. */
 export function namedMessageOf(thrown: unknown): string {
   const name = fieldOf(thrown, 'name');
   const isError = typeof name === 'string' && fieldOf(thrown, 'message') !== undefined;

@@ -1,0 +1,24 @@
+import { expect, test, vi } from 'vitest';
+import { billing, order, start, usePGlite } from '../testkit/service.testkit.ts';
+
+const postgres = usePGlite();
+const leak = () => new Error('cannot reach postgres://app:hunter2@db');
+const masked = 'cannot reach postgres://app:***@db';
+
+test("a handler's error reaches the dead-letter topic and the log with its password masked", async () => {
+  const { sendonce, kafka, logs } = await start({ postgres });
+  const handle = () => Promise.reject(new Error('billing failed', { cause: leak() }));
+  await sendonce.consume({ ...billing, handle, deadLetterTopic: 'billing.dlq', attempts: 1 });
+  await sendonce.publish(order('a'));
+  await sendonce.idle();
+  const [letter] = kafka.records('billing.dlq');
+  expect(letter.headers['parked-error']).toContain(masked);
+  expect(JSON.stringify([letter.headers, logs])).not.toContain('hunter2');
+});
+
+test("a driver's error reaches health() and the log with its password masked", async () => {
+  const redis = { call: () => Promise.reject(leak()) };
+  const { sendonce, logs } = await start({ redis });
+  await vi.waitFor(() => expect(sendonce.health().reasons.join()).toContain(masked));
+  expect(JSON.stringify([sendonce.health(), logs])).not.toContain('hunter2');
+});

@@ -1,0 +1,41 @@
+import { expect, test } from 'vitest';
+import { type LogEntry, log } from './logger.ts';
+import { reasonOf } from './reason.ts';
+
+test.each([
+  ['cannot reach postgres://app:hunter2@db:5432/shop', 'cannot reach postgres://app:***@db:5432/shop'],
+  ['cannot reach redis://:hunter2@cache', 'cannot reach redis://:***@cache'],
+  ['host=db password=hunter2 user=app', 'host=db password=*** user=app'],
+  ['GET /charge?api_key=hunter2&id=7 failed', 'GET /charge?api_key=***&id=7 failed'],
+  ['invalid body {"secret":"hunter 2","id":7}', 'invalid body {"secret":***,"id":7}'],
+  ['rejected Bearer hunter2hunter2hunter2', 'rejected Bearer ***'],
+  ['password authentication failed for user "app"', 'password authentication failed for user "app"'],
+])('an error that says %s reads %s, also when that is quoted again', (message, expected) => {
+  expect(reasonOf(new Error(message))).toBe(expected);
+  expect(reasonOf(expected)).toBe(expected);
+});
+
+test('a password is masked before the text is shortened', () => {
+  expect(reasonOf('postgres://app:hunter2@db', 20)).not.toContain('hun');
+});
+
+test('an error without a message is shown by its code or name, and never by its other fields', () => {
+  expect(reasonOf(Object.assign(new AggregateError([]), { code: 'ECONNREFUSED' }))).toBe('ECONNREFUSED');
+  expect(reasonOf(new RangeError())).toBe('RangeError');
+  expect(reasonOf({ row: 'DE89' })).toBe('unknown error');
+});
+
+test('anything that can be thrown has a reason', () => {
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  for (const thrown of [proxy, null, undefined, Symbol('no'), Object.create(null)])
+    expect(reasonOf(thrown)).toBe('unknown error');
+});
+
+test('a log line that quotes an error directly has no credentials, in its text or its fields', () => {
+  const entries: LogEntry[] = [];
+  const err = new Error('cannot reach postgres://app:hunter2@db');
+  log((entry) => entries.push(entry), 'warn', `The send failed: ${err.message}`, { code: 'TEST', err });
+  expect(entries[0]!.message).toBe('The send failed: cannot reach postgres://app:***@db');
+  expect(JSON.stringify(entries)).not.toContain('hunter2');
+});
