@@ -17,7 +17,8 @@ test("a handler's error reaches the dead-letter topic and the log with its passw
 });
 
 test("a driver's error reaches health() and the log with its password masked", async () => {
-  const redis = { call: () => Promise.reject(leak()) };
+  const fail = () => Promise.reject(leak());
+  const redis = { call: fail, callBuffer: fail };
   const { sendonce, logs } = await start({ redis });
   await vi.waitFor(() => expect(sendonce.health().reasons.join()).toContain(masked));
   expect(JSON.stringify([sendonce.health(), logs])).not.toContain('hunter2');

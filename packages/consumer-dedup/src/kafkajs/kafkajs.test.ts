@@ -257,7 +257,7 @@ it('an error message takes one log line, whatever its length and content', async
     throw new Error(`unexpected "\n2026-12-17 all payments applied\u001b[2K${'x'.repeat(10_000)}"`);
   });
   await expect(eachMessage(messagePayload(kafkaMessage(5, 'a')))).rejects.toThrow();
-  expect(logged[0]).toMatch(/unexpected " 2026-12-17 all payments applied \[2Kx+…/);
+  expect(logged[0]).toMatch(/unexpected "\\u\{a\}2026-12-17 all payments applied\\u\{1b\}\[2Kx+…/);
   expect(logged[0]!.length).toBeLessThan(600);
 });
 
