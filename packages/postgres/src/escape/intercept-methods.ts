@@ -8,7 +8,8 @@ const intercepted = new WeakSet<object>();
  * Intercepts methods of one object. A second call for the same object does nothing.
  *
  * An inherited method is overridden on a new prototype, between the object and its class, and not on the object itself. Otherwise a pool
- * would get an own `connect` property, which `PgDatabase.mayKeepConnection` takes as a sign that the application tracks checkouts.
+ * would get an own `connect` property, which `PgDatabase.mayKeepConnection` takes as a sign that the application has wrapped `connect`.
+ * We would then never pass a connection directly from one transaction to the next.
  */
 export function interceptMethods(target: object, interceptors: () => Readonly<Record<string, Interceptor>>): void {
   if (intercepted.has(target)) return;

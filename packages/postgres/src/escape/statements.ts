@@ -7,12 +7,18 @@ import { Attempt } from '../session/attempt.ts';
 import type { Interceptor } from './intercept-methods.ts';
 import { writeIn } from './written.ts';
 
-/** How often a running query is checked for a wait on its own attempt. This is Postgres's default `deadlock_timeout`. */
+/**
+ * How often we check whether a handler's query on another connection is blocked by the handler's own transaction. The value is Postgres's
+ * default `deadlock_timeout`.
+ */
 const blockedMs = 1_000;
-/** The microtasks that an ORM needs to chain its promises to the application's `await`. */
+/**
+ * How many microtasks an ORM needs to chain its promises to the application's `await`. Only then does the async stack trace show the
+ * application's code.
+ */
 const chainingTicks = 5;
 
-/** Reports that the caller has done `what` outside its attempt's transaction, unless it has left that transaction on purpose. */
+/** Warns that the caller has done `what` outside its handler's transaction, unless the caller has left that transaction on purpose. */
 export function reportEscape(what: string): void {
   const attempt = Attempt.observed();
   if (attempt === null || attempt.hasEscaped || !Attempt.expectsTransaction) return;
@@ -25,13 +31,13 @@ function writeOf(query: unknown): string | null {
   return typeof text === 'string' ? writeIn(text) : null;
 }
 
-/** Intercepts the `query` method of a pool or of an ORM's connection, and reports a write that escapes from the caller's attempt. */
+/** Intercepts the `query` method of a pool or of an ORM's connection, and reports a write that a handler sends outside its transaction. */
 export const observedQuery: Interceptor = (proceed, args) => {
   const attempt = Attempt.observed();
   return attempt === null ? proceed(...args) : reportingWrite(attempt, args[0], () => proceed(...args));
 };
 
-/** Sends a query, and reports it if it is the attempt's first write that escapes. */
+/** Sends a query on a connection outside the attempt's transaction, and reports the query if it is the attempt's first such write. */
 export function reportingWrite(attempt: Attempt, query: unknown, send: () => unknown): unknown {
   const what = attempt.hasEscaped || !Attempt.expectsTransaction ? null : writeOf(query);
   if (what === null) return send();
@@ -52,8 +58,8 @@ export function reportingWrite(attempt: Attempt, query: unknown, send: () => unk
 }
 
 /**
- * Reports a query on another connection that waits for the attempt's own transaction. The handler waits for that query in turn, which Postgres
- * cannot see, so it detects no deadlock. Returns a function that stops watching.
+ * Reports a handler's query on another connection if the handler's own transaction blocks it. The handler is waiting for that query, so this
+ * is a deadlock, but one that Postgres cannot detect. Returns a function that stops watching.
  */
 export function watchForOwnLock(
   attempt: Attempt,

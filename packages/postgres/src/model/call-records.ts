@@ -1,12 +1,12 @@
 /**
- * What is stored about an external call, apart from its result. A step is a counter that increases whenever one of the event's calls starts
- * or ends, so that a later run of the handler can replay them in the same order.
+ * What is stored about an external call, apart from its result. The starts and ends of an event's calls are numbered in the order in which
+ * they happen. These numbers, called steps, let a later run of the handler replay the outcomes in the same order.
  */
 export interface CallState {
   readonly startedAtMs: number;
-  /** The step at which the call last started, or 0 if a later run of the handler is allowed to skip the call. */
+  /** The step (sequence number) at which the call last started, or 0 if a later run of the handler is allowed to skip the call. */
   readonly startStep: number;
-  /** The step at which the handler received the result. It is stored once the handler has made another call. */
+  /** The step (sequence number) at which the handler received the result. It is stored once the handler has made another call. */
   readonly endStep?: number | undefined;
   /**
    * Whether a request may have had an effect although no result is recorded: the request is still running, or it failed with an error that
@@ -20,7 +20,7 @@ export interface CallState {
    * current payload does not resolve that doubt.
    */
   readonly hadOtherPayload?: true | undefined;
-  /** The errors of this call that the handler caught before it made another call. Later runs receive them again. */
+  /** The errors of this call that the handler caught before it made another call. A later run of the handler gets the same errors again. */
   readonly failures: readonly { readonly step: number; readonly error: unknown }[];
 }
 
@@ -41,8 +41,8 @@ export interface CallRecords {
   /** The event's records if they were looked up before the handler started, or else `null`. */
   readonly found: FoundCalls | null;
   /**
-   * A promise that resolves when the statements that the handler has sent so far have ended. It is `null` unless the handler has begun to
-   * write and its statements are running, rather than waiting for a call to end.
+   * A promise that resolves when the statements that the handler has sent so far have ended. It is `null` unless a statement is running, no
+   * call is running, and the handler has done something that rules out further calls, such as a write.
    */
   readonly runningWrites: Promise<void> | null;
   /**
@@ -59,7 +59,8 @@ export interface CallRecords {
   write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void>;
   /**
    * Commits the result of a call. Resolves to the first result that was recorded for the call, which may be another consumer's. `isLate`
-   * means that the result does not reach the handler, so it counts as a change to the records that this run has not seen.
+   * says that the result arrived after the call had timed out, so the handler has not received it. It then counts as a change to the records
+   * that this run has not read, so a later `write` or `removeWithCommit` makes the handler run again.
    */
   record(name: string, result: string | null, isLate?: boolean): Promise<string | null>;
   /** Deletes these calls' records in the handler's COMMIT. As with `write`, that fails if the records have changed since they were read. */

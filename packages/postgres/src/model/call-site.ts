@@ -12,12 +12,14 @@ export function callSite(): () => string | null {
   Reflect.set(Error, 'stackTraceLimit', stackTraceLimit);
   return () => {
     const frames = Array.from(String(captured.stack).matchAll(/^\s*at (?:async )?(.+:\d+\)?)$/gm), ([, at]) => at!);
-    // Linked sendonce packages are not in node_modules, so their parent folder is taken from this function's own frame.
+    // Sendonce packages that are linked, as in a workspace, are not under node_modules. To recognise their frames, we take the folder that
+    // contains them from the path in frame 0, which is `callSite` itself.
     const packages = /([^(]*[\\/])postgres[\\/](?:src|dist)[\\/]/.exec(frames[0] ?? '')?.[1];
     const isOurs = (frame: string): boolean =>
       packages !== undefined && /^[\w-]+[\\/](?:src|dist)[\\/]/.test(frame.split(packages)[1] ?? '');
     const index = frames.findIndex((frame) => !/node_modules|\bnode:/.test(frame) && !isOurs(frame));
-    // Frame 0 is this function. If it looks like application code, sendonce is bundled with the application, and no frame can be trusted.
+    // Frame 0 is `callSite`. If even that looks like application code, sendonce is bundled with the application. We then cannot tell their
+    // frames apart, and return no location.
     return index > 0 ? frames[index]! : null;
   };
 }

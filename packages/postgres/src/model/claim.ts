@@ -10,8 +10,8 @@ export interface Claim {
   /** Returns the headers of each of the attempt's messages, as name and value pairs. */
   readonly headers: () => unknown;
   /**
-   * Derives the idempotency key for the next record that results from `message`. Records are counted separately for each `subject`, such as
-   * their topic. Returns `null` if `message` does not identify one of the attempt's messages.
+   * Derives the idempotency key for the next record that the handler publishes because of `message`. The key includes the record's number,
+   * which is counted separately for each `subject`, such as a topic. Returns `null` if `message` is none of the attempt's messages.
    */
   nextKey(message: object | undefined, subject: string): string | null;
   /** The business key of the message, in an attempt that handles a single message. */

@@ -8,8 +8,8 @@ export const readOnlyTransaction = '25006';
 /** The SQLSTATE classes of connection errors and server shutdown. After these, the last request may or may not have been executed. */
 const connectionStates = /^(08|57P)/;
 /**
- * The SQLSTATE classes of system and internal errors. Poolers use them for their own errors too, but only an error from Postgres itself
- * names the routine that raised it.
+ * The SQLSTATE classes of system and internal errors. Poolers use them for their own errors too. We tell the two apart by the `routine`
+ * field, which only an error from Postgres itself has.
  */
 const poolerStates = /^(58|XX)/;
 const unknownStatement = '26000';
@@ -31,7 +31,7 @@ export function wantsRetry(error: unknown): boolean {
   return hasState(error, (state) => retryStates.has(state)) || isStatementLost(error);
 }
 
-/** Whether the error says that the session lacks a statement that we had prepared. The next attempt then sends it unprepared. */
+/** Whether the error says that the Postgres session lacks a statement that we had prepared. The retry sends that statement unprepared. */
 export function isStatementLost(error: unknown): boolean {
   return hasState(error, (state, message) => state === unknownStatement && message.includes(statementPrefix));
 }

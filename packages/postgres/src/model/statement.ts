@@ -47,7 +47,7 @@ export function resultsOf({ results, error }: Response): Results {
   return results;
 }
 
-/** The most keys that `memoized` caches. Only role names can reach it, since a service may have one role for each tenant. */
+/** The most keys that one `memoized` function caches. Only a cache keyed by role can grow this large, as with one role per tenant. */
 const maxMemoized = 100;
 
 /** Caches the statements that `make` builds for each key, so that they are built and encoded only once. */

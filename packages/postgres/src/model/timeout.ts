@@ -15,8 +15,8 @@ export function withTimeout<T>(request: Promise<T>, timeoutMs: number, what: str
     const timer = setTimeoutAfterIo(timeoutMs, () =>
       reject(new StoreUnavailableError(`${what} got no response within ${timeoutMs} ms`)),
     );
-    // Node keeps one timer list for each delay, and discards it when its last timer is cleared, unless that timer is unreferenced. Keeping
-    // the list saves rebuilding it for the next request.
+    // Node keeps one list of timers for each delay, and discards the list when its last timer is cleared, unless that timer is unreferenced.
+    // So we call `unref` before clearing, which saves rebuilding the list for the next request.
     const stop = (): void => clearTimeout(timer.unref());
     const settled = Promise.resolve(request);
     settled.then(stop, stop);

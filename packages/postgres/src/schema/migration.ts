@@ -1,8 +1,8 @@
-/** Building blocks for the migrations of the outbox and the deduplicator. The SQL that `pinned` returns is part of released migrations. */
+/** Building blocks for the migrations of the outbox and the deduplicator. Changing what `pinned` returns would change released migrations. */
 import { schemaOid } from './catalog.ts';
 import { safeSearchPath } from './names.ts';
 
-/** For `sendonce migrate`: the SQL that installs a part, and the least privileges that its user needs. */
+/** What `sendonce migrate` needs for one component, such as the outbox: the SQL that installs it, and the least privileges to use it. */
 export interface Setup {
   readonly sql: string;
   readonly privileges: readonly (readonly [kind: string, name: string, privileges: string])[];

@@ -2,9 +2,10 @@
  * An attempt is one run of a handler, or of the function of a `sendonce.transaction`. Service code and ORMs are not given the handler's
  * arguments, yet their statements and events must join its transaction. So the running attempt is kept in the async context:
  *
- * 1. The deduplicator creates the attempt after it has claimed the message's key. Without a deduplicator, the client creates it.
- * 2. {@link Attempt.run} puts the attempt into the async context, and the client becomes its {@link AttemptOwner}.
- * 3. `joined`, `publish` and the watched pools find the attempt there, and route or report what the application sends.
+ * 1. The deduplicator creates the attempt after it has claimed the message's key. Without a deduplicator, the sendonce client creates it.
+ * 2. {@link Attempt.run} puts the attempt into the async context, and the sendonce client attaches its {@link AttemptOwner}.
+ * 3. `joined` and `publish` find the attempt there, and use its transaction. Pools that we intercept find it too, and report writes that
+ *    bypass the transaction.
  * 4. When the function ends, the attempt drops its references to the message.
  *
  * Finding an attempt does not prove that it is running. Timers, queues and pools inherit the async context of the code that created them, and
@@ -18,7 +19,7 @@ import type { HandlerSession } from './handler-session.ts';
 import type { CallbackMark } from './sender.ts';
 import { sessionOf } from './session-use.ts';
 
-/** The client's part of an attempt. The client keeps more in this object, but the Postgres layer needs only this method. */
+/** The object that the sendonce client (from `createClient`) attaches to an attempt. The Postgres layer needs only this one of its methods. */
 export interface AttemptOwner {
   /** Warns the user of code that may give another result in a handler than outside one. It is also called after the attempt has ended. */
   report(finding: Finding): void;
@@ -38,7 +39,8 @@ export interface Scope {
    * - `inside`: its statements belong in the transaction.
    * - `outside`: the application has left the transaction on purpose.
    * - `own`: its statements are sendonce's own.
-   * - `listener`: a cursor or query object has called the code. Its statements cannot join, since that object may hold the connection until they end.
+   * - `listener`: the code is a callback of a cursor or query object. Its statements cannot join the transaction, since that object may
+   *   occupy the connection until they have ended.
    */
   readonly side: 'inside' | 'outside' | 'own' | 'listener';
   /** The innermost `sendonce.transaction` that the code is in, within the attempt's transaction. */
@@ -53,15 +55,16 @@ export interface Scope {
 const current = new AsyncLocalStorage<Scope>();
 let lastId = 0;
 /**
- * The attempts of SQL clients that have no session, such as those of a user's own store. A session refers to its attempt directly, because a
- * value in this map, and all that it refers to, survives until a full garbage collection.
+ * The attempt of each SQL client that has no `HandlerSession`, such as a client of a user's own store. Other clients reach their attempt
+ * through their session. They stay out of this map because a value in a WeakMap, with all that it refers to, survives until a full garbage
+ * collection.
  */
 const byClient = new WeakMap<object, Attempt>();
 
 export class Attempt {
   /**
-   * Whether the handlers of a lease store need an attempt too. Loading the outbox sets this, since it derives keys from the attempt. In other
-   * programs, those handlers save the cost of the async context.
+   * Whether handlers run in an attempt even if their store has no transaction, as with Redis. Loading the outbox sets this, since it derives
+   * idempotency keys from the attempt. Without the outbox, those handlers skip the attempt and save the cost of the async context.
    */
   static isAlwaysNeeded = false;
   static readonly noScope: Scope = { attempt: null, side: 'inside' };
@@ -73,9 +76,11 @@ export class Attempt {
   readonly session: HandlerSession | null;
   /** The keys that the deduplicator has claimed, or `null` without a deduplicator and after the attempt has ended. */
   claim: Claim | null;
-  /** Called when the application asks a watched pool for a connection. If it returns an error, that request fails with it. */
+  /**
+   * Called when the application asks a pool for a connection (see `watchPool`). If the callback returns an error, the request fails with it.
+   */
   onPoolUse: ((pool: object) => Error | null) | null = null;
-  /** Whether a write on another connection has been reported. Only an attempt's first such write is. */
+  /** Whether a write outside the attempt's transaction, on another connection, has been reported. Only the first such write is reported. */
   hasEscaped = false;
   #owner: AttemptOwner | null = null;
   /** The running attempt whose code has started this one. */
@@ -121,7 +126,10 @@ export class Attempt {
     return attempt && (Attempt.scope().nested ?? attempt).client;
   }
 
-  /** Runs `work`, which begins an inner transaction and runs that transaction's function, under a new {@link CallbackMark}. */
+  /**
+   * Runs `work` in an async context with a new {@link CallbackMark}, by which we recognise requests that are made inside an inner
+   * transaction's callback. `work` must begin that transaction and run its callback.
+   */
   static withCallbackMark<T>(work: () => T): T {
     const scope = Attempt.scope();
     if (Attempt.joinable(scope) === null) return work();
@@ -134,7 +142,10 @@ export class Attempt {
     return side === 'inside' || side === 'listener';
   }
 
-  /** The caller's attempt if the caller's statements on other connections must be checked: it runs in a transaction, and has an owner to warn. */
+  /**
+   * Returns the caller's attempt if statements that the caller sends on other connections must be checked; otherwise `null`. They are
+   * checked while the attempt is running, has a transaction, and has an owner to report warnings to.
+   */
   static observed(): Attempt | null {
     const { attempt, side } = Attempt.scope();
     return side !== 'own' && attempt?.session && attempt.#owner && attempt.isRunning ? attempt : null;
@@ -163,12 +174,15 @@ export class Attempt {
     return call?.isRunning === true && attempt?.session === session;
   }
 
-  /** The client's part of this attempt, or `null` where the deduplicator is used without `createClient`. */
+  /** The object that the sendonce client has attached to this attempt, or `null` if the deduplicator is used without `createClient`. */
   get owner(): AttemptOwner | null {
     return this.#owner;
   }
 
-  /** An attempt runs until its function has ended and its transaction has too, since that waits for statements that were not awaited. */
+  /**
+   * Whether the attempt's function is still running, or its session is still open. The session outlasts the function while it waits for
+   * statements that were not awaited.
+   */
   get isRunning(): boolean {
     return !this.#hasReturned || this.session?.isOver === false;
   }
@@ -178,13 +192,16 @@ export class Attempt {
     return this.#hasThrown || this.session?.isRefused === true;
   }
 
-  /** @throws if the attempt has an owner. A second run in one attempt would share the first run's transaction, event keys and call records. */
+  /**
+   * @throws if the attempt already has an owner, which means that the handler is being run twice in it. The second run would share the first
+   * run's transaction, event keys and records of external calls.
+   */
   setOwner(owner: AttemptOwner): void {
     if (this.#owner !== null) throw new Error('A handler cannot run twice in one attempt.');
     this.#owner = owner;
   }
 
-  /** Passes a finding to the owner. Without an owner, it is dropped. */
+  /** Passes a warning about the handler's code to the sendonce client. If no client is attached to the attempt, the warning is dropped. */
   report(finding: Finding): void {
     this.#owner?.report(finding);
   }
@@ -192,7 +209,8 @@ export class Attempt {
   async run<T>(work: () => T | Promise<T>): Promise<T> {
     try {
       const result = await current.run({ attempt: this, side: 'inside' }, work);
-      // Late statements are reported only after a success. After a failure they are to be expected, as from the rest of a Promise.all.
+      // Statements that arrive after the function has ended are reported only if it succeeded. After a failure they are to be expected, for
+      // example from the other branches of a rejected Promise.all.
       if (this.session !== null) this.session.onLateUse = this.#reportLateUse.bind(this);
       return result;
     } catch (error) {
@@ -200,7 +218,8 @@ export class Attempt {
       throw error;
     } finally {
       this.#hasReturned = true;
-      // Work that outlives the attempt must get no derived key, and a timer or socket that inherits the context must not retain the message.
+      // The claim is dropped so that code which outlives the attempt cannot derive idempotency keys from it, and so that a timer or socket
+      // that has inherited the async context does not keep the message in memory.
       this.claim = null;
       this.onPoolUse = null;
     }

@@ -37,7 +37,10 @@ export class ClientLink {
     for (const [, args] of this.#listenerCalls ?? []) (this.client as Methods).removeListener!(...args);
   }
 
-  /** Calls a method of the real client other than `query`. Calls that add or remove a listener are recorded for the next client. */
+  /**
+   * Calls a method of the real client other than `query`. Calls that add or remove a listener are recorded, so that `attach` can repeat them
+   * on the real client of the next connection.
+   */
   invoke(method: PropertyKey, args: readonly unknown[]): unknown {
     if (listenerMethods.has(method)) {
       this.#listenerCalls = [...(this.#listenerCalls ?? []), [method, args]];

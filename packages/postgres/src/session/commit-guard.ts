@@ -3,17 +3,23 @@ import { sqlState, transactionAborted } from '../model/sql-state.ts';
 import { onPrimary, type Statement } from '../model/statement.ts';
 
 /**
- * The commit guard has the database enforce that only we commit a claim or an event. COMMIT runs the query of every open cursor
- * WITH HOLD, and this one fails, so the transaction rolls back; PREPARE TRANSACTION refuses such a cursor outright. We close
- * the cursor in the same request as our COMMIT. That succeeds only in the transaction that declared it, which proves that the claim
- * is in the transaction that commits.
+ * The commit guard makes Postgres reject any COMMIT but sendonce's own, so that the application cannot commit a message's key or a
+ * published event with half an effect.
  *
- * Unlike a deferred trigger it needs no schema object, writes nothing, and ignores SET CONSTRAINTS. It never outlives the transaction,
- * so it works behind PgBouncer.
+ * The guard is a cursor WITH HOLD whose query always fails. COMMIT runs the query of every such cursor that is open, so while the guard is
+ * open, a COMMIT fails and the transaction rolls back. PREPARE TRANSACTION refuses such a cursor outright. We close the guard just before
+ * our own COMMIT, in the same request. Closing succeeds only in the transaction that declared the guard, which proves that the transaction
+ * we commit is still the one that claimed the key.
+ *
+ * Unlike a deferred trigger, the guard needs no schema object, writes nothing, and ignores SET CONSTRAINTS. It never outlives the
+ * transaction, so it works behind PgBouncer.
  */
 export const guardCursor = 'sendonce_commit_guard';
 
-/** Declaring the cursor takes the transaction's snapshot, so this must follow the deduplicator's table lock (`Opening.lock`). */
+/**
+ * Declaring the cursor takes the transaction's snapshot. The snapshot must be newer than the deduplicator's table lock (`Opening.lock`), so
+ * this statement must follow that lock.
+ */
 export const declareGuard: Statement = {
   sql: `DECLARE ${guardCursor} NO SCROLL CURSOR WITH HOLD FOR SELECT pg_catalog.current_setting('sendonce: only sendonce may commit this transaction')`,
   isFrequent: true,

@@ -19,12 +19,14 @@ export interface SqlDatabase<Client> {
    */
   script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
   /**
-   * The connection that was checked out last. Nothing may be sent on it, since it has been released or belongs to another transaction. It
-   * only serves as the model for the client of a handler that starts without a connection.
+   * The connection that was checked out last. Nothing may be sent on it, since it has been released or belongs to another transaction. A
+   * handler that starts without a connection still needs a SQL client that looks like the driver's, and that client is built from this one.
    */
   readonly lastConnection?: Connection<Client> | undefined;
   readonly limiter?: PoolSlots;
-  /** Runs `work`, and calls `onUse` whenever it asks the pool for a connection. An error from `onUse` fails that request. */
+  /**
+   * Runs `work`, and calls `onUse` whenever `work` asks the pool for a connection. If `onUse` returns an error, that request fails with it.
+   */
   watchPool?<T>(onUse: () => Error | null, work: () => T): T;
 }
 
@@ -34,8 +36,8 @@ export interface PoolSlots {
   /** Takes a slot. Returns `undefined` if one was free, and otherwise a promise that resolves when the caller has one. */
   take(successor: Successor | null): Promise<void> | undefined;
   /**
-   * Removes the first waiter from the queue and returns it, provided that a COMMIT request can begin its transaction. The caller must then
-   * pass its slot on with the waiter's `admit`, instead of calling `giveUp`.
+   * Removes the first transaction that waits for a slot from the queue and returns it, provided that the caller's COMMIT request can also
+   * begin that transaction. The caller must then pass its slot on with the result's `admit`, instead of calling `giveUp`.
    */
   reserveNext(): SlotWaiter | null;
   giveUp(): void;
@@ -45,7 +47,7 @@ export interface PoolSlots {
 export interface Successor {
   /** Returns the statements that begin the transaction, to be sent after the COMMIT. */
   statements(): readonly Statement[];
-  /** Hands over the connection on which those statements have run, with their results. */
+  /** Hands the connection over to the new transaction once `statements()` have run on it, together with their results. */
   offer(connection: Connection<unknown>, results: Results): void;
 }
 
@@ -88,8 +90,8 @@ export interface Connection<Client> {
    */
   confirmRefusal?(cleanUp: readonly Statement[]): Promise<boolean>;
   /**
-   * Rolls back any open transaction, and releases the connection. If that returns to a pool, `cleanUp` runs in the same request as the
-   * ROLLBACK. Never rejects.
+   * Rolls back any open transaction, and releases the connection. If the connection returns to a pool, `cleanUp` runs in the same request as
+   * the ROLLBACK. Never rejects.
    */
   rollback(cleanUp?: readonly Statement[]): Promise<void>;
   /** Gives the connection back. With `isBroken` it is closed instead, and a statement that the server is running for it is cancelled. */

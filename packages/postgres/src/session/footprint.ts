@@ -47,7 +47,7 @@ const writingCommands = wordsOf('insert update delete merge');
 const lockingWords = wordsOf('update delete merge share conflict');
 const beforeTable = wordsOf('from join into update using lock table truncate only');
 const afterTables = wordsOf('where set group order having limit returning select for values in )');
-/** Keywords that a parenthesis may follow, and built-in functions that ORMs use in plain reads. */
+/** Words that a parenthesis may follow without a write or a lock: keywords, and built-in functions that ORMs use in plain reads. */
 const harmlessCalls =
   wordsOf(`select from where and or not in any all some exists as on using join lateral values array row case when then else
   over filter group by having limit offset union except intersect distinct like ilike between materialized is cast extract set_config current_setting
@@ -152,7 +152,7 @@ function settingsIn(tokens: readonly Token[], values: readonly unknown[]): Setti
   return tokens.flatMap((token, at) => {
     if (nameOf(token) !== 'set_config' || tokens[at + 1]?.kind !== '(') return [];
     const [name, , isLocal] = argumentsAt(tokens, at + 2).map((argument) => constantOf(argument, values));
-    // If the `is_local` argument cannot be read, the setting counts as local, so that its value is kept from other inner transactions.
+    // If the `is_local` argument cannot be read, the setting counts as local, so that other inner transactions do not run with its value.
     return { name: name?.toLowerCase() ?? null, isLocal: !/^f(alse)?$/i.test(isLocal ?? '') };
   });
 }

@@ -44,11 +44,11 @@ export class HandlerSession implements RunnerSession {
   /** Whether a statement looked like SET, RESET or `set_config`. */
   changesSettings = false;
   /**
-   * How many requests with a ROLLBACK or ROLLBACK TO the handler has made, on all its connections. `publish` compares this count to detect
-   * a rollback while it validates events.
+   * How many requests with a ROLLBACK or ROLLBACK TO the handler has made, on all its connections. `publish` reads this count before and
+   * after it validates events, to detect a rollback in between.
    */
   rollbacks = 0;
-  /** Whether {@link close} has finished. A session is `closed` earlier, while it still waits for statements that were not awaited. */
+  /** Whether {@link close} has finished. `closed` becomes true earlier, while `close` still waits for statements that were not awaited. */
   isOver = false;
   /** Whether the session closed with a failure, so that the handler's work does not commit. */
   isRefused = false;
@@ -90,8 +90,8 @@ export class HandlerSession implements RunnerSession {
   }
 
   /**
-   * A promise that resolves when the requests made so far have ended, or `null` if none is running. It does not wait for requests that are
-   * held back behind another inner transaction.
+   * A promise that resolves when the requests made so far have ended, or `null` if none is running. The promise does not cover requests that
+   * are waiting for an inner transaction to end.
    */
   get running(): Promise<void> | null {
     return this.busy ? Promise.resolve(this.#queue.enter(null)).then(() => this.#queue.leave(null)) : null;
@@ -116,8 +116,8 @@ export class HandlerSession implements RunnerSession {
   }
 
   /**
-   * The error that requires running the handler again in a new transaction, or `null`. The session records it before an ORM sees it, so it
-   * does not matter how the ORM wraps it.
+   * The error that requires running the handler again in a new transaction, or `null`. The session records the error before an ORM sees it,
+   * so the retry happens even if the ORM wraps the error.
    */
   get retryCause(): unknown {
     return this.#failure instanceof IsolationLevelRequired ? this.#failure : this.#conflict;
@@ -195,8 +195,8 @@ export class HandlerSession implements RunnerSession {
   }
 
   /**
-   * Queues `work`, which runs statements of ours, like one of the handler's statements, so that the handler's savepoints cover them.
-   * Rejects with the driver's error.
+   * Runs `work`, which sends statements of sendonce's own. It is queued like one of the handler's statements, so a rollback to one of the
+   * handler's savepoints undoes those statements too. Rejects with the driver's error.
    */
   runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result> {
     const refusal = this.#refusalOf(sender);
@@ -242,7 +242,8 @@ export class HandlerSession implements RunnerSession {
     try {
       // If the transaction has already ended or lost its connection, the statement's result no longer matters.
       if (this.#host.fault === null) await withTimeout(this.running!, timeoutMs, 'a statement');
-      // Code that awaited the last statement may now send another. Give it time to, since that shows the handler's work to be incomplete.
+      // Code that awaited the last statement may now send another. We give it time to, because the closed session then refuses that statement
+      // and fails, instead of committing incomplete work.
       await setImmediate();
     } catch {
       this.#host.abandon(
@@ -252,7 +253,7 @@ export class HandlerSession implements RunnerSession {
   }
 
   #enqueue<Result>(request: Request, alwaysVerify: boolean, task: () => Promise<Result>): Promise<Result> {
-    // The transaction resumes only after the call has ended, so a query from inside the call would wait for ever.
+    // During an external call the transaction is suspended until the call has ended, so a query from inside the call would wait for ever.
     if (this.#host.isCallerInCall) {
       const error = misuse('the function of a call used the transaction', 'Read before the call, and write after it');
       return Promise.reject(this.fail(error));
@@ -271,8 +272,8 @@ export class HandlerSession implements RunnerSession {
         if (wantsRetry(error)) this.#noteConflict(error);
         reject(error);
       }
-      // A failed or opaque request may have ended the transaction. We find out before the next statement is sent, because outside a
-      // transaction that statement would commit by itself.
+      // A request that failed, or that we cannot inspect (such as a cursor), may have ended the transaction. We find out before the next
+      // statement is sent, because outside a transaction that statement would commit by itself.
       this.mayHaveAborted ||= verify;
       if (verify) await this.#host.verify();
       this.#changedAtMs = performance.now();

@@ -5,8 +5,9 @@
  *
  * That plain mapping fails when inner transactions overlap, as under `Promise.all`. The code believes that each has its own connection, but
  * their savepoints form one stack. A rollback undoes everything since its savepoint, whoever sent it, and a release also releases all later
- * savepoints. So each savepoint records whose *work* (writes and locks, see footprint.ts) it covers. One that covers no work of its own
- * transaction is *lifted* when another transaction's statement is next: it is released, and set again when its transaction continues.
+ * savepoints. So each savepoint records whose *work* a rollback to it would undo. Work means writes and locks (see footprint.ts), published
+ * events, failed statements and, for some savepoints, local settings (see `record`). If it would undo no work of its own transaction, the
+ * savepoint is *lifted* when another transaction's statement is next: it is released, and set again when its transaction continues.
  *
  * 1. Transaction A begins and reads. We send SAVEPOINT a, and the query.
  * 2. Transaction B begins. A has done no work, so we lift its savepoint: RELEASE a; SAVEPOINT b.
@@ -14,14 +15,15 @@
  * 4. A reads again. We set its savepoint again first: SAVEPOINT a, and the query.
  * 5. A rolls back: ROLLBACK TO a; RELEASE a. B's row survives, because it was written before that savepoint.
  *
- * So a transaction that has only read can roll back at any time, and its READ ONLY mode and local settings (settings.ts) affect no other.
- * Once it has done work, its savepoint must stay, and turns.ts makes the other transactions wait. If one runs nevertheless:
+ * So a transaction that has only read can roll back without affecting others (for an exception, see `isAmbiguous`). Nor do its READ ONLY
+ * mode and local settings (settings.ts) affect them. Once it has done work, its savepoint must stay, and turns.ts makes the other
+ * transactions wait. To avoid a deadlock, they stop waiting if it stays idle, so another transaction may run nevertheless. Then:
  *
- * - A rollback to a savepoint that covers another transaction's work fails the whole attempt, instead of silently losing that work.
- * - A savepoint that is released below another transaction's savepoint stays on the stack, since Postgres would release both.
+ * - A rollback to a savepoint fails the whole attempt if it would undo another transaction's work, instead of silently losing that work.
+ * - Releasing a savepoint is put off if another transaction has set a savepoint since, because Postgres would release both.
  *
  * The savepoints that the code sets itself, as ORMs do for nested transactions, follow the same rules. One that is set outside any inner
- * transaction belongs to the handler's transaction, and covers every inner transaction that begins after it.
+ * transaction belongs to the handler's transaction, and every inner transaction that begins after it counts as its own work.
  *
  * This file sends nothing. It returns the statements to send as `Step`s, which statement-runner.ts runs.
  */
@@ -30,7 +32,10 @@ import { isWithin, type Request, type Sender, tick } from './sender.ts';
 import { LocalSettings, type Step } from './settings.ts';
 import type { IsolationLevel, Modes, ParsedStatement } from './transaction-control.ts';
 
-/** A savepoint cannot raise the isolation level, so the whole transaction must start again at that level. */
+/**
+ * Thrown when an inner transaction asks for a stricter isolation level. It is only a savepoint, which cannot raise the level, so the handler
+ * must run again in a new transaction at that level.
+ */
 export class IsolationLevelRequired extends StoreError {
   readonly level: IsolationLevel;
 
@@ -44,8 +49,8 @@ export class IsolationLevelRequired extends StoreError {
 }
 
 /**
- * The savepoint that confines a SET TRANSACTION READ ONLY outside any inner transaction. It is released when the handler ends, so that we
- * can write again.
+ * The savepoint that we set before a SET TRANSACTION READ ONLY that the handler sends outside any inner transaction. Releasing it when the
+ * handler ends makes the transaction writable again for our own statements.
  */
 export const readOnlySavepoint = 'sendonce_read_only';
 /** Inside a savepoint, this mode lasts only until the savepoint is released. */
@@ -59,8 +64,8 @@ export interface InnerTransaction {
   modes: Modes;
   settings: LocalSettings | null;
   /**
-   * Whether concurrent code may share this transaction's connection, as after a second BEGIN on it. Nested and concurrent transactions look
-   * the same there, so we cannot tell which one a ROLLBACK means, and it fails the attempt.
+   * Whether concurrent code may share this transaction's logical connection, as after a second BEGIN on it. On one connection, nested and
+   * concurrent transactions look the same, so we cannot tell which transaction a ROLLBACK means. A ROLLBACK then fails the attempt.
    */
   isAmbiguous: boolean;
 }
@@ -74,9 +79,9 @@ interface Savepoint {
   /** True if we set this savepoint in place of its owner's BEGIN, and false if the code sent the SAVEPOINT itself. */
   readonly isBegin: boolean;
   readonly setAt: number;
-  /** Whether the code has released the savepoint, although Postgres still has it because another transaction's savepoint is above it. */
+  /** Whether the code has released the savepoint, although Postgres still has it because another transaction has set a savepoint since. */
   isReleased: boolean;
-  /** Whether a rollback to the savepoint would undo work of its owner. Such a savepoint cannot be lifted. */
+  /** Whether a rollback to the savepoint would undo work of its own transaction. If so, we cannot release it and set it again later. */
   hasOwnWork: boolean;
   /** Whether a rollback to the savepoint would undo work of another transaction. Such a rollback fails the attempt. */
   hasOtherWork: boolean;
@@ -89,14 +94,14 @@ export class InnerTransactions {
   /** The savepoints that do not exist in Postgres at present, and must be set before their owner's next statement. */
   #lifted: Savepoint[] = [];
   /**
-   * The transactions whose local settings are in effect, the outermost first. The last one may have committed, since its settings outlive
-   * its savepoint until we restore the old values.
+   * The inner transactions whose local settings are in effect in Postgres, the outermost first. The last entry may have committed already:
+   * releasing its savepoint does not undo SET LOCAL, so it stays listed until we have restored the old values.
    */
   #applied: InnerTransaction[] = [];
   #lastOwner: Owner = null;
   #started = 0;
 
-  /** Why the handler's work must not commit if the handler ends now. */
+  /** The error that fails the handler if it ends now, because an inner transaction is still open; otherwise `null`. */
   get unfinished(): StoreError | null {
     return this.#open.length === 0 ? null : leftOpen();
   }
@@ -109,12 +114,12 @@ export class InnerTransactions {
     return sender === null ? null : (this.transactionOf(sender) ?? this.ownerOf(sender.parent));
   }
 
-  /** Returns the open inner transaction that the sender's COMMIT would end, if any. */
+  /** Returns the open inner transaction that a COMMIT on this logical connection would end, if any. */
   transactionOf(sender: Sender): InnerTransaction | undefined {
     return this.#open.findLast((inner) => inner.sender === sender);
   }
 
-  /** Registers a new inner transaction. Its savepoint starts out lifted, so {@link stepTowards} returns the statement that sets it. */
+  /** Registers a new inner transaction. Its savepoint is not set yet: {@link stepTowards} returns the statement that sets it. */
   begin(sender: Sender, modes: Modes): InnerTransaction {
     const earlier = this.transactionOf(sender);
     if (earlier !== undefined) earlier.isAmbiguous = true;
@@ -131,11 +136,15 @@ export class InnerTransactions {
       const { modes } = owner;
       owner.modes = { isolationLevel: isolationLevel ?? modes.isolationLevel, readOnly: readOnly || modes.readOnly };
     }
-    // Only the end of a savepoint makes a transaction writable again, so outside an inner transaction we set one for that purpose.
+    // Only the end of a savepoint makes a READ ONLY transaction writable again. An inner transaction has a savepoint already. Outside one we
+    // set a savepoint, so that we can release it and write when the handler has ended.
     return readOnly ? { sql: owner === null ? `SAVEPOINT ${readOnlySavepoint}; ${setReadOnly}` : setReadOnly } : null;
   }
 
-  /** Returns the next step that gives the connection the savepoints and settings of the transaction `owner`, or `null` once it has them. */
+  /**
+   * Returns the next statement that must be sent to put the savepoints and local settings of the transaction `owner` into effect, or `null`
+   * once they are in effect.
+   */
   stepTowards(owner: Owner): Step | null {
     if (this.#open.length + this.#applied.length > 0) {
       const step = this.#leaveSettings(owner) ?? this.#moveSavepoints(owner) ?? this.#enterSettings(owner);
@@ -169,8 +178,8 @@ export class InnerTransactions {
   #moveSavepoints(owner: Owner): Step | null {
     const stays = (each: Savepoint): boolean => !each.isReleased && (each.hasOwnWork || isWithin(owner, each.owner));
     const lifting = this.#stack.slice(this.#stack.findLastIndex(stays) + 1).reverse();
-    // The original order must be rebuilt: a transaction's BEGIN savepoint, then its settings, then its later savepoints. So those later
-    // savepoints stay lifted until the settings have been applied.
+    // Savepoints that we have released temporarily are set again in the original order: a transaction's BEGIN savepoint, then its local
+    // settings, then its later savepoints. So those later savepoints are left out until the settings have been applied.
     const unapplied = this.#firstUnapplied(owner);
     const setting = this.#lifted
       .filter((each) => isWithin(owner, each.owner))
@@ -192,7 +201,7 @@ export class InnerTransactions {
   }
 
   /**
-   * Records the work and the local settings of a request that is about to run. Returns the step that saves the old values of those
+   * Records the writes, locks and local settings of a request that is about to run. Returns the statement that saves the old values of those
    * settings, if one is needed.
    */
   record(owner: Owner, request: Request): Step | null {
@@ -204,8 +213,8 @@ export class InnerTransactions {
     if (isWork && !isReadOnly) this.noteWork(owner);
     if (local.length === 0) return null;
     for (const savepoint of this.#stack) {
-      // A savepoint that the code set before this setting can no longer be lifted. It would be set again after the transaction's settings
-      // are applied, and a rollback to it would then not undo this one.
+      // A rollback to a savepoint that the code set earlier must undo the new setting, so that savepoint must stay in place. If we released
+      // it temporarily, it would be set again after the transaction's settings, and a rollback to it would keep the new setting.
       if (savepoint.owner === owner) savepoint.hasOwnWork ||= !savepoint.isBegin;
       else savepoint.hasOtherWork ||= isWithin(savepoint.owner, owner);
     }
@@ -215,14 +224,14 @@ export class InnerTransactions {
     return owner.settings.beforeSetting(local);
   }
 
-  /** Whether the transaction `owner` has done work under one of its savepoints, which therefore cannot be lifted. */
+  /** Whether a rollback to one of the savepoints of `owner` would undo that transaction's work, so that the savepoint must stay in place. */
   hasWork(owner: Owner): boolean {
     return this.#stack.some((savepoint) => savepoint.owner === owner && savepoint.hasOwnWork);
   }
 
   /**
-   * Records in every savepoint on the stack that `owner` has done work. A failed statement counts as work too, since its savepoint is
-   * needed for the rollback that makes the transaction usable again.
+   * Records in every savepoint on the stack that a rollback to it would undo work of `owner`. A failed statement counts as work too, so that
+   * the savepoint stays in place: only a rollback to it makes the transaction usable again.
    */
   noteWork(owner: Owner): void {
     for (const savepoint of this.#stack) {
@@ -243,8 +252,8 @@ export class InnerTransactions {
     const index = stack.findLastIndex((each) => each.name === name && each.owner === owner && !each.isReleased);
     const savepoint = stack[index];
     if (savepoint === undefined) {
-      // We know no such savepoint of this transaction. Postgres will either reject the name, or find a savepoint that may be anywhere on
-      // the stack, so a rollback is allowed only if it cannot affect another transaction.
+      // The transaction has no savepoint of this name that we know of. Postgres will either reject the name, or find a savepoint that may be
+      // anywhere on the stack, so a rollback is allowed only if it cannot affect another transaction.
       const isShared = stack.some((each) => each.hasOtherWork || (each.name === name && !each.isReleased));
       if (action === 'rollback to' && isShared) throw rolledBackShared();
       return { isSent: true, done: () => {} };
@@ -263,8 +272,8 @@ export class InnerTransactions {
   }
 
   /**
-   * Whether another transaction has used the connection since this one's last statement, while this one's savepoint stayed on the stack.
-   * The other's savepoints and settings must then be removed before this one can roll back.
+   * Whether another transaction has used the connection since the last statement of `inner`, while the savepoint of `inner` stayed in place.
+   * The other transaction's savepoints and settings must then be removed before `inner` can roll back.
    */
   isInterrupted(inner: InnerTransaction): boolean {
     return !isWithin(this.#lastOwner, inner) && this.#stack.some((each) => isBeginOf(each, inner));
@@ -313,8 +322,8 @@ function isBeginOf({ isBegin, owner }: Savepoint, inner: InnerTransaction): bool
 }
 
 /**
- * Whether a rollback to the savepoint is meant to undo the work of `owner`. That is so if `owner` has set the savepoint, or was begun
- * afterwards inside the transaction that has.
+ * Whether the code expects a rollback to the savepoint to undo the work of the transaction `owner`. That is so if the savepoint belongs to
+ * `owner`, or if `owner` is nested in the savepoint's transaction and began after the savepoint was set.
  */
 function covers(savepoint: Savepoint, owner: Owner): boolean {
   if (owner === savepoint.owner) return true;

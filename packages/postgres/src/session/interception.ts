@@ -5,8 +5,8 @@ const intercepted = new Map<unknown, Interceptor<never>>();
 
 /**
  * Finds out whether an ORM's client is in one of our transactions. An ORM hides its connection, so the only way is to send a statement and
- * see where it arrives. `send` sends one whose first parameter is the unique value `mark`. If that statement reaches a handler's session,
- * the session does not send it, and calls `instead`.
+ * see where it arrives. `send` must send a statement whose first parameter is the unique value `mark`. If that statement reaches a handler's
+ * session, the session calls the function `instead`, and does not pass the statement on to Postgres.
  */
 export async function intercept<T, Use>(mark: string, send: () => Promise<T>, instead: Interceptor<Use>): Promise<T> {
   intercepted.set(mark, instead);

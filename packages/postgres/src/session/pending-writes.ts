@@ -4,8 +4,8 @@ import type { SavepointAction } from './transaction-control.ts';
 /** Turns rows that wait for the COMMIT into a statement. */
 export interface Writer<Item = unknown> {
   /**
-   * Returns the statement that writes `items`. `isLast` is true if it goes with the COMMIT, and the transaction has not written any pending
-   * rows earlier.
+   * Returns the statement that writes `items`. `isLast` is true if the statement is sent with the COMMIT, and no rows of this transaction
+   * had to be written ahead of the COMMIT.
    */
   statementFor(items: readonly Item[], isLast: boolean): ExplainedStatement;
 }
@@ -26,8 +26,8 @@ const nothing: State = { last: null, bytes: 0, hasWritten: false };
 const written: State = { ...nothing, hasWritten: true };
 
 /**
- * When the pending rows exceed this size, they are written at once instead of with the COMMIT. Each open savepoint may keep up to as many
- * bytes in memory again.
+ * When the pending rows exceed this size, they are written at once instead of with the COMMIT. Each open savepoint keeps the rows that were
+ * pending when it was set, so it can add up to this many bytes to the memory in use.
  */
 const maxBytes = 1_048_576;
 /** PostgreSQL truncates names to this many bytes. */

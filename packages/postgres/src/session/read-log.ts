@@ -28,8 +28,8 @@ export class ReadLog {
   }
 
   /**
-   * Notes a statement as it is queued. Returns whether an external call may still follow it. If so, the statement must be sent through
-   * {@link run}, which records it.
+   * Notes a statement as it is queued. Returns whether the handler may still make an external call after this statement. If so, the
+   * statement must be sent through {@link run}, which records it so that it can be repeated after the call.
    */
   admit(sql: string): boolean {
     if (this.obstacle !== null) return false;

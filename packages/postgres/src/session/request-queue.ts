@@ -8,8 +8,9 @@ interface Waiter {
 }
 
 /**
- * Gives a session's connection to one request at a time, in the order in which they were made. The exception is a request that must wait
- * for another sender's inner transaction (see turns.ts): requests of other senders may pass it.
+ * Gives the one real connection to one of the handler's requests at a time, in the order in which they were made. The exception is a request
+ * that must wait for an inner transaction on another of the handler's logical connections (see turns.ts). Requests of other logical
+ * connections may pass such a request.
  */
 export class RequestQueue {
   /** Decides which requests must wait for an inner transaction. `null` after {@link stopWaiting}. */
@@ -25,7 +26,10 @@ export class RequestQueue {
     return this.#isTaken;
   }
 
-  /** Stops holding requests back for inner transactions. Called when the handler has ended or failed, since those may then never end. */
+  /**
+   * Stops making requests wait for inner transactions. Called when the handler has ended or failed, after which an open inner transaction
+   * may never end.
+   */
   stopWaiting(): void {
     this.#turns?.stop();
     this.#turns = null;
@@ -33,8 +37,8 @@ export class RequestQueue {
   }
 
   /**
-   * Asks for the connection. Returns `undefined` if the caller has it at once, and otherwise a promise to await, so that the caller
-   * continues in its own async context. The caller must call {@link leave} afterwards.
+   * Asks for the connection. Returns `undefined` if the caller has it at once, and otherwise a promise to await. Unlike a callback, a
+   * promise lets the caller continue in its own async context. The caller must call {@link leave} afterwards.
    */
   enter(request: Request | null): Promise<void> | undefined {
     if (request !== null) this.#turns?.noteActivity(request);
@@ -61,8 +65,8 @@ export class RequestQueue {
   #advance(): void {
     if (this.#isTaken || this.#waiting.length === 0) return;
     const held: Request[] = [];
-    // Once a request is held back, so are the later ones of its sender, to keep their order. So are those of the sender's parents, whose
-    // COMMIT must not end a transaction before the requests that were made in it have run.
+    // Once a request is held back, so are later requests of the same logical connection (its sender), to keep their order. So is the COMMIT
+    // or ROLLBACK of each nested `sendonce.transaction` around it (the sender's parents), which must not end before the request has run.
     const heldSenders = new Set<Sender>();
     for (const [index, { request, start }] of this.#waiting.entries()) {
       if (request === null || !heldSenders.has(request.sender)) {

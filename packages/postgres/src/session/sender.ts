@@ -3,8 +3,8 @@ import { type Footprint, footprintOf, unknownWork } from './footprint.ts';
 import type { ParsedStatement } from './transaction-control.ts';
 
 /**
- * Checks that a pool which was passed to `joined` leads to the same database as the handler's connection, on which its statements really
- * run. Returns `undefined` if no check is needed.
+ * A pool that was passed to `joined` sends its statements on the handler's connection instead of its own. This function checks that both
+ * lead to the same database. It returns `undefined` if no check is needed.
  */
 export type DestinationCheck = (host: {
   readonly database: object;
@@ -12,27 +12,27 @@ export type DestinationCheck = (host: {
 }) => Promise<void> | undefined;
 
 /**
- * A sender is what the application believes to be one connection: the handler's client, or a connection from a joined pool. In fact all
- * senders of a handler share its session, and so one real connection.
+ * A sender is a logical connection, which the application takes for a real one: the handler's SQL client, or a connection from a pool that
+ * was passed to `joined`. In fact all senders of a handler share one real connection.
  */
 export class Sender {
   /**
-   * If this sender was created inside a nested `sendonce.transaction`, the sender that began that transaction; otherwise `null`. This
-   * sender's statements then belong to that transaction.
+   * If this connection was created inside a nested `sendonce.transaction`, the connection that sent that transaction's BEGIN; otherwise
+   * `null`. Statements on this connection belong to the parent's transaction.
    */
   readonly parent: Sender | null;
-  /** The check to run before this sender's queries if it is a connection of a joined pool or ORM; otherwise `null`. */
+  /** For a connection of a pool or ORM that was passed to `joined`, the check to run before its queries; otherwise `null`. */
   checkDestination: DestinationCheck | null = null;
   /**
-   * `null` unless this sender has begun a nested `sendonce.transaction` whose function has ended. From then on, statements that belong to
-   * that transaction are refused, and this is called with the error of each.
+   * Set once a nested `sendonce.transaction` that this connection began has finished running its function; otherwise `null`. Later
+   * statements of that transaction are refused, and this callback gets the error of each.
    */
   onLateUse: ((error: Error) => void) | null = null;
-  /** How many of this sender's requests contain a BEGIN and have not ended yet. */
+  /** How many requests on this connection contain a BEGIN and have not ended yet. */
   queuedBegins = 0;
-  /** How many requests with a ROLLBACK or ROLLBACK TO this sender has made. */
+  /** How many requests with a ROLLBACK or ROLLBACK TO have been made on this connection. */
   rollbacks = 0;
-  /** Whether this sender's last statement ended a transaction. */
+  /** Whether the last statement on this connection ended an inner transaction. */
   hasJustEnded = false;
 
   constructor(parent: Sender | null = null) {
@@ -51,13 +51,13 @@ export function isWithin<Item extends { readonly parent: Item | null }>(
 
 /**
  * Marks the async context in which an inner transaction's callback runs, for the APIs whose callback we can wrap, such as Prisma's
- * `$transaction`. A request that carries the mark was made inside the callback, so the transaction may be awaiting it. A request without
- * the mark comes from code that runs in parallel. turns.ts decides by this how long a request waits.
+ * `$transaction`. A request that carries the mark was made inside the callback, so the transaction may be awaiting it. A request without the
+ * mark comes from code that runs in parallel. turns.ts uses the difference to decide how long a request waits for the transaction.
  */
 export interface CallbackMark {
   readonly id: number;
   readonly parent: CallbackMark | null;
-  /** Whether a request has been made with this mark. Only the first such request can be the BEGIN of the mark's transaction. */
+  /** Whether a request has been made in the marked context. Only the first such request can be the BEGIN of the callback's transaction. */
   isUsed: boolean;
 }
 
@@ -76,11 +76,14 @@ export class Request {
   readonly statements: readonly ParsedStatement[] | null;
   readonly values: unknown;
   readonly madeAt: number;
-  /** Whether this is the first request with its callback mark. If it is a BEGIN, the mark belongs to the transaction that it begins. */
+  /**
+   * Whether this is the first request in the async context that `mark` identifies. If it is a BEGIN, that context is the callback of the
+   * transaction that it begins.
+   */
   readonly opensMark: boolean;
   /**
-   * Whether the request was made while a BEGIN of the same sender was still pending. The request may then come from concurrent code, and
-   * not belong to that transaction.
+   * Whether the request was made while a BEGIN on the same logical connection was still pending. The request may then come from concurrent
+   * code, and not belong to that transaction.
    */
   readonly isAmbiguous: boolean;
   #footprint: Footprint | undefined;
@@ -103,7 +106,7 @@ export class Request {
     if (mark !== null) mark.isUsed = true;
   }
 
-  /** Returns a request with the same origin and time, but with these statements. */
+  /** Returns a copy of this request that has these statements instead of its own. */
   with(statements: readonly ParsedStatement[]): Request {
     return statements === this.statements ? this : new Request(this.sender, this.mark, statements, this.values, this);
   }

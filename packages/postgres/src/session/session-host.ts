@@ -5,8 +5,8 @@ import type { CallbackMark } from './sender.ts';
 import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
 
 /**
- * How far a statement of the application may have changed the role. A change for the rest of the transaction is always assumed, since any
- * function can make one without the SQL text showing it.
+ * How far a statement of the application may have changed the Postgres role. We always assume that it has changed the role until the end of
+ * the transaction, since any function can do that without the SQL text showing it. These flags cover changes that go further.
  */
 export interface SettingChanges {
   /** Whether the change may outlast the transaction, as SET ROLE without LOCAL does. */

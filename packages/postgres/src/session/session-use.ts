@@ -9,14 +9,14 @@ export const connectKey: unique symbol = Symbol('connect');
 /** The property of a handler's client that holds its {@link ClientUse}. */
 export const sessionKey: unique symbol = Symbol('session');
 
-/** The session behind one of a handler's SQL clients, and the sender that stands for that client in the session. */
+/** The session behind one of a handler's SQL clients, and the logical connection (the sender) that the client has in that session. */
 export interface SessionUse {
   readonly session: HandlerSession;
   readonly sender: Sender;
 }
 
 export interface ClientUse extends SessionUse {
-  /** Returns a client of the same driver and session, whose requests come from `sender`. */
+  /** Returns another SQL client of the same driver and session, which sends its requests on the logical connection `sender`. */
   clientFor(sender: Sender): unknown;
 }
 

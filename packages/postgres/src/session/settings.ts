@@ -32,13 +32,13 @@ export class LocalSettings {
     const names = settings.flatMap(({ name }) => (name === null || this.#held.has(name) ? [] : name));
     if (names.length === 0) return null;
     const done = this.#holdFirstColumns(names);
-    // We prefer SHOW, because a SELECT takes the snapshot, and a later LOCK TABLE would then protect no read. But SHOW fails for a custom
-    // setting that was never set, so it serves only for built-in names, which have no dot.
+    // We prefer SHOW, because a SELECT takes the transaction's snapshot. Above READ COMMITTED, reads after a later LOCK TABLE would then miss
+    // what was committed in between. But SHOW fails for a custom setting that was never set, so we use it only for built-in names (no dot).
     if (names.length === 1 && /^[a-z_]+$/.test(names[0]!)) return { sql: `SHOW "${names[0]}"`, done };
     return { sql: `SELECT ${names.map(selectCurrent).join(', ')}`, values: names, done };
   }
 
-  /** Returns the step that swaps the values in Postgres with the ones kept here, or `null` if none are kept. */
+  /** Returns the statement that swaps the settings' current values in Postgres with the saved ones, or `null` if none are saved. */
   exchange(): Step | null {
     const names = [...this.#held.keys()];
     if (names.length === 0) return null;
@@ -63,16 +63,16 @@ function selectCurrent(_: string, at: number): string {
 }
 
 /**
- * Detects when one of a handler's connections overwrites a setting that another has made without LOCAL. They share one real connection, so
- * the first would then run with the other's value.
+ * Detects when one of a handler's logical connections overwrites a setting that another has made without LOCAL. They share one real
+ * connection, so the connection that made the setting would then run with the wrong value.
  */
 export class SessionSettings {
   readonly #setters = new Map<string, Sender>();
   readonly #replaced = new Map<Sender, Set<string>>();
 
   /**
-   * Records the settings that a sender's statement changes. If it changes none, returns the name of a setting of this sender that another
-   * has overwritten since. Otherwise, or if there is no such setting, returns `null`.
+   * Records the settings that a statement on the logical connection `sender` changes. For a statement that changes none, returns the name of
+   * a setting that `sender` made earlier and that another connection has overwritten since. In all other cases, returns `null`.
    */
   record(sender: Sender, settings: readonly Setting[]): string | null {
     for (const { name, isLocal } of settings) {

@@ -23,8 +23,8 @@ function endOfQuoted(sql: string, start: number, backslashEscapes: boolean): num
   for (let at = start + 1; at < sql.length; at++) {
     if (sql[at] === '\\' && backslashEscapes) at++;
     else if (sql[at] === quote) {
-      // A doubled quote does not end the literal. Nor does a quote that only blanks separate from the next: Postgres joins such parts
-      // across lines, and the backslash escapes then apply to both.
+      // A doubled quote does not end the literal. With backslash escapes, neither does a quote that is followed by blanks and another quote:
+      // Postgres joins such parts across lines into one literal, and the escapes apply in the second part too.
       const next = backslashEscapes ? skipBlanks(sql, at + 1) : at + 1;
       if (sql[next] !== quote) return at + 1;
       at = next;

@@ -60,7 +60,7 @@ export class StatementRunner {
     this.#session = session;
   }
 
-  /** Why the handler's work must not commit if the handler ends now. */
+  /** The error that fails the handler if it ends now, because an inner transaction is still open; otherwise `null`. */
   get unfinished(): StoreError | null {
     return this.#inner.unfinished;
   }
@@ -77,8 +77,8 @@ export class StatementRunner {
   ): Promise<Result> {
     const statements = request.statements!;
     const savepoint = statements[0]?.savepoint;
-    // The whole transaction will be rolled back anyway. An error from this ROLLBACK TO would hide the one that the handler is about to
-    // throw.
+    // If the session has failed, the whole transaction will be rolled back anyway. A ROLLBACK TO then reports success without being sent,
+    // because an error from it would hide the error that the handler is about to throw.
     if (savepoint?.action === 'rollback to' && this.#session.hasFailed && emulate) return emulate('ROLLBACK');
     const preparing = this.prepare(request, log);
     if (preparing !== undefined) await preparing;
@@ -102,8 +102,8 @@ export class StatementRunner {
   }
 
   /**
-   * Gives the connection the savepoints and settings of the request's inner transaction, and checks a joined pool's destination. Returns
-   * `undefined` if there is nothing to wait for, as in most handlers.
+   * Puts the savepoints and settings of the request's inner transaction into effect. For a request from a pool that was passed to `joined`,
+   * also checks that the pool leads to the handler's database. Returns `undefined` if there is nothing to wait for, as in most handlers.
    */
   prepare(request: Request, log: ReadLog | null): Promise<void> | undefined {
     this.#throwIfRefused(request);
@@ -127,7 +127,10 @@ export class StatementRunner {
     if (step !== null) await this.#exec(step, log);
   }
 
-  /** Records that a request has failed. An error from Postgres aborts the transaction until the request's sender rolls back. */
+  /**
+   * Records that a request has failed. An error from Postgres aborts the transaction that all of the handler's logical connections share,
+   * until the connection that made the request rolls back.
+   */
   noteFailure(request: Request, error: unknown): void {
     if (sqlState(error) === null) return;
     this.#inner.noteWork(this.#ownerOf(request));
@@ -187,8 +190,8 @@ export class StatementRunner {
     const { sender } = request;
     const inner = this.#inner.transactionOf(sender);
     if (inner === undefined) {
-      // The sender has no open inner transaction. A COMMIT is ignored, since we commit when the handler has succeeded. A ROLLBACK fails the
-      // attempt, unless it directly follows the end of a transaction, as one in a `finally` block does.
+      // This logical connection has no open inner transaction. A COMMIT is ignored, since we commit when the handler has succeeded. A
+      // ROLLBACK fails the attempt, unless it directly follows the end of a transaction, as one in a `finally` block does.
       if (kind === 'rollback' && !sender.hasJustEnded) this.#session.fail(rolledBackAll());
       return;
     }
@@ -229,7 +232,7 @@ export class StatementRunner {
     }
   }
 
-  /** Sends the steps that give the connection the savepoints and settings of the transaction `owner`. */
+  /** Sends the statements that put the savepoints and local settings of the transaction `owner` into effect. */
   async #moveTo(owner: Owner, log: ReadLog | null): Promise<void> {
     if (this.#inner.inheritsUnknownSetting(owner))
       this.#session.report('setting', 'a local setting whose name is computed in SQL');

@@ -7,7 +7,8 @@
  * and one update would be lost. So they take turns:
  *
  * 1. Connection A begins a transaction. As long as it only reads, it holds nobody up.
- * 2. A writes or locks, or takes an advisory lock. That makes it a *holder* of the turn. Above READ COMMITTED, a read does too.
+ * 2. A writes or locks, or takes an advisory lock. That makes it a *holder*: a connection that others must wait for. Above READ COMMITTED,
+ *    a read makes it a holder too.
  * 3. Connection B makes a request. It waits in request-queue.ts, while A's requests pass.
  * 4. A commits or rolls back, or releases its advisory lock. B's request runs.
  *
@@ -22,8 +23,8 @@
  * | repeats the holder's own lock, which Postgres would have blocked  | at least 1 s                          |
  *
  * A request that stops waiting, and locks a table that the holder has locked, has *overtaken* the holder. The result still equals a serial
- * order, holder first, unless the holder then uses a table that the overtaker has used. That case is reported as a warning. So is a request
- * that repeats the holder's own lock and passes it, since that lock may guard work on any connection.
+ * order, holder first, unless the holder then uses a table that the overtaker has used. That case is reported as a warning. We also warn
+ * when a request stops waiting and takes the very same lock as the holder, since that lock may guard work on any connection.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { type CallbackMark, isWithin, type Request, type Sender, tick } from './sender.ts';
@@ -33,17 +34,20 @@ const noWait = -1;
 const loopTurn = 0;
 const parallelMs = 1_000;
 const conflictMs = 10_000;
-/** How many locking requests a holder remembers, to recognise a repeat of one. Of later requests, it records only the locked tables. */
+/** How many locking requests are kept per connection, to recognise a repeat of one. Of later requests, only the locked tables are kept. */
 const maxLockRequests = 100;
 
-/** The state of one sender for as long as it has an inner transaction or an advisory lock. It holds others up only while it is a holder. */
+/**
+ * The state of one of the handler's logical connections (a `Sender`), for as long as it has an inner transaction or an advisory lock. Other
+ * connections wait for it only once it has become a holder (step 2 at the top of this file).
+ */
 class Turn {
   readonly sender: Sender;
   readonly mark: CallbackMark | null;
-  /** The logical time at which the BEGIN or lock request was made. `begunAt` is the time at which it had run. */
+  /** The logical time (see `tick`) at which the BEGIN or lock request was made. `begunAt` is the logical time at which it finished. */
   readonly askedAt: number;
   readonly begunAt = tick();
-  /** The tables and functions that this sender counts as having locked. */
+  /** The tables and functions that this connection has locked, as far as its SQL text shows. Above READ COMMITTED, reads count too. */
   readonly lockedNames = new Set<string>();
   readonly lockRequests: Request[] = [];
   readonly overtakers = new Set<Sender>();
@@ -51,7 +55,7 @@ class Turn {
   advisoryLocks = 0;
   /** Whether the inner transaction's isolation level is above READ COMMITTED. */
   isStrict = false;
-  /** The longest waiting time that has elapsed while this holder was idle. Requests that would wait no longer than this run at once. */
+  /** The longest idle timer that has expired for this connection. A request whose waiting time is no longer than this runs at once. */
   expiredMs = noWait;
   timer: { readonly waitMs: number; cancel(): void } | null = null;
 
@@ -61,7 +65,7 @@ class Turn {
     this.askedAt = madeAt;
   }
 
-  /** Whether this sender has already sent a locking request with the same text and values. */
+  /** Whether this connection has already sent a locking request with the same text and values. */
   hasSent({ statements, values }: Request): boolean {
     return this.lockRequests.some((own) => isDeepStrictEqual([own.statements, own.values], [statements, values]));
   }
@@ -69,20 +73,20 @@ class Turn {
   noteActivity(): void {
     this.timer?.cancel();
     this.timer = null;
-    // Only the shortest wait starts anew. A holder that was idle for a whole longer wait evidently awaits other connections, and each of
-    // their requests would be delayed for that long again.
+    // Only the shortest wait, one iteration of the event loop, starts anew. If a longer one has expired, this connection evidently awaits
+    // requests on other connections. That wait stays expired, since otherwise each of those requests would be delayed by it again.
     if (this.expiredMs === loopTurn) this.expiredMs = noWait;
   }
 }
 
 export class Turns {
-  /** Whether two senders have had a transaction at once. */
+  /** Whether two of the handler's logical connections have had inner transactions open at the same time. */
   hasOverlapped = false;
   readonly #turns = new Map<Sender, Turn>();
   readonly #holders = new Set<Turn>();
-  /** For each sender that has overtaken a holder, the tables and functions that it has used since. */
+  /** For each logical connection that has overtaken a holder (see the top of this file), the tables and functions that it has used since. */
   readonly #used = new Map<Sender, Set<string>>();
-  /** The holder whose failed statement has aborted the Postgres transaction, or `null` once it has rolled back. */
+  /** The logical connection whose failed statement has aborted the shared Postgres transaction, or `null` once it has rolled back. */
   #aborted: Turn | null = null;
 
   /** Whether the handler has taken a session-level advisory lock and not released it. */
@@ -96,8 +100,8 @@ export class Turns {
   }
 
   /**
-   * Starts the idle timer of each holder that `request` waits for, and calls `wake` whenever one of them expires. The queue calls this when
-   * none of its requests can run.
+   * Starts an idle timer for each connection that holds `request` up. When one expires, the request stops waiting for that connection, and
+   * `wake` is called. The request queue calls this method when none of its requests can run.
    */
   startWaiting(request: Request, wake: () => void): void {
     for (const holder of this.#holders) {
@@ -113,13 +117,14 @@ export class Turns {
     }
   }
 
-  /** Cancels the idle timers of all holders. */
+  /** Cancels all idle timers. */
   stop(): void {
     for (const holder of this.#holders) holder.noteActivity();
   }
 
   /**
-   * Called when a request is made and when it ends. Cancels the idle timers of the holders in whose transaction or callback it was made.
+   * Called when a request is made and when it ends. If the request comes from a holder's transaction or callback, that holder is not idle,
+   * so its idle timer is cancelled.
    */
   noteActivity({ sender, mark }: Request): void {
     for (const holder of this.#holders)
@@ -133,8 +138,8 @@ export class Turns {
   }
 
   /**
-   * Records a request that is about to run. Returns the name of a table or lock if the request shows that overtaking may have changed the
-   * result (see the top of this file); otherwise `null`.
+   * Records a request that is about to run. Returns the name of a table or lock if the request shows that two inner transactions have
+   * interleaved on it in a way that may change the result (see "overtaken" at the top of this file); otherwise `null`.
    */
   record(request: Request): string | null {
     if (this.#turns.size === 0) return null;
@@ -157,7 +162,7 @@ export class Turns {
     );
   }
 
-  /** Records that the request's sender has an inner transaction. Called after a BEGIN, and again after a SET TRANSACTION. */
+  /** Records that the request's logical connection has an inner transaction. Called after a BEGIN, and again after a SET TRANSACTION. */
   begin(request: Request, isStrict: boolean): void {
     const turn = this.#turnOf(request);
     this.hasOverlapped ||= this.#turns.size > 1;
@@ -165,7 +170,7 @@ export class Turns {
     turn.isStrict = isStrict;
   }
 
-  /** Records that the sender's transaction has ended, along with those of the senders that were created inside it. */
+  /** Records that the inner transaction of this logical connection has ended, and with it all transactions nested in it. */
   end(sender: Sender): void {
     for (const turn of this.#turns.values()) {
       if (!isWithin(turn.sender, sender)) continue;
@@ -181,14 +186,14 @@ export class Turns {
 
   unlock(sender: Sender, isAll: boolean): void {
     const locking = [...this.#holders].filter(({ advisoryLocks }) => advisoryLocks > 0);
-    // Each `pool.query` has a sender of its own, so an unlock may come from another sender than the lock did.
+    // Each `pool.query` counts as a connection of its own, so an unlock may come from another connection than the lock did.
     const turn = locking.find((each) => each.sender === sender) ?? locking.at(-1);
     if (turn === undefined) return;
     turn.advisoryLocks = isAll ? 0 : turn.advisoryLocks - 1;
     this.#dropIfOver(turn);
   }
 
-  /** Makes the sender's transaction a holder, so that others wait instead of doing work that its rollback would undo. */
+  /** Makes other connections wait for the inner transactions that `sender` is in, so that they do no work which a rollback would undo. */
   take(sender: Sender): void {
     for (const turn of this.#turnsAround(sender)) this.#holders.add(turn);
   }
@@ -215,7 +220,10 @@ export class Turns {
     if (this.#aborted === turn) this.#aborted = null;
   }
 
-  /** Returns the turns to which the sender's statements belong: its own, followed by those of its parents. */
+  /**
+   * Returns the state of `sender` (a logical connection), followed by that of each nested `sendonce.transaction` around it, innermost first.
+   * A connection that has neither an inner transaction nor an advisory lock has no state, and is left out.
+   */
   #turnsAround(sender: Sender | null): Turn[] {
     if (sender === null) return [];
     const turn = this.#turns.get(sender);
@@ -239,13 +247,13 @@ export class Turns {
 
   #conflicts(request: Request, holder: Turn): boolean {
     const { isWork, names } = request.footprint;
-    // Above READ COMMITTED, a holder must not see new rows in a table that it has read, so even a plain INSERT conflicts with it.
+    // Above READ COMMITTED, a transaction must not see new rows in a table that it has read, so even a plain INSERT there is a conflict.
     return (holder.isStrict && isWork ? names : this.#namesLockedBy(request)).some((name) =>
       holder.lockedNames.has(name),
     );
   }
 
-  /** Returns how long the request waits for this holder while the holder is idle. See the table at the top of this file. */
+  /** Returns how long the request waits for the connection `holder` while that is idle. See the table at the top of this file. */
   #waitMs(request: Request, holder: Turn): number {
     if (isRelated(request.sender, holder)) return noWait;
     const conflicts = this.#conflicts(request, holder);
@@ -264,8 +272,8 @@ export class Turns {
 }
 
 /**
- * Whether the sender must never wait for this holder: its statements belong to the holder's transaction, or the holder's transaction is
- * nested in the sender's.
+ * Whether the logical connection `sender` must never wait for `holder`, because it is the same connection, or one of the two runs inside the
+ * other's transaction.
  */
 function isRelated(sender: Sender, holder: Turn): boolean {
   return isWithin(sender, holder.sender) || isWithin(holder.sender, sender);

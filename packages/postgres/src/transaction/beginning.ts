@@ -1,10 +1,10 @@
 /**
  * Begins a transaction without a round trip of its own for BEGIN, and without taking the transaction's snapshot too early.
  *
- * Every transaction needs BEGIN, a query that sets it up, and the commit guard (session/commit-guard.ts). Sending and awaiting them first
- * would cost each transaction a round trip. It would also be wrong above READ COMMITTED, where the first query takes the snapshot for the
- * whole transaction. An application that starts with LOCK TABLE expects to see all that was committed before it got the lock, but our query
- * and the guard would already have taken an older snapshot.
+ * Every transaction needs BEGIN, a query that sets it up, and the commit guard: a cursor that makes any COMMIT but ours fail (see
+ * session/commit-guard.ts). Sending and awaiting them first would cost each transaction a round trip. It would also be wrong above READ
+ * COMMITTED, where the first query takes the snapshot for the whole transaction. An application that starts with LOCK TABLE expects to see
+ * all that was committed before it got the lock, but our query and the guard would already have taken an older snapshot.
  *
  * A transaction that claims no key, as in `sendonce.transaction`, therefore begins like this:
  *
@@ -12,15 +12,16 @@
  *    cannot do that safely, for example because it has been idle and may be dead, they are sent at once.
  * 2. If the application's first statement is a query, it would take the snapshot anyway. BEGIN, the set-up, the guard and that query go out
  *    together, in one request where the driver allows.
- * 3. If the first statement takes no snapshot (LOCK, SET, SAVEPOINT) and the level is above READ COMMITTED, only a bare BEGIN precedes it.
- *    The guard is declared just before the first query. If that happens inside a savepoint, a rollback may close the guard, so after one we
- *    look for the guard and declare it again.
- * 4. Unless the level is configured, we know it only from the response to BEGIN. So we assume the database's last known default, at first
- *    READ COMMITTED. If that proves wrong in step 3, we roll back and begin again before the application's statement is sent.
+ * 3. If the first statement takes no snapshot (LOCK, SET, SAVEPOINT) and the level is above READ COMMITTED, only BEGIN and a set-up
+ *    that takes no snapshot (SET and SHOW) precede it. The guard is declared just before the first query. If that happens inside a
+ *    savepoint, a rollback to the savepoint closes the guard's cursor. So after a rollback we declare the guard again if it is gone.
+ * 4. Step 3 depends on the level. Unless that is configured, we assume the database's last known default, at first READ COMMITTED. If we
+ *    expect READ COMMITTED and the first statement takes no snapshot, the statements of step 1 go out ahead of it, which costs a round trip.
+ *    If their response shows a higher level, we roll back and begin again as in step 3.
  *
  * A message's transaction sends its claim (the {@link Opening}) with BEGIN, and awaits the response, because that decides whether the
- * handler runs. The claim takes the snapshot, so a handler's late LOCK TABLE can only be reported. Such a transaction saves its round trip
- * in another way: the previous message's COMMIT request begins it (see handovers.ts).
+ * handler runs. The claim takes the snapshot, so above READ COMMITTED a handler's LOCK TABLE comes too late, and we can only warn the user.
+ * Such a transaction saves its round trip in another way: the previous message's COMMIT request begins it (see handovers.ts).
  */
 import { explain } from '../model/classification.ts';
 import { sqlState, transactionAborted } from '../model/sql-state.ts';
@@ -39,15 +40,18 @@ import { commandOf, type IsolationLevel, isolationLevels } from '../session/tran
 
 /** An opening is the pair of statements that the deduplicator sends in the same request as BEGIN, to claim a message's key. */
 export interface Opening {
-  /** A table lock. It runs before the transaction has a snapshot, so that the snapshot is newer than the lock. */
+  /** A table lock that runs before the transaction takes its snapshot, so that the claim sees all that was committed before the lock. */
   readonly lock: Statement;
-  /** The claim itself. `Transaction.begin` resolves to its rows. */
+  /** The statement that claims the key. `Transaction.begin` resolves to its rows. */
   readonly statement: Statement;
-  /** Two openings have the same ID if they make the same claim. `null` if this opening is never sent in advance (see handovers.ts). */
+  /**
+   * Two openings have the same ID if they make the same claim. The ID is `null` if this opening is never sent in advance, with the previous
+   * transaction's COMMIT (see handovers.ts).
+   */
   readonly id: string | null;
   /**
-   * Returns a variant of this opening that waits only briefly for locks. If it is given, another transaction's COMMIT request can begin
-   * this transaction while it waits for a pool slot.
+   * Returns a variant of this opening that waits only briefly for locks. If this function is present, a transaction that is still waiting
+   * for a pool slot can be begun in advance, by another transaction's COMMIT request.
    */
   readonly inAdvance?: (() => Opening) | undefined;
 }
@@ -85,7 +89,7 @@ pg_catalog.set_config('idle_in_transaction_session_timeout', '${idleMs}', true)`
 
 /** The commands that Postgres runs without taking the transaction's snapshot. */
 const withoutSnapshot = new Set('lock set reset show savepoint release rollback unlisten notify'.split(' '));
-/** The default isolation level that each database last reported. It serves as a guess, and a wrong guess costs only round trips. */
+/** The default isolation level that each database last reported. It is our guess for the next transaction, and affects only its speed. */
 const defaultLevels = new WeakMap<object, unknown>();
 
 /** Whether a transaction at this isolation level uses the snapshot of its first query until it ends. */
@@ -123,16 +127,20 @@ export class Beginning {
   readonly #plan: BeginPlan;
   /**
    * What still has to be checked before the application's next request:
-   * - `opened`: the claim has taken a lasting snapshot, so a LOCK TABLE before the first query is reported as too late.
-   * - `guessed`: we have assumed READ COMMITTED. If that is wrong, the transaction may have to begin again without a snapshot.
+   * - `opened`: claiming the key has taken the snapshot for the whole transaction, so a LOCK TABLE before the first query is reported as
+   *   too late.
+   * - `guessed`: READ COMMITTED is configured or assumed. If Postgres reports a higher level, the transaction may have to begin again.
    * - `unguarded`: the commit guard may be missing, and must be declared before the next query.
-   * - `nested`: the guard may have been declared inside a savepoint, so a rollback to that savepoint would close it.
+   * - `nested`: the guard may have been declared inside a savepoint, so a rollback to that savepoint would close the guard.
    * - `done`: nothing.
    */
   #state: 'opened' | 'guessed' | 'unguarded' | 'nested' | 'done' = 'done';
   /** The isolation level that Postgres has reported, or `null` while BEGIN still waits to be sent with the next request. */
   #level: unknown = null;
-  /** The statements that went out with a BEGIN in state `guessed`. They are sent again if the transaction has to begin again. */
+  /**
+   * The statements, such as SAVEPOINT, that went out together with BEGIN while we assumed READ COMMITTED. They are sent again if that was
+   * wrong and the transaction has to begin again.
+   */
   #sentWithBegin: readonly Statement[] = [];
   #hasSavepoint = false;
   #hadGuard = false;
@@ -158,7 +166,7 @@ export class Beginning {
       if (keepsSnapshot(this.#level)) this.#state = 'opened';
       return results.at(-2)!;
     }
-    // PGlite runs one transaction at a time, so there an early snapshot cannot miss another transaction's writes.
+    // The handling of an early snapshot is skipped for PGlite. It runs one transaction at a time, so a snapshot cannot miss another's writes.
     if (plan.database.isRemote)
       this.#state = keepsSnapshot(plan.isolationLevel ?? defaultLevels.get(plan.database)) ? 'unguarded' : 'guessed';
     const statements = this.#state === 'unguarded' ? bareBeginStatements(plan) : beginStatements(plan, null);
@@ -167,9 +175,9 @@ export class Beginning {
   }
 
   /**
-   * Prepares the transaction for a request with these statements. Returns a promise that the request must await, or `undefined` if it can
-   * be sent at once. An empty list stands for any query. `isRepeatable` says that the statements change only the transaction's own state,
-   * as SAVEPOINT does, so that they can be sent again if the transaction has to begin again.
+   * Prepares the transaction for a request with these statements. Returns a promise that the request must await, or `undefined` if it can be
+   * sent at once. An empty list is treated like a query. `isRepeatable` says that the statements change only the transaction's own state, as
+   * SAVEPOINT does, so that they can be sent again if the transaction has to begin again.
    */
   before(parts: readonly Statement[], isRepeatable = false): Promise<void> | undefined {
     if (this.#state === 'done') return undefined;
@@ -200,12 +208,18 @@ export class Beginning {
     return undefined;
   }
 
-  /** Like {@link before}, for a statement of ours, which always counts as a query. */
+  /**
+   * Like {@link before}, for one of sendonce's own statements, which is treated like a query. State `opened` is left as it is, because that
+   * state waits for the application's first query.
+   */
   beforeOwn(): Promise<void> | undefined {
     return this.#state === 'opened' ? undefined : this.before([]);
   }
 
-  /** Learns the isolation level. If it is above READ COMMITTED, our statements took the snapshot too early, so this begins again. */
+  /**
+   * Sends the pending BEGIN, if any, to learn the isolation level. If that is above READ COMMITTED, the statements sent with BEGIN have
+   * taken the snapshot too early, so this rolls back and begins again without them.
+   */
   async #checkGuess(): Promise<void> {
     if (this.#level === null) await this.#send([]);
     if (!keepsSnapshot(this.#level)) return;

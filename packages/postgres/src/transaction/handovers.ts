@@ -9,8 +9,9 @@
  * 2. A's last request is "…; COMMIT; BEGIN; claim B's key; declare the commit guard". The response to A's COMMIT arrives only when all of
  *    that has run, so this claim waits only briefly for locks. If it fails, A is still committed, and B later begins by itself.
  * 3. A does not release its connection. It `offer`s it here, with B's open transaction and the results of the claim.
- * 4. B's `Transaction.begin` `take`s the connection and the results, and sends nothing. The ID covers the claim, the isolation level and
- *    the idle timeout, so a transaction goes only to a caller that would have begun it in the same way.
+ * 4. B's `Transaction.begin` `take`s the connection and the results, and sends nothing. `offer` and `take` match by an ID made of the
+ *    claim (`Opening.id`), the isolation level and the idle timeout, so a transaction goes only to a caller that would have begun it in
+ *    the same way.
  * 5. B may never come, for example after a rebalance. A transaction that is not taken within 5 ms is rolled back, which undoes the claim
  *    and releases its locks and its connection.
  */
@@ -39,8 +40,8 @@ export class Handovers<Client> {
     const index = this.#offered.findIndex((each) => each.id === id);
     if (index < 0) return null;
     const { begun, expiry } = this.#offered.splice(index, 1)[0]!;
-    // Node keeps one list of timers for each delay, and discards it when its last referenced timer is cleared. Calling `unref` first saves
-    // rebuilding that list for every message.
+    // Node keeps one list of timers for each delay, and discards the list when its last timer is cleared, unless that timer is unreferenced.
+    // So we call `unref` before clearing, which saves rebuilding the list for every message.
     clearTimeout(expiry.unref());
     if (begun.connection.outage === null) return begun;
     begun.connection.release(true);

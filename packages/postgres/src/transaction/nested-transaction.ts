@@ -7,12 +7,13 @@ import { Sender } from '../session/sender.ts';
 import { sessionOf } from '../session/session-use.ts';
 
 /**
- * Runs `work` as an inner transaction of the attempt that the caller can join. As in a transaction of its own, everything that `work` sends
- * through its client or a joined object belongs to it, and is refused once it has ended.
+ * Runs `work` as an inner transaction (a savepoint) in the transaction of the caller's attempt. It behaves like a separate transaction: all
+ * that `work` sends through its SQL client, or through a pool or ORM from `joined`, belongs to it, and is refused once it has ended.
  */
 export function nestedTransaction<T>(attempt: Attempt, work: (nested: NestedScope) => Promise<T>): Promise<T> {
   const { session, sender: caller, clientFor } = sessionOf(Attempt.joinableClient())!;
-  // BEGIN and COMMIT go through a sender that the application does not have, so that its own COMMIT cannot end this transaction.
+  // BEGIN and COMMIT go through a logical connection that the application never gets, so that a COMMIT from the application cannot end this
+  // transaction.
   const owner = new Sender(caller.parent);
   const send = (sql: string): Promise<unknown> =>
     session.run(owner, { sql, send: async () => {}, emulate: () => {}, combine: () => {} });
@@ -23,13 +24,15 @@ export function nestedTransaction<T>(attempt: Attempt, work: (nested: NestedScop
     let result: T;
     try {
       result = await Attempt.within({ ...Attempt.scope(), nested }, () => work(nested));
-      // If a statement arrives during the COMMIT, `work` returned before it was complete. The whole attempt fails rather than commit a part.
+      // If a statement arrives during the COMMIT, `work` returned without awaiting all that it started. The whole attempt then fails, so that
+      // it does not commit only a part of the work.
       owner.onLateUse = (error) => void session.fail(error);
       await send('COMMIT').catch((error: unknown) => {
         throw sqlState(error) === transactionAborted ? transactionEnded(endedEarly, error) : error;
       });
     } catch (error) {
-      // After a failure, late statements are not reported: they are to be expected, as from the rest of a Promise.all.
+      // After a failure, statements that arrive late are refused but not reported. They are to be expected, for example from the other
+      // branches of a rejected Promise.all.
       owner.onLateUse = () => {};
       await send('ROLLBACK').catch(() => {});
       throw error;

@@ -8,8 +8,8 @@ const setLocalRole = memoized(
 );
 
 /**
- * Returns the statements that switch back to `role`. They last until the transaction ends, or for the whole Postgres session if the
- * application's change may have been made for the session too.
+ * Returns the statements that switch back to `role`. The switch lasts until the transaction ends. If the application may have changed the
+ * role for the whole Postgres session (`mayOutlast`), the switch is made for the session too.
  */
 export function restoreRole(role: string, { mayOutlast, mayChangeUser }: SettingChanges): Statement[] {
   // We use SET LOCAL where possible, because RDS Proxy pins a session to its connection once it runs a plain SET.
@@ -24,7 +24,7 @@ export function restoreRole(role: string, { mayOutlast, mayChangeUser }: Setting
  * second switches back.
  */
 export function aroundOwn(role: string, changes: SettingChanges): readonly [Statement[], Statement[]] {
-  // Setting `session_authorization` resets `role`, so it must be restored first.
+  // Setting `session_authorization` resets `role`, so `session_authorization` must be restored first.
   const settings = changes.mayChangeUser ? ['session_authorization', 'role'] : ['role'];
   const copy = (from: string, to: string): Statement[] =>
     settings.map((name) => ({

@@ -7,6 +7,7 @@
  *
  * 1. Until the handler first writes, its session records its statements in a `ReadLog`.
  * 2. The handler starts a call. `admit` refuses it if the log already shows a write, a publish or anything else that cannot be repeated.
+ *    The client then fails the handler's run, even if the handler catches the refusal.
  * 3. `during` waits for the statements that were already sent, and holds back later ones. It asks Postgres whether the handler has written
  *    or locked after all, for example in a function. Then it rolls back, which also undoes the claim of the key, and gives up the
  *    connection and the pool slot. If there was a write or a lock, the call and the transaction fail.
@@ -14,10 +15,11 @@
  * 5. When no call is running, the handler's next statement, or its end, triggers `resume`. That begins a new transaction, possibly on
  *    another connection, and claims the key again. This fails if another consumer has processed the message meanwhile.
  * 6. The recorded statements are sent again, which restores their role, settings and savepoints. Above READ COMMITTED, the handler relies
- *    on a single snapshot, so if the statements return other rows this time, the handler runs again from its start.
+ *    on a single snapshot, so if the statements return other rows this time, the handler runs again from its start. At any level, it also
+ *    runs again if one of the statements fails.
  *
- * If a handler is expected to make calls, the deduplicator may not begin the transaction at all. It then starts out suspended, and step 5
- * begins it for the first time.
+ * If the deduplicator expects calls, because recent messages made some or call records exist, it can skip the first BEGIN, which a call
+ * would only roll back. The transaction then starts out suspended, and step 5 begins it for the first time.
  */
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { StoreError } from '../model/errors.ts';
@@ -30,7 +32,7 @@ import type { IsolationLevel } from '../session/transaction-control.ts';
 export interface Reopening {
   /** Claims the message's key, which calls `Transaction.begin`. Rejects if the handler must not go on, as when the key is no longer new. */
   begin(): Promise<void>;
-  /** The tables that the claim writes. Locks on them are ours, and do not count as the handler's writes. */
+  /** The tables that claiming the key writes to. Locks on them are sendonce's own, and do not count as the handler's writes. */
   readonly tables: readonly string[];
   /** The isolation level that applies if the transaction asks for none, or `null` if it is not known. */
   readonly defaultLevel: IsolationLevel | null;
@@ -56,7 +58,10 @@ export interface Suspendable {
  */
 interface CallPeriod {
   runningCalls: number;
-  /** Resolves once the transaction is rolled back: to `true` if the handler had only read, and to `false` if it had written or locked. */
+  /**
+   * Resolves after the rollback: to `false` if Postgres showed that the handler had written or locked, and otherwise to `true`. No rollback
+   * is sent if the transaction is already suspended or ending. Rejects if the handler's session has failed, or if the check for locks fails.
+   */
   readonly suspended: Promise<boolean>;
   end(): void;
 }
@@ -78,7 +83,8 @@ export class Suspension {
   }
 
   /**
-   * While the handler is writing and no call is running, a promise that resolves when its statements so far have ended; otherwise `null`.
+   * A promise that resolves when the statements that the handler has sent so far have ended. It is `null` unless a statement is running, no
+   * call is running, and the handler has done something that rules out further calls, such as a write (see `ReadLog.obstacle`).
    */
   get runningWrites(): Promise<void> | null {
     const { session } = this.#transaction;
@@ -113,7 +119,7 @@ export class Suspension {
     }
   }
 
-  /** Begins the transaction again if it is suspended. The result never rejects: a failure becomes the transaction's `fault`. */
+  /** Begins the transaction again if it is suspended. The result never rejects: an error goes to {@link fail}, which fails the transaction. */
   resume(): Promise<unknown> | undefined {
     if (!this.#isOpen && !this.#isOver) {
       this.#isOpen = true;
@@ -165,8 +171,8 @@ export class Suspension {
     const { session, beginAgain } = this.#transaction;
     await beginAgain();
     const reads = session.reads!;
-    // If a repeated statement returns other rows or fails, the handler runs again. That run gets the calls' recorded results without a
-    // suspension, so it reads in a single transaction, and sees the error itself if the statement still fails.
+    // The handler runs again if a repeated statement fails or, above READ COMMITTED, returns other rows. The new run gets the calls' recorded
+    // results without being suspended, so all its reads are in one transaction. If the statement still fails, the handler gets that error.
     if (!reads.isEmpty && !(await reads.repeat().catch(() => false))) throw readsChanged();
   }
 }

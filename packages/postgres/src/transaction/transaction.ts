@@ -42,18 +42,20 @@ import { type Reopening, Suspension } from './suspension.ts';
 export interface Timeouts {
   /** The limit for getting a connection, and for each response to a statement of ours. */
   readonly timeoutMs: number;
-  /** How long beginning a transaction may wait for another one: for a lock that the claim needs, or for PGlite's only connection. */
+  /**
+   * How long beginning a transaction may wait for another transaction: for a lock needed to claim the key, or for PGlite's only connection.
+   */
   readonly waitMs: number;
   /** A remote database aborts the transaction after this long without a sign of life from this process. */
   readonly leaseMs: number;
   /**
-   * Called when the application's LOCK TABLE comes too late to protect its reads, because the claim has already taken the snapshot that the
-   * whole transaction uses.
+   * Called when the application's LOCK TABLE comes too late to protect its reads, because claiming the message's key has already taken the
+   * snapshot that the whole transaction uses.
    */
   readonly onLateLock?: (() => void) | undefined;
 }
 
-/** What the application is doing with an open transaction. The client's watch reads this to report idle and blocked transactions. */
+/** What the application is doing with an open transaction. The sendonce client reads this to report idle and blocked transactions. */
 export interface Activity {
   /** How long the application has left the transaction idle. */
   readonly idleMs: number;
@@ -78,7 +80,8 @@ interface Plan<Client> {
 
 /**
  * Runs the application's deferred triggers before our last statements instead of at COMMIT. The triggers then still run under the
- * application's role, and take their locks before the outbox's rows get their IDs (rule O3).
+ * application's role. They also take their locks before the outbox's rows get their IDs, so that the IDs follow the order in which
+ * transactions that wait for each other commit (rule O3).
  */
 const runDeferred: Statement = { sql: 'SET CONSTRAINTS ALL IMMEDIATE', isFrequent: true };
 
@@ -109,9 +112,9 @@ export class Transaction<Client> implements SessionHost {
   #retryCause: unknown = null;
   /** The statements that `withCommit` has added to the request that commits. */
   readonly #commitStatements: ExplainedStatement[] = [];
-  /** The opening of the transaction that is expected to follow this one (see `expectNext`). */
+  /** The statements that claim the next message's key, if `expectNext` has announced one. They may be sent with our COMMIT. */
   #nextOpening: Opening | null = null;
-  /** The waiting transaction that our COMMIT request begins, and that therefore inherits our pool slot. */
+  /** The transaction that was waiting for a pool slot and that our COMMIT request also begins. It inherits our slot. */
   #reservedWaiter: SlotWaiter | null = null;
   #limitTimer: NodeJS.Timeout | undefined;
   #expire: ((error: unknown) => void) | undefined;
@@ -164,7 +167,7 @@ export class Transaction<Client> implements SessionHost {
     if (this.#reservedWaiter !== null) this.#reservedWaiter.admit();
     else if (this.holdsPoolSlot) this.#plan.slots!.giveUp();
     this.holdsPoolSlot = false;
-    // The waiter refers to the next transaction. If we kept it, one retained transaction would keep all later ones in memory.
+    // `#reservedWaiter` refers to the next transaction. If it stayed set, one retained transaction would keep all later ones in memory.
     this.#reservedWaiter = null;
   }
 
@@ -197,7 +200,10 @@ export class Transaction<Client> implements SessionHost {
     return this.#beginning?.before(statements);
   }
 
-  /** The key under which a transaction that was begun in advance is handed over. It includes all that the BEGIN request depends on. */
+  /**
+   * The ID under which a transaction that was begun in advance is handed over (see handovers.ts). It covers the isolation level, the idle
+   * timeout and the claimed key, so two transactions have the same ID only if they begin in the same way.
+   */
   #idOf({ id }: Opening): string {
     return `${this.#plan.isolationLevel} ${this.#plan.timeouts.leaseMs} ${id}`;
   }
@@ -224,8 +230,8 @@ export class Transaction<Client> implements SessionHost {
     const { reopening } = this;
     const level = this.#plan.isolationLevel ?? reopening?.defaultLevel;
     const session = new HandlerSession(this, reopening && new ReadLog(level !== 'read committed'));
-    // If the handler starts before `begin`, there is no connection yet. Its client is then modelled on the pool's last connection, but
-    // stays detached from it, and the handler's first statement begins the transaction.
+    // If the handler starts before `begin`, there is no connection yet. Its SQL client is then built from the pool's last connection, so that
+    // it looks like the driver's, but sends nothing on that connection. The handler's first statement begins the transaction.
     const startsSuspended = reopening !== null && this.#connection === null;
     this.#handler = {
       session,
@@ -299,7 +305,8 @@ export class Transaction<Client> implements SessionHost {
 
   /**
    * Closes the handler's session, and rejects if the handler's work must not commit. `isShared` says that earlier messages have used the
-   * same transaction. Then this also rejects if the handler may have undone their work, or has aborted the transaction.
+   * same transaction. In that case the method also rejects if the handler may have undone those messages' work, or has aborted the
+   * transaction.
    */
   async endHandler(isShared = false): Promise<void> {
     if (this.#suspension !== null) await this.#suspension.resume();
@@ -308,7 +315,8 @@ export class Transaction<Client> implements SessionHost {
     if (failure !== null) throw failure;
     session?.reportKeptLock();
     if (!isShared) return;
-    // A savepoint outlives the handler that set it, so the rollback may have gone to an earlier message's savepoint.
+    // A savepoint outlives the handler that set it. This handler may therefore have rolled back to an earlier message's savepoint, and undone
+    // that message's work.
     if (session?.hasRolledBackToSavepoint)
       throw misuse('a handler rolled back to a savepoint in a shared transaction', 'Process the message alone');
     if (session?.mayHaveAborted) await this.#command(touchGuard.sql);
@@ -368,11 +376,11 @@ export class Transaction<Client> implements SessionHost {
   }
 
   /**
-   * Announces that a transaction with this opening will probably follow, so that our COMMIT request can also begin it (see handovers.ts).
-   * The opening must wait only briefly for locks, because the response to COMMIT arrives only when the opening has run.
+   * Announces that a transaction which claims its key with `opening` will probably follow, so that our COMMIT request can also begin it (see
+   * handovers.ts). `opening` must wait only briefly for locks, because the response to COMMIT arrives only when `opening` has run.
    */
   expectNext(opening: Opening): void {
-    // A retry may run at a raised isolation level, which the next transaction must not inherit.
+    // The next transaction would be begun at this attempt's isolation level. A retry may have raised that level, so it announces nothing.
     if (this.attempt === 1) this.#nextOpening = opening;
   }
 
@@ -403,7 +411,8 @@ export class Transaction<Client> implements SessionHost {
     if (next !== null) statements.push(...next.statements());
     const { results, error } = await connection.send(statements, this.#plan.timeouts.timeoutMs);
     if (results.length >= committed) {
-      // Our COMMIT has succeeded, so any error is the next transaction's. That one begins again by itself, and reports its own errors.
+      // Our COMMIT has succeeded, so any error comes from the statements that were to begin the next transaction. We only roll those back:
+      // the next transaction then begins by itself, and reports its own errors.
       if (error !== null) await connection.rollback();
       else if (next === null) connection.release(false);
       else next.offer(connection, results.slice(committed));

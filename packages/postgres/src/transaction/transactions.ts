@@ -51,7 +51,10 @@ export function wantsRestart(error: unknown): boolean {
  */
 export class Transactions<Client> {
   readonly database: SqlDatabase<Client>;
-  /** Whether handlers run one at a time. `rerunHandlers` sets this, so that no handler commits between the two runs of another. */
+  /**
+   * Whether handlers run one at a time. The option `rerunHandlers`, which runs each handler twice, sets this so that no other handler
+   * commits between the two runs.
+   */
   handlersTakeTurns = false;
   #lastTurn: Promise<unknown> = Promise.resolve();
   readonly #rules: TransactionRules;
@@ -68,7 +71,7 @@ export class Transactions<Client> {
     return Array.from(this.#open).flatMap(({ activity }) => activity ?? []);
   }
 
-  /** Runs `work` in a transaction that claims no key and takes no pool slot, as `sendonce.transaction` does. */
+  /** Runs `work` in a transaction without a deduplication key and without a pool slot, as `sendonce.transaction` does. */
   withClient<T>(work: (client: Client) => T | Promise<T>): Promise<T> {
     return this.run(withClientOptions, async (transaction) => {
       await transaction.begin(null).catch((error: unknown) => Promise.reject(explain(error)));
@@ -89,8 +92,8 @@ export class Transactions<Client> {
     const { database } = this;
     const { maxAttempts, maxTransactionMs } = this.#rules;
     let { isolationLevel } = this.#rules;
-    // A handler that was started by another handler takes no slot, since it could wait for ever for the one that its caller holds. It uses
-    // one of the connections that the limit leaves free, as the caller's other queries on the pool do.
+    // A handler that was started by another handler takes no pool slot, since it could wait for ever for the slot that its caller holds. It
+    // uses one of the connections that the slots leave free, as the caller's other queries on the pool do.
     const takesSlot = timeouts.takesPoolSlot && !Attempt.find(({ session }) => session?.holdsSlotOf(database));
     const slots = takesSlot ? database.limiter : undefined;
     for (let attempt = 1; ; attempt++) {
