@@ -23,8 +23,8 @@ import { type OutboxRelay, Relay } from './relay/relay.ts';
 /** Stores records in a Postgres transaction, and publishes them to Kafka after it has committed. */
 export interface Outbox {
   /**
-   * Creates the schema, applies the missing migrations and recreates dropped objects, or rejects with `OUTBOX_NOT_MIGRATED` naming them.
-   * Any number of instances may call it at once.
+   * Creates the schema, applies the missing migrations and recreates dropped objects. If required objects are still missing, it rejects
+   * with `OUTBOX_NOT_MIGRATED` and names them. Any number of instances may call it at once.
    */
   ensureSchema(): Promise<void>;
   /** Reads the schema's version and what is missing, and changes nothing. */
@@ -125,7 +125,10 @@ export function createOutbox(options: OutboxOptions): Outbox {
   return outbox;
 }
 
-/** Creates the outbox's cluster guard. From then on, `add`, `cancel` and new relays of this outbox obey the guard's decision. */
+/**
+ * Creates the check that all clients of this outbox use the same Kafka cluster. From then on, `add`, `cancel` and new relays of this outbox
+ * refuse to work if the check has found a conflict.
+ */
 export function guardCluster(outbox: Outbox, settings: GuardSettings): ClusterGuard {
   return guardFactories.get(outbox)!(settings);
 }

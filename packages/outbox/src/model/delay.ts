@@ -14,7 +14,10 @@ export interface OutboxRecord extends ProducerRecord {
   readonly at?: Date | number | string | undefined;
 }
 
-/** When a delayed record is due, in whole milliseconds: `delay` after the statement that writes its row, or `epoch` after 1970. */
+/**
+ * When a delayed record is due. `delay` is the whole milliseconds after the statement that writes its row, and `epoch` is a Unix time in
+ * whole milliseconds.
+ */
 export type Due = { readonly delay: number } | { readonly epoch: number };
 
 /** The latest time that a record may be due: the end of the year 9999. */

@@ -5,7 +5,8 @@ import { Attempt, type Claim } from '@sendonce/postgres';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
 import type { Due } from './delay.ts';
 
-// Deriving keys needs the running attempt. This is set on import, because the first outbox may be created inside a running handler.
+// Default idempotency keys are derived from the running handler's message, so every handler must be tracked in the async context. The flag
+// is set on import, because the first outbox may be created inside a handler that is already running.
 Attempt.isAlwaysNeeded = true;
 
 export interface AddOptions {
@@ -31,8 +32,9 @@ export function deriveIdempotencyKey(
 const keyBasis = Symbol.for('sendonce.key-basis');
 
 /**
- * Returns the record as it is used for deriving a key. For a typed event, the client attaches the JSON from before the schema's defaults
- * were applied, and that replaces the value. Defaults, such as a timestamp, could differ when the handler runs again.
+ * Returns the record from which the default idempotency key is derived. For an event of a typed topic, the sendonce client attaches the
+ * JSON from before the schema's defaults were applied, and that JSON replaces the record's value. A default, such as a timestamp, could
+ * differ when the handler runs again, and would then change the key.
  */
 export function withKeyBasis(record: ProducerRecord, given: object): ProducerRecord {
   return keyBasis in given ? { ...record, value: given[keyBasis] as string } : record;
@@ -40,7 +42,8 @@ export function withKeyBasis(record: ProducerRecord, given: object): ProducerRec
 
 /**
  * Derives a record's default `idempotency-key` from the message being handled (rule O4), or returns `null` if it should get a random one.
- * `owner` is the claim of the handler in whose transaction the record is written, or `null` if it is written elsewhere.
+ * If the record is written in a handler's transaction, `owner` holds the business keys that were claimed for that handler. Otherwise it is
+ * `null`.
  */
 export function derivedKey(
   record: ProducerRecord,
@@ -50,10 +53,11 @@ export function derivedKey(
 ): string | null {
   if (message === null) return null;
   // The handler's transaction commits all of a message's records or none. So when the handler runs again, its nth record for a topic is the
-  // same event as before, even if it contains a new timestamp or generated ID.
+  // same event as before, even if it contains a new timestamp or generated ID. The key therefore depends on n, and not on the content.
   if (owner !== null) return owner.nextKey(message, record.topic);
   const claim = Attempt.currentClaim();
-  // A handler that has a transaction, but writes the record in another one, wants it published whatever happens to the message.
+  // A handler that has a transaction, but writes the record in another one, wants it published whatever happens to the message. The record
+  // therefore gets a random key, unless the caller has passed `message`.
   if (claim === null || (claim.hasTransaction && message === undefined)) return null;
   // Outside the handler's transaction, counting records is not enough: a second run may skip records that the first has committed, and the
   // async context may have leaked to unrelated work. If two different events got the same key, consumers would drop one of them, so the key

@@ -70,7 +70,10 @@ export interface OutboxSchema {
   readonly missing: readonly string[];
 }
 
-/** The lowest and highest IDs in the table. If there is no such row, a first ID is `Infinity`, and `lastId` is `beforeAllIds`. */
+/**
+ * The lowest and highest IDs in the table. Without a matching row, `firstId` and `firstDueId` are `Infinity`, and `lastId` is
+ * `beforeAllIds`.
+ */
 export interface IdRange {
   readonly firstId: number;
   /** The lowest ID among the rows that have not failed and are not held back by a failed row. */

@@ -17,20 +17,23 @@ export interface Registration {
   readonly state: 'confirmed' | 'asked' | 'due';
 }
 
-/** The rows of other clients that `register` deletes. */
+/** Selects which rows of other clients `register` deletes, because those clients seem to have crashed. */
 export interface Removals {
   /** The conflicting clients that were asked to confirm their rows, and have not done so. */
   readonly silent: readonly ConflictingClient[];
   /**
-   * Whether to delete rows that have not been confirmed for three minutes. Only a starting client does that, because after a database
-   * outage the rows of all running clients are that old.
+   * Whether to delete rows that have not been confirmed for three minutes. Only a starting client sets this. If running clients did, they
+   * would delete each other's rows after a database outage, when all rows are that old.
    */
   readonly abandoned: boolean;
 }
 
 const stamp = "id || ' ' || extract(epoch FROM confirmed_at)";
 
-/** The table with one row for each client of an outbox. All rows name the same Kafka cluster; see `relay/cluster-guard.ts`. */
+/**
+ * The table with one row for each running sendonce client that uses an outbox. All rows name the same Kafka cluster; see
+ * `relay/cluster-guard.ts`.
+ */
 export class ClientTable {
   readonly #run: RunStatements;
   readonly #table: string;
@@ -51,8 +54,8 @@ export class ClientTable {
   }
 
   /**
-   * Writes or confirms a client's row, unless clients of another cluster are registered. In that case it deletes the client's row, asks
-   * those clients to confirm theirs, and resolves to them.
+   * Writes or confirms the row of the client `id`, unless clients of another Kafka cluster are registered. In that case it deletes the row
+   * of `id`, asks the other clients to confirm their rows, and resolves to those clients.
    */
   async register(id: string, clusterId: string, { silent, abandoned }: Removals): Promise<ConflictingClient[]> {
     const table = this.#table;

@@ -31,7 +31,8 @@ const maxCounted = 10_000;
  * TRUNCATE locks tables in any order, so waiting could deadlock, and maintenance of this table must not stop the outbox.
  */
 function ifUsable({ delayed }: TableNames, mode: string, isAllowed: string, body: string): string[] {
-  // The server's row estimate is the only sign that the table is in use that needs neither a privilege nor a lock.
+  // A role that may not use the table should be warned only if delayed rows are waiting. The server's row estimate is used to tell, because
+  // it is the only source that needs neither a privilege nor a lock.
   return block(`IF to_regclass('${delayed}') IS NULL THEN NULL;
     ELSIF NOT (${isAllowed}) THEN
       outcome := CASE WHEN pg_stat_get_live_tuples(to_regclass('${delayed}')) > 0 THEN 'denied' ELSE 'unknown' END;
@@ -42,7 +43,10 @@ function ifUsable({ delayed }: TableNames, mode: string, isAllowed: string, body
     END IF;`);
 }
 
-/** Returns a DO block that runs `body`, and a SELECT of its result. `body` may set `outcome` to a number, or to why there is none. */
+/**
+ * Returns a DO block that runs `body`, and a SELECT of its result. `body` may set the variable `outcome` to a row count, or to a word that
+ * says why there is no count.
+ */
 function block(body: string): string[] {
   return [
     `DO $delayed$ DECLARE outcome text := '0'; BEGIN ${body} PERFORM set_config(${result}, outcome, true); END $delayed$`,
@@ -104,9 +108,9 @@ export function movedOf(results: Results): Moved {
 }
 
 /**
- * Returns statements that count the delayed rows. The count starts at the latest due time, because the dead rows of earlier moves are at
- * the other end of the index. For a large table, the server's statistics are used instead, or the last vacuum's estimate if a crash has
- * reset those. {@link countOf} reads the result.
+ * Returns statements that count the delayed rows, up to `maxCounted`. The index is scanned from the latest due time, to avoid the dead
+ * entries that moved rows leave at its other end. For a larger table, the server's statistics are used instead, or the last vacuum's
+ * estimate if a crash has reset the statistics. {@link countOf} reads the result.
  */
 export function countSql(names: TableNames): string[] {
   const body = `SELECT CASE WHEN counted < ${maxCounted} THEN counted WHEN live >= counted THEN live ELSE greatest(counted, reltuples::bigint) END

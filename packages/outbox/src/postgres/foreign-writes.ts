@@ -10,9 +10,9 @@
  * 3. A second statement inserts the rows only if it still finds the mark. Outside a transaction the mark is gone, so nothing is written,
  *    and `add` rejects.
  *
- * The client may also be an ORM's, inside one of sendonce's own transactions. The ORM hides its connection, so only a statement can reveal
- * that. The mark is the first parameter of the first statement; if one of our sessions sees it, the session does not send the statement,
- * and the rows go to `OwnWrites` instead.
+ * The client may also be an ORM's, inside one of sendonce's own transactions. The ORM hides its connection, so we find that out by sending
+ * a statement and seeing where it arrives. The mark is the first parameter of the first statement. If sendonce's wrapper around the
+ * connection (the session) sees the mark, it does not send the statement, and the rows go to `OwnWrites` instead.
  *
  * The first statement only leaves the mark, and inserts nothing, in two cases: when an earlier `add` on the same client is unfinished and
  * must not be overtaken, and when the rows' keys depend on whether this is a handler's transaction.
@@ -37,7 +37,10 @@ import type { TableNames } from './names.ts';
 import type { OwnWrites } from './own-writes.ts';
 import { cancelSql, insertSql, retryWhileChanged, scheduleSql } from './write-statements.ts';
 
-/** Builds the rows to write. `owner` is the claim of the handler in whose transaction they are written, or `null` if there is none. */
+/**
+ * Builds the rows to write. If they are written in a handler's transaction, `owner` holds the business keys that were claimed for that
+ * handler, from which the rows' idempotency keys are derived. Otherwise it is `null`.
+ */
 type RowsFor = (owner: Claim | null) => readonly NewRow[];
 
 /** For each client, a promise that resolves when its writes so far have ended. The next write waits for it, to keep the order of calls. */
@@ -45,12 +48,15 @@ const unfinished = new WeakMap<OutboxClient, Promise<unknown>>();
 
 const setting = `'sendonce.add_' || pg_catalog.left($1::text, 2)`;
 /**
- * SQL that appends the mark $1 to a setting, where it lasts until the transaction ends or its savepoint is rolled back. The mark's first
- * two characters choose one of 256 settings, so that each stays short in a transaction with many marks.
+ * SQL that appends $1, a random UUID (the mark), to a Postgres setting, where it lasts until the transaction ends or its savepoint is
+ * rolled back. The UUID's first two characters choose one of 256 settings, so that each stays short in a transaction with many marks.
  */
 const setMark = `pg_catalog.set_config(${setting}, pg_catalog.concat(pg_catalog.current_setting(${setting}, true), $1::text), true)`;
 const hasMark = `pg_catalog.strpos(pg_catalog.current_setting(${setting}, true), $1::text) > 0`;
-/** SQL that is true if an earlier statement of the same transaction has written. Outside a transaction, no statement starts with an ID. */
+/**
+ * SQL that is true if an earlier statement of the same transaction has written, and so caused a transaction ID to be assigned. In
+ * autocommit mode it is false, because each statement starts without such an ID.
+ */
 const hasWritten = 'pg_catalog.pg_current_xact_id_if_assigned() IS NOT NULL';
 
 /** Adds and cancels records through a client that sendonce did not hand out. The rows are written at once, and only in a transaction. */
@@ -76,7 +82,10 @@ export class ForeignWrites {
     return trackAsLatestWrite(client, this.#cancel(client, digest, unfinished.get(client)));
   }
 
-  /** Leaves a mark, and then deletes the row only if the mark is still there, which proves that the client is in a transaction. */
+  /**
+   * Stores a random UUID in a transaction-local setting. A second statement then deletes the delayed row only if the UUID is still there,
+   * which proves that the client is in a transaction.
+   */
   async #cancel(client: OutboxClient, digest: string, earlier: Promise<unknown> | undefined): Promise<unknown> {
     const query = explainedQueryOf(client);
     const values = [randomUUID()];
@@ -105,7 +114,8 @@ export class ForeignWrites {
   ): Promise<void> {
     const query = explainedQueryOf(client);
     const owner = Attempt.claimOf(client);
-    // If the rows' keys depend on whether the client is in the handler's transaction, they are built after the first statement shows that.
+    // The rows' default idempotency keys may depend on whether the client is in the handler's transaction. Only the first statement reveals
+    // that, so in that case the rows are built after it.
     const keysDependOnTransaction = owner === null && (Attempt.currentClaim()?.hasTransaction ?? namesMessage);
     let rows = keysDependOnTransaction ? null : rowsFor(owner);
     if (rows?.length === 0) return;
@@ -137,7 +147,7 @@ export class ForeignWrites {
           : insertIf(hasWritten, `, CASE WHEN pg_catalog.count(*) = 0 THEN ${setMark} END AS mark`),
       (use: SessionUse) => {
         deferred = defer(use);
-        // The error is kept from the ORM, which would wrap it. The caller gets it from `deferred` below.
+        // The ORM would wrap an error, so none is passed to it. The caller gets the original error from `deferred` below.
         return deferred.catch(() => {});
       },
     );

@@ -13,7 +13,7 @@ export interface TableNames {
   readonly lease: string;
   /** The table with one row for each migration that was applied. */
   readonly versions: string;
-  /** The table with one row for each live client and its Kafka cluster. */
+  /** The table with one row for each running sendonce client, which names that client's Kafka cluster. */
   readonly clients: string;
   /** The table of delayed rows that are not due yet. Earlier releases do not know this table. */
   readonly delayed: string;

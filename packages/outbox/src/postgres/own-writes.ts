@@ -11,7 +11,9 @@ import { cancelSql, insertOneSql, insertSql, retryWhileChanged, scheduleSql } fr
  */
 export class OwnWrites {
   readonly #names: TableNames;
-  /** The writer for each database. They can differ, because the INSERT depends on the privileges of the database's role. */
+  /**
+   * For each database, the object that builds its INSERTs. The SQL can differ, because it depends on the privileges of the database role.
+   */
   #writers = new WeakMap<object, Writer<NewRow>>();
 
   constructor(names: TableNames) {
@@ -45,8 +47,9 @@ export class OwnWrites {
   }
 
   /**
-   * Creates the writer for a database, after checking whether its role may use the ID sequence. If so, rows can get their final IDs from
-   * the INSERT, which saves running the trigger. Earlier releases did not ask for that privilege, so the role may lack it.
+   * Creates the object that builds the INSERTs for a database, after checking whether the database role may use the ID sequence. If so,
+   * rows can get their final IDs from the INSERT, which saves running the trigger. Earlier releases did not ask for that privilege, so the
+   * role may lack it.
    */
   async #newWriter(host: SessionHost): Promise<Writer<NewRow>> {
     const names = this.#names;

@@ -100,7 +100,7 @@ export function missingPartsSql(names: TableNames): string {
   return `array_remove(ARRAY[\n${cases.join(',\n')}], NULL)`;
 }
 
-/** Returns SQL that restores missing parts. It does nothing unless the role owns the outbox's table and that has the expected columns. */
+/** Returns SQL that restores missing objects. It acts only if the role owns the outbox's table, and that table has the expected columns. */
 function repairSql(names: TableNames): string {
   const { rows, ids, lease } = names;
   const repairs = partsOf(names).flatMap(({ isMissing, repair }) =>
@@ -153,7 +153,8 @@ export function schemaSql(names: TableNames): string {
   const { schema, versions, lease } = names;
   const isOwner = `pg_has_role(${relation(names.rows, 'relowner')}, 'USAGE')`;
   const steps = migrations.map((sql, index) => {
-    // Migrations 3 and 4 also run again if their table was dropped. Unlike the other repairs, they need no lock on the outbox.
+    // Migrations 3 and 4 also run again if the table that they create was dropped. They are not part of `repairSql`, because its repairs
+    // lock the outbox's main table, which these two do not need.
     const table = { 3: names.clients, 4: names.delayed }[index + 1];
     const isDropped = table === undefined ? '' : ` OR ${relation(table)} IS NULL`;
     const isPending = `(NOT EXISTS (SELECT FROM ${versions} WHERE version = ${index + 1})${isDropped})`;
@@ -194,7 +195,7 @@ export function outboxSetup(table: string): Setup {
       ['TABLE', names.clients, 'SELECT, INSERT, UPDATE, DELETE'],
       ['TABLE', names.delayed, 'SELECT, INSERT, UPDATE, DELETE'],
       ['TABLE', names.versions, 'SELECT'],
-      // With USAGE, the client's own transactions can assign their rows' IDs themselves, without the trigger.
+      // With USAGE, the transactions that sendonce commits can assign their rows' IDs in the INSERT, without the trigger.
       ['SEQUENCE', names.ids, 'SELECT, USAGE'],
     ],
   };

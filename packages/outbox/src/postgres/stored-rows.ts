@@ -49,7 +49,8 @@ export function storedRow(row: Row): StoredRow {
 }
 
 /**
- * Returns a SQL condition that excludes exactly these rows. It compares stamps too, so that a later row with a reused ID is not excluded.
+ * Returns a SQL condition that excludes exactly these rows. It compares their stamps (a part of `created_at`) too, so that a later row that
+ * gets the same ID after a failover is not excluded.
  */
 export function isNoneOf(rows: readonly StoredRow[]): string {
   const [ids, stamps] = [rows.map(({ id }) => id), rows.map(({ stamp }) => stamp)];
@@ -61,7 +62,8 @@ const maxGap = 100;
 
 /**
  * Returns SQL conditions that together select exactly these rows. Each scans a range of IDs, which costs half as much as looking the IDs up
- * one by one. An array of stamps picks the wanted rows from the range.
+ * one by one. To skip other rows in the range, it compares each row's stamp (a part of `created_at`) with an array that is indexed by ID,
+ * and that holds an impossible value for unwanted IDs.
  */
 export function conditionsFor(rows: readonly StoredRow[]): string[] {
   const ranges: { readonly first: number; readonly stamps: string[] }[] = [];

@@ -24,8 +24,9 @@ import type { StatementKind } from './timeouts.ts';
 
 export interface ReadResult {
   /**
-   * The lease's revision. It differs from the one that the relay knows if rows behind the relay's cursor may need sending: the lease has
-   * changed hands, rows were retried or discarded, or the database has lost commits. See `relay/row-forwarder.ts`.
+   * The `revision` column of the lease row. It changes whenever rows that the relay has already passed may need sending: the lease has
+   * changed hands, rows were retried or discarded, or the database has lost commits. The relay then reads from the start again (see
+   * `relay/row-forwarder.ts`).
    */
   readonly revision: string;
   readonly rows: readonly StoredRow[];
@@ -33,7 +34,7 @@ export interface ReadResult {
   readonly moved: Moved | null;
 }
 
-/** A relay's ID as the holder of the lease, and the revision at which it read its rows. */
+/** A relay's ID as the holder of the lease, and the value that the lease row's `revision` had when the relay read its rows. */
 export interface Position {
   readonly holder: string;
   readonly revision: string;
@@ -101,8 +102,10 @@ export class OutboxTable {
 
   /**
    * Returns the last assigned ID, and the transactions that may still commit a row with an ID above `settledId`. `nextval` locks its
-   * sequence until the transaction ends, so the sequence's locks reveal those transactions. The result may let the relay advance its
-   * cursor, so a new revision is committed too if any ID is above `settledId`.
+   * sequence until the transaction ends, so the sequence's locks reveal those transactions.
+   *
+   * If any ID is above `settledId`, the relay may advance its cursor on this result. The request then also changes the lease's revision, so
+   * that the relay notices if a failover later loses those IDs.
    */
   async committers(position: Position, settledId: number): Promise<Committers & { readonly revision: string }> {
     const { ids } = this.names;
@@ -121,8 +124,8 @@ export class OutboxTable {
   }
 
   /**
-   * Reads rows and the revision in one snapshot. Resolves to `null` if `holder` has lost the lease. With `move`, the request then moves due
-   * delayed rows into the outbox. The move comes after the read, because the moved rows may get their final IDs only at commit.
+   * Reads rows and the lease's revision in one snapshot. Resolves to `null` if `holder` has lost the lease. With `move`, the request then
+   * moves due delayed rows into the outbox. The move comes last, so that the read cannot see moved rows that still have temporary IDs.
    */
   async read(holder: string, request: ReadRequest, move: MoveLimits | null): Promise<ReadResult | null> {
     const { afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey, onlyQuietKeys } = request;
@@ -160,15 +163,15 @@ export class OutboxTable {
     return movedOf(await this.#run(null, 'SET LOCAL enable_seqscan = on', ...moveAllSql(this.names))).rows;
   }
 
-  /** Deletes rows that Kafka has acknowledged. The lease is not checked, because that is safe for any relay. */
+  /** Deletes rows that Kafka has acknowledged. Any relay may safely do that, so the lease is not checked. */
   async remove(acknowledged: readonly StoredRow[]): Promise<void> {
     const deletes = conditionsFor(acknowledged).map((condition) => `DELETE FROM ${this.names.rows} WHERE ${condition}`);
     await this.#runOnBothTables('write', ...deletes);
   }
 
   /**
-   * Marks refused rows as failed, if the relay still holds the lease. The relay's cursor will then move past those rows, so this also
-   * commits a new revision, and resolves to it.
+   * Marks refused rows as failed, if the relay still holds the lease. The relay's cursor will then move past those rows, so it must notice
+   * if a failover undoes this update. The request therefore also changes the lease's revision, and resolves to the new one.
    */
   async markFailed(position: Position, refused: Outcomes['refused']): Promise<string> {
     const { rows, lease } = this.names;
@@ -261,7 +264,10 @@ export class OutboxTable {
       GROUP BY topic, key HAVING count(*) <= ${maxRowsOfQuietKey}))`;
   }
 
-  /** Runs an operator's UPDATE or DELETE, and counts its rows. It also changes the revision, so that the active relay drops its copies. */
+  /**
+   * Runs an operator's UPDATE or DELETE, and counts its rows. It also changes the lease's revision, which makes the active relay drop its
+   * buffered rows and read the table again.
+   */
   async #change(statement: string): Promise<number> {
     const [counts] = await this.#runOnBothTables(
       null,
@@ -273,8 +279,8 @@ export class OutboxTable {
 
   /**
    * Returns an UPDATE that gives the lease a new, random revision. A failover, crash or restore that loses any earlier commit loses this
-   * update too, so the relay's next read finds another revision and starts again. The UPDATE returns no row if the revision has changed
-   * already.
+   * update too. The relay's next read then finds a revision that it does not expect, and the relay reads the table from the start. The
+   * UPDATE returns no row if the revision has changed already.
    */
   #newRevision({ holder, revision }: Position, condition = 'true'): string {
     return `UPDATE ${this.names.lease} SET revision = ${randomInt(2 ** 47)}

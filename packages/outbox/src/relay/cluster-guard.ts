@@ -23,8 +23,8 @@ const pollMs = 1_000;
 const uncheckedPollMs = 60_000;
 const refreshTimeoutMs = 2_000;
 /**
- * A conflicting client that has not confirmed its row for this many polls in a row is taken to have crashed. Polls are counted rather than
- * time, so that an outage of the database does not count against it.
+ * A client of another cluster that has not confirmed its row for this many consecutive polls is taken to have crashed. Polls are counted
+ * rather than time, so that a database outage does not make a live client look crashed.
  */
 const maxSilentPolls = 6;
 

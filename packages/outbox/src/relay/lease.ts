@@ -32,8 +32,8 @@ export class Lease {
   }
 
   /**
-   * Whether this relay holds the lease. Its time counts from before the renewal was sent, so it expires here before it does in the
-   * database.
+   * Whether this relay holds the lease. The relay counts the lease's time from before it sent the renewal, so it considers the lease
+   * expired before the database does.
    */
   isHeld(nowMs = this.#runtime.monotonicMs()): boolean {
     return nowMs - this.#renewedAtMs < this.#leaseMs;

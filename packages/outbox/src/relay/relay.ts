@@ -46,8 +46,8 @@ export interface OutboxRelay extends AsyncDisposable {
    */
   flush(options?: RelayFlushOptions): Promise<void>;
   /**
-   * Publishes a small backlog, hands the lease to another relay, and warns if it leaves rows that were committed before the call. It
-   * closes neither the producer nor the pool. Repeated calls return the same promise. Rejects only for invalid options.
+   * Publishes as much of the backlog as time allows, and releases the lease for another relay. Warns if rows that were committed before the
+   * call are left. It closes neither the producer nor the pool. Repeated calls return the same promise. Rejects only for invalid options.
    */
   close(options?: RelayCloseOptions): Promise<void>;
 }
@@ -266,7 +266,8 @@ export class Relay implements OutboxRelay {
     const { producer } = this.#settings;
     const { canSend, reason } = producer.health();
     if (!canSend) return `The producer cannot send: ${reason}`;
-    // A producer pool's `acks` is unknown until the pool has started, so `startRelay` may have been unable to check it.
+    // `acks` is checked again here, because a producer pool's setting is unknown until the pool has started, which may be after
+    // `startRelay`.
     return producer.guarantees.acks === 'all' ? null : "The producer could lose records: create it with acks: 'all'.";
   }
 

@@ -7,8 +7,8 @@
  *
  * 1. The relay reads the rows above a cursor, in ID order, except those that it already has. The cursor never passes the settled ID,
  *    because above that ID, rows can still appear out of order (`settled-ids.ts`).
- * 2. Each row joins the lane of its key (`topic-queue.ts`). A lane has one run in flight at a time: its first rows, which the producer
- *    keeps in one batch, so that they succeed or fail together (rules C20 and O3).
+ * 2. Each row joins the queue of its key, called a lane (`topic-queue.ts`). A lane has one run in flight at a time. A run is one or more of
+ *    the lane's first rows, which the producer keeps in one batch, so that they succeed or fail together (rules C20 and O3).
  * 3. Acknowledged rows stay in the buffer until they have been deleted from the table, so that they are not read again.
  *
  * When the buffer is short of room, it drops rows that are in the way, and reads them again later:
@@ -17,9 +17,10 @@
  *   out of reads until it makes progress.
  * - A slow key is one whose rows wait long and take more than their share of the buffer. It keeps that share, and is read separately.
  *
- * A stalled topic and a slow key each have a cursor of their own. The invariant is that every due row is either in the buffer, or above its
- * cursor: that of its key if the key is slow, that of its topic if the topic is stalled, and otherwise the main cursor. So whatever drops a
- * row must lower its cursor. Since reads are in ID order, a lane always starts with the oldest row of its key.
+ * A stalled topic and a slow key each have a cursor of their own. The invariant is that every row that is ready to send is either in the
+ * buffer, or above its cursor: that of its key if the key is slow, that of its topic if the topic is stalled, and otherwise the main
+ * cursor. So whatever drops a row must lower that row's cursor. Since reads are in ID order, a lane always starts with the oldest row of
+ * its key.
  */
 
 import { backoffMs } from '@sendonce/kafka-protocol/common';
@@ -33,21 +34,27 @@ export interface BufferLimits {
 }
 
 export const retryPolicy = { retryBackoffMs: 100, retryBackoffMaxMs: 2_000 };
-/** A topic without progress for this long counts as stalled, and its rows are dropped from the buffer if room is short. */
+/** When the buffer is short of room, a topic without progress for this long counts as stalled, and its buffered rows are dropped. */
 const stalledAfterMs = 1_000;
 const idleTopicMs = 60_000;
-/** The largest fraction of the buffer that one run may take, and that a slow key may keep. */
+/** The largest fraction of the buffer that one key may have in flight, and that a key may keep if its rows are sent too slowly. */
 const keyShare = 1 / 8;
-/** The most keys that are treated as slow at once, since each needs its own reads. Further ones keep their rows until one has caught up. */
+/**
+ * The most keys that are treated as slow (limited to `keyShare` of the buffer) at once, since each needs its own reads. Further slow keys
+ * keep all their buffered rows until one of the limited keys has caught up.
+ */
 const maxSlowKeys = 4;
 const slowAfterMs = 250;
 /**
- * Runs of several rows may use only this fraction of a topic's room for rows in flight. The rest is left to single rows, so that a few keys
- * on a partition without a leader do not take it all.
+ * Several rows of one key are sent together only while the topic uses less than this fraction of its room for rows in flight. The rest is
+ * left to single rows, so that a few keys on a partition without a leader do not take all the room.
  */
 const runsShare = 3 / 4;
 
-/** Which rows a read is for: the oldest ones, those of quiet keys (keys that have few rows), or those of one slow key's lane. */
+/**
+ * Which rows a read is for: the oldest ones, those of quiet keys (keys that have few rows), or those of the one key whose queue is given.
+ * The last form is for a key that is read separately because its rows are sent slowly.
+ */
 export type ReadTarget = 'oldest' | 'quiet' | Lane;
 
 /**
@@ -65,13 +72,16 @@ export class RowBuffer {
   /** The buffered rows and when each was read, oldest first. They are not keyed by ID, because after a failover two rows may share one. */
   readonly #rows = new Map<StoredRow, number>();
   #cursor = beforeAllIds;
-  /** The cursor of each stalled topic. */
+  /** For each topic that is left out of reads because it makes no progress: the row ID after which its reading will resume. */
   readonly #stalled = new Map<TopicQueue, number>();
-  /** The cursor of each slow key. */
+  /** For each key that is read separately because its rows are sent slowly: the row ID after which its next read starts. */
   readonly #slow = new Map<Lane, number>();
   #acknowledged: StoredRow[] = [];
   #acknowledgedBytes = 0;
-  /** The lanes whose rows will be dropped at the next write. The value is the error if the lane's first row was refused permanently. */
+  /**
+   * The lanes (per-key queues) that send nothing more, and are emptied once the results of sends have been written to the table. The value
+   * is the error if the lane's first row was refused permanently.
+   */
   readonly #stopped = new Map<Lane, Error | null>();
 
   constructor(limits: BufferLimits) {
@@ -91,14 +101,19 @@ export class RowBuffer {
     );
   }
 
-  /** The ID up to which the relay has dealt with every row. A due row at or below it has reappeared, and would not be read. */
+  /**
+   * The ID up to which the relay has dealt with every row. If the table has a sendable row at or below this ID, that row has reappeared, as
+   * after a failover, and normal reads would miss it.
+   */
   get doneUpTo(): number {
     let id = Math.min(this.#cursor, ...this.#stalled.values(), ...this.#slow.values());
     for (const each of this.#rows.keys()) id = Math.min(id, each.id - 1);
     return id;
   }
 
-  /** Returns the lanes of the slow keys that are running out of buffered rows. */
+  /**
+   * Returns the queues of the slow keys that are running out of buffered rows. Normal reads leave those keys out, so each needs its own.
+   */
   keysToRefill(): Lane[] {
     return [...this.#slow.keys()].filter((lane) => this.#shareOf(lane) <= keyShare / 2);
   }
@@ -126,8 +141,8 @@ export class RowBuffer {
   }
 
   /**
-   * Adds the rows that a read has returned, and advances its cursor. `settledId` must be from before the read. Returns whether the table
-   * may hold more rows for this target.
+   * Adds the rows that a read has returned, and advances the cursor of `target`, at most to `settledId`: the ID up to which no new row can
+   * appear, as known before the read. Returns whether the table may hold more rows for this target.
    */
   received(
     target: ReadTarget,
@@ -152,8 +167,8 @@ export class RowBuffer {
   }
 
   /**
-   * Starts a run with the first row of the topic's next lane, and returns that lane, if any. The caller must send the run, and report its
-   * result to `acknowledged` or `failed`.
+   * Picks the topic's next lane (the queue of one key), if any, counts its first row as in flight, and returns the lane. The caller must
+   * send that row and any that it adds with {@link addToRun}, and report the result to `acknowledged` or `failed`.
    */
   next(topic: TopicQueue, nowMs: number): Lane | undefined {
     if (nowMs < topic.retryAtMs) return undefined;
@@ -162,7 +177,7 @@ export class RowBuffer {
     return lane;
   }
 
-  /** Returns the lane's next row if it may be added to the run that {@link next} has just started. */
+  /** Returns the key's next queued row if it may be sent in one batch with the row that {@link next} has just picked. */
   nextInRun(lane: Lane): StoredRow | undefined {
     const { topic, sendingRows, sendingBytes } = lane;
     const row = lane.rows[sendingRows];
@@ -173,7 +188,7 @@ export class RowBuffer {
     return sendingRows + 1 <= maxRows && sendingBytes + row.bytes <= maxBytes ? row : undefined;
   }
 
-  /** Adds the lane's next row to its run, and counts the row as in flight. */
+  /** Counts the key's next queued row as in flight, together with the rows before it. */
   addToRun(lane: Lane): void {
     this.#countSending(lane, 1, lane.rows[lane.sendingRows]!.bytes);
   }
@@ -201,7 +216,8 @@ export class RowBuffer {
     if (lane.isStale) {
       this.#stop(lane, null);
     } else if (sendingRows > 1 && blame !== 'none') {
-      // Any row of the run may be the cause, or just the run's size. The lane is sent again, starting with a single row.
+      // Several rows of the key were sent together, so any of them may be the cause, or just their total size. They are sent again,
+      // starting with the first row alone.
       if (blame === 'row' && codeOf(error) === 'RECORD_TOO_LARGE')
         topic.maxRunBytes = Math.min(topic.maxRunBytes, sendingBytes / 2);
       topic.enqueue(lane);
@@ -240,9 +256,9 @@ export class RowBuffer {
   }
 
   /**
-   * Updates which topics are stalled and which keys are slow. A stalled topic's rows are dropped until it makes progress, except those in
-   * flight, or else one to probe with. A topic becomes stalled only when room is short: the cause may be one partition, and the rows for
-   * its other partitions can still be sent.
+   * Updates which topics are stalled (make no progress) and which keys are slow (their waiting rows crowd the buffer). A stalled topic
+   * keeps only its rows in flight or, if there are none, one row to retry with. A topic is treated as stalled only when the buffer is short
+   * of room, because the cause may be one partition, and dropping its rows would also stop its other partitions.
    */
   reviewTopics(nowMs: number): void {
     if (!this.hasRoom) this.#limitSlowKeys(nowMs);
@@ -296,8 +312,8 @@ export class RowBuffer {
   }
 
   /**
-   * Whether a topic may put more rows in flight. It gets at most half of the room that the other topics leave, because records in flight
-   * cannot be taken back if it stalls.
+   * Whether a topic may put more rows in flight. It gets at most half of the buffer space that other topics' rows in flight leave. Rows in
+   * flight cannot be dropped, so without this limit a topic that stops responding could occupy the whole buffer.
    */
   #mayUse(topic: TopicQueue, share: number): boolean {
     return (
@@ -326,8 +342,9 @@ export class RowBuffer {
   }
 
   /**
-   * Finds slow keys, and drops their rows beyond `keyShare`. Otherwise the backlog of a key that is refused, has no leader or cannot be
-   * sent in runs would fill the buffer and keep other keys out.
+   * Finds slow keys: those whose first row has waited `slowAfterMs`, and whose rows take more than `keyShare` of the buffer. It drops their
+   * rows beyond that share. Otherwise the backlog of a key that is refused, has no leader or must be sent one row at a time would fill the
+   * buffer and keep other keys out.
    */
   #limitSlowKeys(nowMs: number): void {
     for (const [row, readAtMs] of this.#rows) {
@@ -342,7 +359,10 @@ export class RowBuffer {
     }
   }
 
-  /** Drops a topic's rows, except those in flight and the first of each stopped lane. With `keepsProbe`, one more is kept to retry with. */
+  /**
+   * Drops a topic's buffered rows, except those in flight and the first row of each key that has stopped sending, which may still have to
+   * be marked as failed. With `keepsProbe`, one more row is kept, whose retries show when the topic works again.
+   */
   #dropRowsOf(topic: TopicQueue, keepsProbe: boolean): void {
     const lanes = [...topic.lanes.values()];
     const ready = keepsProbe ? lanes.filter(({ state, rows }) => state === 'ready' && rows.length > 0) : [];
@@ -364,7 +384,7 @@ export class RowBuffer {
     }
   }
 
-  /** Stops treating a key as slow, so that its rows are read with all others again. Its lane is removed if it is empty. */
+  /** Stops reading a slow key separately, so that its rows are read with all others again. Removes the key's queue if it is empty. */
   #unmarkSlow(lane: Lane): void {
     const cursor = this.#slow.get(lane);
     this.#slow.delete(lane);

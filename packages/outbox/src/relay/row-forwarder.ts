@@ -44,13 +44,19 @@ export interface ForwarderListener {
 
 type ReadOutcome = 'more' | 'all' | 'outdated';
 
-/** How often the settled ID is updated. That reads `pg_locks`, which briefly contends with other sessions, so not every poll does it. */
+/**
+ * How often the relay updates the settled ID, up to which no new row can appear. The update reads `pg_locks`, which briefly contends with
+ * other sessions, so not every poll does it.
+ */
 const settleEveryMs = 250;
-/** How often the settled ID is updated while no rows arrive. The update then only serves to notice a sequence that was dropped or reset. */
+/** Replaces `settleEveryMs` while no rows arrive. The update then only serves to notice an ID sequence that was dropped or reset. */
 const idleSettleEveryMs = 5_000;
 /** How often acknowledged rows are deleted. Each deletion is a commit that waits for the disk, so it collects the rows of several polls. */
 const writeEveryMs = 100;
-/** Finding the quiet keys behind a backlog means scanning it. The pauses between scans keep them to at most a fifth of the time. */
+/**
+ * Behind a backlog of a few busy keys, finding the rows of other keys takes a table scan. The relay pauses after each scan, so that scans
+ * take at most a fifth of its time.
+ */
 const minScanPauseMs = 100;
 const pausePerScannedMs = 4;
 
@@ -152,7 +158,7 @@ export class RowForwarder {
     return this.#hasMore || nowMs >= this.#writeAtMs || !this.#lease.isHeld(nowMs);
   }
 
-  /** Returns the lease's holder and revision. It must not be called before the first read, which gets the revision. */
+  /** Returns this relay's ID and the revision of the lease row that it last saw. The revision is unknown until the first read. */
   #position(): Position {
     return { holder: this.#lease.holder, revision: this.#revision! };
   }
@@ -167,7 +173,10 @@ export class RowForwarder {
     this.#waiting = newController();
   }
 
-  /** Updates the settled ID, up to which cursors may advance, if that is due. Rewinds if the ID sequence has gone backwards. */
+  /**
+   * Updates the ID up to which no new row can appear, and so up to which cursors may advance, if it is time to. If the ID sequence has gone
+   * backwards, the table is read again from the start.
+   */
   async #settle(): Promise<void> {
     const nowMs = this.#options.runtime.monotonicMs();
     const everyMs = this.#pace.isIdle(nowMs) ? idleSettleEveryMs : settleEveryMs;
@@ -197,7 +206,8 @@ export class RowForwarder {
       target === 'oldest' && request !== null
         ? this.dueMoves.limitsFor(request, this.#options.runtime.monotonicMs())
         : null;
-    // Without a request, only the revision is read. Even a full buffer must notice a discard, which may be the only way to make room.
+    // Without a request, as when the buffer is full, the read still fetches the lease's revision, which changes when an operator discards
+    // rows. The relay must notice that, because dropping the discarded rows may be the only way to make room.
     const result = await this.#table.read(this.#lease.holder, request ?? noRows, move);
     if (result === null) {
       this.#lease.lost();
@@ -231,7 +241,7 @@ export class RowForwarder {
     }
   }
 
-  /** Sends a run: the lane's first row, and as many of the following rows as the producer can keep in the same batch (rule O3). */
+  /** Sends a key's first queued row, and as many of its following rows as the producer can keep in the same batch (rule O3). */
   #sendRun(lane: Lane): Promise<unknown> {
     const { buffer } = this;
     const { signal } = this.#waiting;
@@ -253,7 +263,7 @@ export class RowForwarder {
         buffer.addToRun(lane);
       }
     } catch (error) {
-      // If a later row has thrown, the run just ends before it. That row's error is reported once it is the first of its lane.
+      // If a row after the first has thrown, only the rows before it are sent. Its error is reported once it is the first row of its key.
       if (sends.length === 0) return Promise.reject(error);
     }
     return Promise.all(sends);

@@ -12,7 +12,9 @@ import type { Committers } from '../model/rows.ts';
  */
 export class SettledIds {
   #upTo = 0;
-  /** An earlier observation whose transactions must all end before its `lastId` is settled. */
+  /**
+   * An earlier observation of the last assigned ID and the running transactions. No row can appear up to that ID once they have all ended.
+   */
   #awaited: Committers | null = null;
 
   get upTo(): number {

@@ -3,8 +3,8 @@ import { DeliveryError } from '@sendonce/producer-core';
 import type { StoredRow } from '../model/rows.ts';
 
 /**
- * A lane holds the buffered rows of one record key, or a single row that has no key. It has only one run of rows in flight at a time, taken
- * from its front, so no row can overtake another.
+ * A lane is the queue of the buffered rows of one record key, or of a single row that has no key. Rows are sent from its front, one or
+ * several together (a run). Only one run is in flight at a time, so no row can overtake another.
  */
 export class Lane {
   readonly topic: TopicQueue;
@@ -17,15 +17,19 @@ export class Lane {
   sendingRows = 0;
   sendingBytes = 0;
   /**
-   * The most rows in the lane's next run. A failure resets it to 1, to find out whether the first row is the cause. Each success doubles
-   * it.
+   * The most rows of this key to send together next. A failure resets the limit to 1, to find out whether the first row is the cause. Each
+   * success doubles the limit.
    */
   maxRunRows: number = Number.POSITIVE_INFINITY;
   /**
-   * Whether the rows in flight may have been discarded from the table. If their send fails, they are read again, not retried from memory.
+   * Whether an operator may have discarded the rows in flight from the table. If their send fails, the relay therefore reads the table
+   * again, instead of retrying them from memory.
    */
   isStale = false;
-  /** Whether the broker has refused the lane's first row when it was sent alone. Such a row is a poor probe of whether the topic works. */
+  /**
+   * Whether the broker has refused this key's first row when it was sent alone. The row itself may be the cause, so another key's row is
+   * preferred for testing whether the topic works again.
+   */
   wasRefused = false;
 
   constructor(topic: TopicQueue, name: string | number) {
@@ -70,7 +74,7 @@ export function blameOf(error: Error, row: StoredRow): Blame {
 
 const maxProbes = 8;
 
-/** Decides which lane of a topic is sent next. */
+/** Holds a topic's buffered rows in one queue (lane) for each key, and decides which queue is sent from next. */
 export class TopicQueue {
   readonly name: string;
   readonly lanes = new Map<string | number, Lane>();
@@ -88,12 +92,13 @@ export class TopicQueue {
   error: Error | null = null;
   failures = 0;
   retryAtMs = 0;
-  /** The most bytes in a run. It is lowered when a run exceeds the topic's `max.message.bytes`. */
+  /** The most bytes of one key's rows to send together. It is lowered when such a send exceeds the topic's `max.message.bytes`. */
   maxRunBytes: number = Number.POSITIVE_INFINITY;
   #ready: Lane[] = [];
   /**
-   * The lanes whose rows were in a refused batch. To find the row that caused the refusal, they are split in halves. Each half, a trial, is
-   * sent with nothing else in flight, and split again if it is refused, until the row is alone.
+   * The lanes (per-key queues) that had a row in a refused batch. To find the row that caused the refusal, this list is split in halves.
+   * Each half, called a trial, is sent with nothing else of the topic in flight, and is split again if it is refused, until one row is
+   * left.
    */
   #suspects: Lane[] = [];
   #trials: Lane[][] = [];
@@ -108,7 +113,10 @@ export class TopicQueue {
     return this.#trial?.size === 1;
   }
 
-  /** Whether runs of several rows may be sent: the topic has responded, and no refused batch is being split to find its cause. */
+  /**
+   * Whether several rows of one key may be sent together. They may once a row of the topic has been acknowledged or permanently refused,
+   * except while a refused batch is being split to find the bad row.
+   */
   get allowsRuns(): boolean {
     return this.hasResponded && !this.#isIsolating;
   }
@@ -125,7 +133,7 @@ export class TopicQueue {
     this.#suspects.push(lane);
   }
 
-  /** Returns the lane to send next, if any. `hasRoom` is whether the topic has fewer rows in flight than its share. */
+  /** Returns the per-key queue to send from next, if any. `hasRoom` is whether the topic is below its limit on rows in flight. */
   next(hasRoom: boolean): Lane | undefined {
     if (this.#trial?.unsent.length) return this.#trial.unsent.shift();
     if (this.sendingRows === 0) return this.#nextTrial() ?? this.#ready.shift();
@@ -133,7 +141,7 @@ export class TopicQueue {
     return hasRoom && !isProbed && !this.#isIsolating ? this.#ready.shift() : undefined;
   }
 
-  /** Rebuilds the queue from the lanes that remain after rows were dropped, and abandons any search for the cause of a refusal. */
+  /** Rebuilds the list of keys that are ready to send, after rows were dropped. Abandons any search for the bad row of a refused batch. */
   requeue(): void {
     this.#ready = [...this.lanes.values()].filter(({ state }) => state === 'ready');
     this.#suspects = [];

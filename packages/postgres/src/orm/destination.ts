@@ -1,10 +1,11 @@
 /**
- * Checks that a joined pool has the same destination (server, database, role and `search_path`) as the handler's connection.
+ * Checks that a pool that was passed to `joined` has the same destination (server, database, role and `search_path`) as the handler's
+ * connection.
  *
  * Inside a handler, a joined pool's statements run on the handler's connection. If the pool was meant for another database, they would
  * silently go to the wrong one. Comparing the two pools' options cannot detect that: a pooler gives the same database another address, and
  * a role can have its own `search_path`. So before the first statement, both connections are asked where they are, once for each pair of
- * pools. Another server or database fails the attempt, and another role, `search_path` or `options` causes a warning.
+ * pools. Another server or database fails the handler, and another role, `search_path` or `options` causes a warning.
  */
 import { DedupConfigError } from '../model/errors.ts';
 import { onPrimary, type Row } from '../model/statement.ts';
@@ -41,13 +42,14 @@ interface Comparison {
 const comparisons = new WeakMap<object, WeakMap<object, Comparison>>();
 
 /**
- * Returns the check that the session runs before it sends a joined pool's statement. The check fails the attempt if the pool reaches
- * another server or database. `poolOf` returns the joined pool, or `undefined` while the ORM has not created one.
+ * Returns the check that runs before a statement of a pool that was passed to `joined`. The check fails the handler's transaction if the
+ * pool reaches another server or database than that transaction. `poolOf` returns the pool, or `undefined` while the ORM has not created
+ * one.
  */
 export function destinationCheck(session: HandlerSession, poolOf: () => JoinedPool | undefined): DestinationCheck {
   return (host) => {
     const pool = poolOf();
-    // There is nothing to compare if the client uses this very pool, or uses PGlite, which replaces the pool in tests.
+    // There is nothing to compare if the handler's transaction is on this very pool, or on PGlite, which replaces the pool in tests.
     if (pool === undefined || !(host.database instanceof PgDatabase) || host.database.isPool(pool)) return undefined;
     const comparison = comparisonOf(pool, host.database);
     if (performance.now() < comparison.nextAtMs) return undefined;
@@ -65,8 +67,8 @@ async function compare(
   comparison.pendingQuery ??= firstRow(async () => (await pool.query(selectDestination)).rows).finally(() => {
     comparison.pendingQuery = null;
   });
-  // The handler's own connection is preferred, because the client's pool may have no other one free. But once the handler has changed a
-  // setting, its connection no longer shows the pool's defaults, so another one is needed.
+  // The destination of sendonce's pool is preferably read on the handler's connection, because that pool may have no other one free. But
+  // once the handler has changed a setting, its connection no longer shows the pool's defaults, so another connection is used.
   const own = session.changesSettings
     ? firstRow(async () => (await database.script(selectDestination, timeoutMs))[0]!)
     : exec(selectDestination).then(([row]) => row!);
@@ -86,8 +88,8 @@ async function compare(
 }
 
 /**
- * Compares the servers, by their start time, and the databases. If the joined pool reaches a standby, only the databases are compared. The
- * caller does not cache a mismatch, because a failover between the two queries would cause one too.
+ * Compares the servers, by their start time, and the databases. If the application's pool (`theirs`) reaches a standby, only the databases
+ * are compared. A failover between the two queries would also look like a mismatch, so the caller does not cache one.
  */
 function isSameDatabase(theirs: Row, ours: Row): boolean {
   return theirs.database === ours.database && (theirs.server === null || theirs.server === ours.server);

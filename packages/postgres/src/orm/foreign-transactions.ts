@@ -51,7 +51,7 @@ interface SequelizeTransaction {
   getConnectionIfExists?(): SequelizeConnection | undefined;
 }
 
-/** Returns a function that runs SQL on `client`. The library is recognised by its methods, so that none has to be a dependency. */
+/** Returns a function that runs SQL on `client`. The client's library is recognised by its methods, so that sendonce depends on no ORM. */
 export function queryOf(client: OutboxClient): ForeignQuery {
   const send = senderOf((client ?? {}) as Methods);
   return async (sql, parameters) => {

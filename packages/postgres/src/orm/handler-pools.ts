@@ -8,7 +8,7 @@ export interface HandlerClient {
   query(sql: string, parameters?: never[]): Promise<unknown>;
 }
 
-/** Returns another client in the handler's transaction. A library sees it as a separate connection, but it shares the handler's. */
+/** Returns another client in the handler's transaction. A library sees a separate connection, but it is really the handler's connection. */
 export function connect(client: HandlerClient): PostgresClient {
   const method = (client as { readonly [connectKey]?: () => PostgresClient } | undefined)?.[connectKey];
   return (
@@ -43,8 +43,8 @@ class HandlerPool {
 }
 
 /**
- * Presents the handler's client as a pool, for Drizzle, Kysely and other libraries that take `pg`'s pool. Whatever they send commits with
- * the message's key, and their transactions become savepoints. The result looks like `pg`'s pool on PGlite too.
+ * Presents the handler's client as a pool, for Drizzle, Kysely and other libraries that take `pg`'s pool. Whatever they send commits
+ * together with the message's deduplication key, and their transactions become savepoints. The result looks like `pg`'s pool on PGlite too.
  *
  * ```ts
  * const db = drizzle({ client: transactionPool(client) });
@@ -55,7 +55,7 @@ export function transactionPool<Client extends PostgresClient>(client: Client): 
 export function transactionPool(client: HandlerClient): CompatiblePool;
 export function transactionPool(client: HandlerClient): object {
   const connection = connect(client);
-  // With `pg`, queries on the pool go through the handler's own client, so they belong to any inner transaction that was begun on it.
+  // With `pg`, `pool.query` uses the handler's own client, so after a BEGIN on that client its queries belong to that nested transaction.
   const direct = 'release' in client ? client : connection;
   return new Proxy(new HandlerPool(client), {
     // Drizzle 1 treats the argument of `drizzle(pool)` as options, and would open a pool of its own if `client` were missing.

@@ -24,7 +24,8 @@ export function databaseOf({ database, connectionString, url = connectionString 
  * Returns a connection in the transaction of the calling handler or `sendonce.transaction`, or `null` if the caller is in neither. If that
  * transaction has already ended, the connection's statements reject.
  *
- * `database` is the database name in the joined object's options. `poolOf` returns the pool that the object uses outside transactions.
+ * `database` is the database name in the options of the pool or ORM that was passed to `joined`. `poolOf` returns the pool that this object
+ * uses outside transactions.
  */
 export function joinedConnection(database: string | null, poolOf: () => JoinedPool | undefined): PostgresClient | null {
   const attempt = Attempt.joinable();

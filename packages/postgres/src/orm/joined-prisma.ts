@@ -4,9 +4,11 @@
  * Routing by async context alone, as for a pool (see `joined.ts`), is not safe here. Prisma batches the queries of one tick, and sends them
  * in the async context of the first caller, so one handler's query could run in another handler's transaction. Instead:
  *
- * 1. When a query is made, `batchByAttempt` saves the caller's scope, and adds its attempt to the key by which Prisma batches.
- * 2. When Prisma sends the query or batch, the saved scope is restored, with a `prismaConnection` function that returns the attempt's connection.
- * 3. Prisma's adapter asks its pool for a connection. `routeAdapters` has replaced that pool with a view that calls `prismaConnection`.
+ * 1. When a query is made, `batchByAttempt` saves the caller's async context. It adds the ID of the attempt (one run of a handler) to the
+ *    key by which Prisma batches, so that no batch mixes handlers.
+ * 2. When Prisma sends the query or batch, the saved context is restored, with a `prismaConnection` function that returns the handler's
+ *    connection.
+ * 3. Prisma's adapter asks its pool for a connection. `routeAdapters` has replaced that pool with a proxy that calls `prismaConnection`.
  *
  * Prisma has no public API for any of this, so this file uses its internals, and refuses a client whose internals are not as expected.
  */
@@ -68,8 +70,8 @@ export function joinPrisma(prisma: object): void {
 }
 
 /**
- * Marks the async context of each `$transaction` callback, so that the session can distinguish code inside that transaction from code that
- * runs concurrently with it. The class is patched, so that clients from `$extends` are covered too.
+ * Tags the async context of each `$transaction` callback, so that sendonce can tell the queries made inside that callback from those of
+ * concurrent code on the same connection. The class is patched, so that clients from `$extends` are covered too.
  */
 function markCallbacks(prisma: object): void {
   const prototype: { $transaction?(...args: unknown[]): unknown } = prisma.constructor.prototype;
@@ -98,7 +100,10 @@ function routeAdapters(factory: AdapterFactory): () => JoinedPool | undefined {
   return () => pool;
 }
 
-/** Makes Prisma batch only queries of the same attempt and `$transaction` callback, and send each batch in its callers' scope. */
+/**
+ * Makes Prisma batch only queries that come from the same run of a handler and the same `$transaction` callback, and send each batch in the
+ * async context of its callers.
+ */
 function batchByAttempt(loaders: Loaders, inScope: (scope: Scope, send: () => unknown) => Promise<unknown>): void {
   const { batchBy, singleLoader, batchLoader } = loaders;
   const scopes = new WeakMap<object, Scope>();

@@ -2,16 +2,16 @@
  * How `joined` routes statements.
  *
  * An application creates its pool or ORM once, and its repositories use that object everywhere. In a handler, their statements would take
- * another connection from the pool, and commit apart from the message's key, so a retry would repeat them. Passing the handler's client to
- * every repository would mean rewriting them. So `joined` intercepts the point at which a library takes a connection:
+ * another connection from the pool, and commit apart from the message's deduplication key, so a retry would repeat them. Passing the
+ * handler's client to every repository would mean rewriting them. So `joined` intercepts the point at which a library takes a connection:
  *
  * 1. The library asks for a connection: through `connect` or `query` on a pool (`pg/pool-view.ts`), `createQueryRunner` in TypeORM
  *    (`typeorm.ts`), or Prisma's adapter (`joined-prisma.ts`).
- * 2. `joinedConnection` looks for an attempt in the async context. If there is none, or the code runs in `outside()`, the library gets a
- *    connection from its own pool as usual.
- * 3. Otherwise the library gets a client that shares the attempt's connection. Its statements pass through the attempt's session, which
- *    orders them among those of the other such clients (`session/turns.ts`), and turns BEGIN and COMMIT into savepoints
- *    (`session/inner-transactions.ts`).
+ * 2. `joinedConnection` looks in the async context for an attempt: a run of a handler or of `sendonce.transaction`. If there is none, or
+ *    the code runs in `outside()`, the library gets a connection from its own pool as usual.
+ * 3. Otherwise the library gets a client that shares the attempt's connection. Its statements pass through sendonce's wrapper around that
+ *    connection, the session, which orders them among those of the other such clients (`session/turns.ts`), and turns BEGIN and COMMIT
+ *    into savepoints (`session/inner-transactions.ts`).
  * 4. Before the first query, `destination.ts` checks that the library's pool and the attempt's connection reach the same database.
  */
 

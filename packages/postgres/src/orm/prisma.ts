@@ -62,8 +62,8 @@ type NestedWork = ((transaction: object) => Promise<unknown>) | readonly Promise
 
 /**
  * Wraps a Prisma transaction client to correct its `$transaction`. Inside a transaction, Prisma runs `$transaction([…])` on another
- * connection, where it would commit without the message's key; the wrapper runs it as a nested transaction. The wrapper also applies
- * `isolationLevel`, which Prisma ignores there.
+ * connection, where it would commit apart from the handler's transaction; the wrapper runs it as a nested transaction. The wrapper also
+ * applies `isolationLevel`, which Prisma ignores in a nested call.
  */
 function confined<Transaction extends object>(transaction: Transaction, connection: PostgresClient): Transaction {
   const $transaction = async (work: NestedWork, options?: { readonly isolationLevel?: string }): Promise<unknown> => {

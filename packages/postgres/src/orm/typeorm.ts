@@ -90,8 +90,8 @@ function useConnection(runner: QueryRunner, connection: PostgresClient): void {
 }
 
 /**
- * Marks the async context of each `manager.transaction` callback, so that the session can distinguish code inside that transaction from
- * code that runs concurrently with it. The class is patched, because every query runner has a manager of its own.
+ * Tags the async context of each `manager.transaction` callback, so that sendonce can tell the queries made inside that callback from those
+ * of concurrent code on the same connection. The class is patched, because every query runner has a manager of its own.
  */
 function markCallbacks(manager: object): void {
   const prototype: EntityManager = Object.getPrototypeOf(manager);
@@ -104,9 +104,10 @@ function markCallbacks(manager: object): void {
 }
 
 /**
- * Allows row locks on joined query runners. TypeORM refuses a row lock unless the runner reports an active transaction, so a joined runner
- * reports one during that check only. If it always did, `save` would start no transaction and so get no savepoint, and a handler could not
- * continue after catching its error. The class is patched, because query builders clone themselves.
+ * Allows row locks on the query runners that use a handler's connection. TypeORM refuses a row lock unless the runner reports an active
+ * transaction, so such a runner reports one during that check only. If it always reported one, `save` would start no transaction and so get
+ * no savepoint, and a handler could not continue after catching an error from `save`. The class is patched, because query builders clone
+ * themselves.
  */
 function allowRowLocks(source: DataSource): void {
   const builder: SelectQueryBuilder = Object.getPrototypeOf(source.createQueryBuilder?.() ?? {});

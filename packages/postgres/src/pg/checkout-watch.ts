@@ -10,20 +10,21 @@ export interface CheckedOut {
 }
 
 /**
- * Finds whether the backend $1 waits for a lock that this session holds. $2 is the process ID that this session was given when it
- * connected. If that is not its real one, a pooler has made up both IDs, and any session that waits for this one counts.
+ * Finds whether the backend with the process ID $1 waits for a lock that the querying session holds. $2 is the process ID that the querying
+ * session was given when it connected. If $2 is not its real ID, a pooler has made up both IDs. $1 is then ignored, and any backend that
+ * waits for the querying session counts.
  */
 const waiters = `${onPrimary} SELECT 1 FROM pg_catalog.pg_locks WHERE NOT granted AND (pid = $1 OR pg_catalog.pg_backend_pid() <> $2)
 AND pg_catalog.pg_backend_pid() = ANY (pg_catalog.pg_blocking_pids(pid))`;
 
 /**
- * Watches a connection that an attempt's code has taken from the pool, until it is released. A write on it is reported, unless
- * `isOnPurpose`, and so is a wait for the attempt's own lock. The client is patched in place rather than wrapped, because libraries use it
- * as a map key.
+ * Watches a second connection that a handler has taken from the pool, until it is released. The user is warned of a write on it, unless
+ * `isOnPurpose`, and of a statement that waits for a lock of the handler's own transaction. The client is patched in place rather than
+ * wrapped, because libraries use it as a map key.
  */
 export function watchCheckout(attempt: Attempt, client: CheckedOut, isOnPurpose: boolean): CheckedOut {
   let last: unknown;
-  // The check runs on the attempt's own connection, because blocked statements may be holding all the others in the pool.
+  // The check runs on the handler's own connection, because blocked statements may be holding all the other connections of the pool.
   const isBlocked = async (): Promise<boolean> => {
     const own = attempt.session!.link.client as CheckedOut;
     if (client.readyForQuery !== false || own.readyForQuery !== true) return false;
@@ -39,7 +40,8 @@ export function watchCheckout(attempt: Attempt, client: CheckedOut, isOnPurpose:
     }),
     replace(client, 'release', (...args) => {
       for (const step of undo.splice(0)) step();
-      // If the application has wrapped our `query`, it could not be removed above, so it must at least stop reporting.
+      // If the application has wrapped our `query` patch, the patch could not be removed above. This flag keeps it from reporting the
+      // writes of the connection's next user.
       isOnPurpose = true;
       return release.apply(client, args);
     }),

@@ -225,8 +225,8 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
 
   async verify(): Promise<void> {
     if (this.outage !== null || this.isOutsideTransaction || this.#deferred !== null) return;
-    // `pg` reports a statement's error before it learns whether the connection or the transaction ended with it. One more round trip brings
-    // that up to date. The query is empty, because that also works in an aborted transaction.
+    // `pg` reports a statement's error before it learns whether the error also ended the connection or the transaction. After one more
+    // round trip, it knows. The query is empty, because an empty query also works in an aborted transaction.
     await this.#track(this.#client.query(';')).catch(this.#onCleanupError);
     const { getTransactionStatus } = this.#client as { readonly getTransactionStatus?: () => unknown };
     this.#status = getTransactionStatus?.call(this.#client) ?? this.#status;
@@ -255,13 +255,15 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
         pendingSinceMs = null;
         if (isLeaseLost(error)) this.#onError(error);
       };
-      // Any response shows that the server is alive, even the error that the transaction is aborted. SHOW is used because it takes no
-      // snapshot. The async function is for a wrapped client, which may throw instead of rejecting.
+      // Any response shows that the server is alive, even the error that the transaction is aborted. SHOW is used because, unlike SELECT,
+      // it does not take the transaction's snapshot. The async function catches the error of an application's wrapper around the client,
+      // which may throw instead of rejecting.
       (async () => this.#client.query(`${onPrimary} SHOW role`))().then(() => onResponse(null), onResponse);
     };
     clearInterval(this.#keepAlives);
-    // After a blocked event loop, timers run before I/O, so `setImmediate` lets a response that has already arrived be read first. The
-    // timer is unreferenced, because keep-alives alone must not keep the process running.
+    // After a blocked event loop, timers run before I/O, so `renew` could take a response that has already arrived for missing.
+    // `setImmediate` lets that response be read first. The timer is unreferenced, because keep-alives alone must not keep the process
+    // running.
     this.#keepAlives = setInterval(() => setImmediate(renew), leaseMs / keepAlivesPerLease).unref();
   }
 
@@ -325,7 +327,7 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
 
   /**
    * Notes that the server is read-only, so that `release` closes the connection. After a failover, the pool's address leads to the new
-   * primary, but a connection that is in constant use would stay with the old one.
+   * primary, but a connection that is in constant use would otherwise stay with the old server, which is now read-only.
    */
   readonly #onServerError = (error: unknown): void => {
     this.#isReadOnly ||= sqlState(error) === readOnlyTransaction;

@@ -87,7 +87,8 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   }
 
   async script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results> {
-    // Background work retries for as long as an outage lasts, so its pending connects must not fill the application's pool.
+    // Background work retries for as long as an outage lasts, and its timed-out attempts to connect could fill the application's pool. So
+    // when too many are pending, it waits for one to end.
     if (this.#lateConnects.size >= maxLateConnects)
       await withTimeout(Promise.race(this.#lateConnects), timeoutMs, 'a connection from the pool');
     if (this.#pool.query !== undefined && !Object.hasOwn(this.#pool, 'options')) {
@@ -95,8 +96,8 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
       try {
         check?.(results);
       } catch (error) {
-        // The connection that failed the check must be closed, but the wrapper has already released it. `pg` hands out the most recently
-        // released connection first, so this is most likely the same one.
+        // The connection that failed the check must be closed, but the pool's wrapper has already released it. So we check out a connection
+        // and close that: `pg` hands out the most recently released one first, so it is most likely the same.
         (await this.connect(timeoutMs)).release(true);
         throw error;
       }
@@ -116,8 +117,8 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   }
 
   /**
-   * Runs a script through the `query` method of an application's wrapper around a pool, since the wrapper's logic may be in that method. We
-   * then have no connection to close after a timeout, so `query_timeout` has the real pool do that.
+   * Runs a script through the `query` method of an application's wrapper around a pool, since checking out a connection could bypass logic
+   * in that method. We then hold no connection that we could close after a timeout, so `query_timeout` makes the real pool close it.
    */
   async #throughWrapper(text: string, timeoutMs: number): Promise<Results> {
     const querying = Attempt.own(() => this.#pool.query!({ text, query_timeout: timeoutMs }));
@@ -151,8 +152,8 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   get mayKeepConnection(): boolean {
     const pool = this.#pool;
     if (pool.waitingCount !== 0 || !(pool instanceof EventEmitter)) return false;
-    // An application that wraps `connect` or listens for checkouts may be setting up or resetting each session, which keeping a connection
-    // would bypass. One `acquire` listener is ours, from `ignoreErrorEvents`.
+    // An application that wraps `connect` or listens for checkouts may be setting up or resetting each session. Keeping a connection
+    // between transactions would bypass that, so it is not kept. One `acquire` listener is ours, from `ignoreErrorEvents`.
     return !Object.hasOwn(pool, 'connect') && pool.listenerCount('acquire') <= 1 && pool.listenerCount('release') === 0;
   }
 }

@@ -29,8 +29,8 @@ const messageHandlers = ['DataRow', 'CommandComplete', 'PortalSuspended', 'Ready
 );
 
 /**
- * Creates the client that a handler receives. It looks like the pool's client, but every query passes through the session, and `release`
- * and `end` do nothing.
+ * Creates the client that a handler receives. It looks like the pool's client, but `release` and `end` do nothing, and every query passes
+ * through `session`, which orders the handler's statements and turns its transactions into savepoints.
  */
 export function pgHandlerClient<Client extends object>(session: HandlerSession, sender: Sender = new Sender()): Client {
   const { link } = session;
@@ -41,7 +41,8 @@ export function pgHandlerClient<Client extends object>(session: HandlerSession, 
       if (name === 'query') return ownQuery;
       if (name === sessionKey)
         return { session, sender, clientFor: (other: Sender) => pgHandlerClient(session, other) };
-      // Drizzle 1 treats its argument as options. Without `client`, it would use the `connection` property to open a connection of its own.
+      // Drizzle 1 reads `drizzle(client)` as an options object. If that had no `client` property, Drizzle would take `pg`'s `connection`
+      // property for connection settings, and open a connection of its own.
       if (name === 'client') return proxy;
       if (name === connectKey) return (): Client => pgHandlerClient(session, new Sender(sender.parent));
       if (name === 'release') return release;
@@ -110,8 +111,8 @@ function submit(
 }
 
 /**
- * Makes a query object's listeners and callbacks run in the caller's attempt. `pg` calls them from its socket's async context, where a
- * write on another connection would go unreported, because there is no attempt to report it to.
+ * Makes a query object's listeners and callbacks run in the async context of the calling handler. `pg` calls them from its socket's
+ * context, where sendonce could not attribute a write on another connection to the handler, and so could not warn of it.
  */
 function bindListeners(query: Submittable): void {
   const attempt = Attempt.joinable();
@@ -125,8 +126,8 @@ function bindListeners(query: Submittable): void {
 }
 
 /**
- * Delays a cursor's `close` until the session has submitted the cursor. Closing a cursor that is still queued does nothing, so it would be
- * opened afterwards and block the connection.
+ * Delays a cursor's `close` until the cursor has left sendonce's queue and been passed to `pg`. Closing a cursor that is still queued does
+ * nothing, so it would be opened afterwards and block the connection.
  */
 function closeAfter(submitted: Promise<unknown>, cursor: Cursor): void {
   const { close } = cursor;
@@ -141,7 +142,7 @@ function isSubmittable(given: unknown): given is Submittable {
   return typeof (given as Partial<Submittable>).submit === 'function';
 }
 
-/** Makes an empty `pg` result with this command tag, for a statement such as BEGIN that the session handles itself. */
+/** Makes an empty `pg` result with this command tag, for a statement such as BEGIN that sendonce emulates instead of sending it. */
 function emulate(command: string): unknown {
   return { command, rowCount: null, oid: null, rows: [], fields: [] };
 }

@@ -1,10 +1,11 @@
 /**
  * Sends several statements with bound parameters in one round trip.
  *
- * A message's transaction needs several statements of ours: BEGIN, the claim, the commit guard, outbox rows and COMMIT. `pg` waits for each
- * query's response before it sends the next, so each would cost a round trip. A script of several statements needs only one, but can have
- * no parameters and cannot be prepared. Postgres's extended protocol allows all of that, but `pg` has no method for it. It does accept a
- * query object that writes its own messages, as a cursor does, and `Pipeline` is such an object:
+ * A message's transaction needs several statements of ours: BEGIN, the claim of its deduplication key, the guard against a COMMIT by the
+ * application, outbox rows and COMMIT. `pg` waits for each query's response before it sends the next, so each would cost a round trip. A
+ * script of several statements needs only one, but can have no parameters and cannot be prepared. Postgres's extended protocol allows all
+ * of that, but `pg` has no method for it. It does accept a query object that writes its own messages, as a cursor does, and `Pipeline` is
+ * such an object:
  *
  * 1. When the connection is free, `pg` calls `submit`, which writes the messages of all statements and then one Sync (`request-bytes.ts`).
  *    If no statement has parameters, it sends a plain script instead.
@@ -14,11 +15,12 @@
  *
  * With `precede`, the statements go in front of a query of the application instead, and share that query's Sync.
  *
- * Round trips are not shared with `pg-native`, in `pg`'s own `pipeline` mode, or on a client whose `query` method has been replaced.
+ * `Pipeline` is not used with `pg-native`, in `pg`'s own `pipeline` mode, or on a client whose `query` method has been replaced.
  *
- * Under a backlog, the request that commits one message also claims another, which saves a further round trip. That is a message that waits
- * for a pool slot, or else the partition's next message. Listeners for the pool's `acquire` or `release` event turn off both cases. Key
- * functions, tracing, and a `decode` that waits for I/O or reads a format other than JSON turn off the second case.
+ * Under a backlog, the request that commits one message's transaction also begins another's and claims its key, which saves a further round
+ * trip. The other message is (a) one that waits for a connection of the pool, or else (b) the partition's next message. Listeners for the
+ * pool's `acquire` or `release` event turn off both cases. Key functions, tracing, and a `decode` that waits for I/O or reads a format
+ * other than JSON turn off case (b).
  */
 import type { EventEmitter } from 'node:events';
 import type { Socket } from 'node:net';
@@ -128,9 +130,10 @@ export class Pipeline implements Submittable {
   };
 
   /**
-   * Patches the application's `query` so that these statements are sent in front of it, in the same request. Their responses go to
-   * `onResponse`, and the rest to the query. If one of them fails, the server skips the query, which therefore never runs outside the
-   * transaction. The query must have parameters, because only then does `pg` use the extended protocol and end the request with a Sync.
+   * Patches the application's `query` so that this pipeline's statements, such as BEGIN, are sent in front of it, in the same request.
+   * Their responses go to `onResponse`, and the rest to the query. If one of the statements fails, the server skips the query, which
+   * therefore never runs outside the transaction. The query must have parameters, because only then does `pg` use the extended protocol and
+   * end the request with a Sync.
    */
   precede(query: Submittable, mayTimeOut: boolean, onResponse: (response: Response) => void): void {
     const { submit, handleRowDescription, handleDataRow, handleCommandComplete, handleError } = query;
@@ -148,8 +151,8 @@ export class Pipeline implements Submittable {
         wire.stream.cork?.();
         try {
           ours.#write(wire, false);
-          // Without a Flush, the server holds our responses back until the query ends, so a timeout of the query would look like a failed
-          // BEGIN.
+          // Without a Flush, the server holds back the responses to our statements until the application's query ends. If that query timed
+          // out, we would have no response to our BEGIN, and would take the timeout for its failure.
           if (mayTimeOut) wire.flush();
           isSubmitting = true;
           return submit.call(this, wire);
@@ -170,7 +173,8 @@ export class Pipeline implements Submittable {
         if (ours.results.length === ours.#statements.length) end(null);
       },
       handleError(error, wire) {
-        // An error during `submit` is `pg` reporting a parameter that it cannot convert. It is not ours: our statements still run.
+        // An error during `submit` means that `pg` cannot convert a parameter of the application's query. Our statements still run, so the
+        // error is not reported as theirs.
         if (!isOver && !isSubmitting) end(error);
         handleError.call(this, error, wire);
       },

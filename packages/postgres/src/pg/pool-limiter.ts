@@ -1,8 +1,8 @@
 import type { PoolSlots, SlotWaiter, Successor } from '../session/connection.ts';
 
 /**
- * Limits how many of a pool's connections the deduplicator's transactions hold at once. If they held all of them, a handler that also
- * queries the pool would wait for ever, since connections are freed only when handlers end.
+ * Limits how many of a pool's connections the handlers' transactions hold at once. If they held every connection, a handler that also
+ * queries the pool would wait for ever, since those connections are freed only when handlers end.
  */
 export class PoolLimiter implements PoolSlots {
   #limit = Number.POSITIVE_INFINITY;

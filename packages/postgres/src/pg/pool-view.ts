@@ -37,8 +37,8 @@ export function poolView<Pool extends object>(
       ? process.nextTick(callback, undefined, connection, () => {})
       : Promise.resolve(connection),
   );
-  // If the application wraps `connect` or `query` on the view, the wrapper is stored here and not on the pool. The view's method calls the
-  // pool's, so a wrapper on the pool would end up calling itself.
+  // If the application wraps `connect` or `query` on the view, the wrapper is stored in `own` and not on the pool. The wrapper calls the
+  // view's original method, which calls the pool's, so a wrapper that was stored on the pool would end up calling itself.
   const own = { connect, query };
   const holderOf = (name: PropertyKey): object => (name === 'connect' || name === 'query' ? own : pool);
   const view: Pool = new Proxy(pool, {

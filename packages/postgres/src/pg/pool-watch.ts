@@ -9,8 +9,9 @@ type OnUse = () => Error | null;
 const lastUses = new WeakMap<object, Set<() => Promise<unknown>>>();
 
 /**
- * Runs `work`, and calls `onUse` before each `connect` or `query` that its attempt makes on the pool, also through an ORM. Calls from other async
- * contexts are not affected. The pool's `acquire` event would not do: it fires in the context of whoever freed the connection.
+ * Runs `work`, and calls `onUse` before each `connect` or `query` that the current handler makes on the pool, also through an ORM. Calls
+ * from other async contexts are not affected. The pool's `acquire` event could not identify the handler, because it fires in the context of
+ * whoever freed the connection.
  */
 export function watchPool<T>(pool: object, onUse: OnUse, work: () => T): T {
   observePool(pool);
@@ -20,14 +21,17 @@ export function watchPool<T>(pool: object, onUse: OnUse, work: () => T): T {
   return work();
 }
 
-/** Makes the `end` of an observed pool run `lastUse` first, and wait for it. Returns a function that undoes this. */
+/**
+ * Makes `pool.end()` first run `lastUse` and wait for it, if the pool was passed to {@link observePool}. Returns a function that undoes
+ * this.
+ */
 export function beforePoolEnds(pool: object, lastUse: () => Promise<unknown>): () => void {
   const uses = lastUses.get(pool) ?? new Set();
   lastUses.set(pool, uses.add(lastUse));
   return () => void uses.delete(lastUse);
 }
 
-/** Intercepts the pool's methods, so that each attempt learns of the connections and queries that its code requests from the pool. */
+/** Intercepts the pool's methods, so that sendonce sees which connections and queries each running handler requests from the pool. */
 export function observePool(pool: object): void {
   const asCaller =
     (interceptor: Interceptor): Interceptor =>
@@ -36,7 +40,8 @@ export function observePool(pool: object): void {
       const refusal = Attempt.find(({ onPoolUse }) => onPoolUse)?.onPoolUse?.(pool) ?? null;
       if (refusal !== null) return refuse(refusal, callback);
       if (typeof callback !== 'function') return interceptor(proceed, args);
-      // `pg` calls back in the async context of the code that freed the connection. Unbound, the callback would join that code's transaction.
+      // `pg` calls back in the async context of the code that freed the connection, so the callback's queries could join that code's
+      // transaction. The callback is therefore bound to its caller's context.
       const scope = Attempt.scope();
       const bound = (...results: unknown[]): unknown => Attempt.within(scope, () => callback(...results));
       return interceptor(proceed, args.with(-1, bound));
@@ -44,7 +49,8 @@ export function observePool(pool: object): void {
   interceptMethods(pool, () => ({
     connect: asCaller(connect),
     query: asCaller(observedQuery),
-    // A socket's events keep the async context in which it was opened, so a new connection is opened outside any attempt.
+    // A socket's events keep the async context in which it was opened. A new connection is therefore opened outside any handler's context,
+    // or its later events would seem to belong to that handler.
     newClient: (proceed, args) => Attempt.within(Attempt.noScope, () => proceed(...args)),
     end(proceed, args) {
       const uses = Array.from(lastUses.get(pool) ?? [], (use) => use());
@@ -69,7 +75,8 @@ const connect: Interceptor = (proceed, args) => {
 export function refuse(error: Error, callback: unknown): Promise<never> | undefined {
   if (typeof callback === 'function') return void process.nextTick(callback, error, undefined, () => {});
   const refused = Promise.reject(error);
-  // On a plain pool, a query that nobody awaits would have succeeded. Its refusal must not end the process as an unhandled rejection.
+  // The application may never await this query, since it would have succeeded on a pool without sendonce. Our refusal must not end the
+  // process as an unhandled rejection.
   refused.catch(() => {});
   return refused;
 }

@@ -17,13 +17,16 @@ export interface PoolSessionState {
   hasChangingSessions: boolean;
 }
 
-/** The most statements to prepare on a connection. Only statements with role names can reach it, as with one role for each tenant. */
+/**
+ * The most statements to prepare on a connection. The limit is reached only through statements that contain a role name, as when each
+ * tenant has its own role.
+ */
 const maxStatements = 50;
 const ofWire = new WeakMap<EventEmitter, PreparedStatements>();
 
 /**
- * Tracks the statements that we have prepared on one connection. Parsing and planning our statements every time would add a seventh to
- * Postgres's work.
+ * Tracks the statements that we have prepared on one connection. If Postgres parsed and planned our statements every time, it would have
+ * about a seventh more work.
  */
 export class PreparedStatements {
   readonly #pool: PoolSessionState;
@@ -38,7 +41,7 @@ export class PreparedStatements {
 
   private constructor(wire: EventEmitter, pool: PoolSessionState) {
     this.#pool = pool;
-    // These listeners stay on between our checkouts, because that is when applications reset their sessions.
+    // These listeners stay attached while others use the connection, because that is when an application may run DISCARD or DEALLOCATE.
     wire.on('commandComplete', ({ text }: { readonly text: string }) => {
       if (text.startsWith('DISCARD') || text.startsWith('DEALLOCATE')) this.#bySql.clear();
     });

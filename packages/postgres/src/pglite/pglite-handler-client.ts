@@ -11,7 +11,10 @@ interface Transaction {
   sql(parts: readonly string[], ...values: unknown[]): Promise<unknown>;
 }
 
-/** Creates the client that a handler receives on PGlite. It looks like PGlite's transaction, but every query passes through the session. */
+/**
+ * Creates the client that a handler receives on PGlite. It looks like PGlite's transaction, but every query passes through `session`, which
+ * orders the handler's statements and turns its transactions into savepoints.
+ */
 export function pgliteHandlerClient<Client extends object>(
   session: HandlerSession,
   sender: Sender = new Sender(),
@@ -45,7 +48,7 @@ export function pgliteHandlerClient<Client extends object>(
       return session.runOpaque(sender, parts.join('?'), () => raw().sql(parts, ...values));
     },
     rollback: async (): Promise<void> => void (await query('ROLLBACK')),
-    /** Runs `work` in an inner transaction. PGlite's own transaction lacks this method, but ORMs expect it, as on the database object. */
+    /** Runs `work` in a nested transaction. PGlite has this method only on its database object, but ORMs expect it on this client too. */
     transaction<T>(work: (inner: Client) => Promise<T>): Promise<T> {
       const inner = pgliteHandlerClient<Client & Transaction>(session, new Sender(sender.parent));
       return Attempt.withCallbackMark(async () => {
@@ -77,7 +80,7 @@ class HandlerTransaction {
   }
 }
 
-/** Makes an empty PGlite result with this command tag, for a statement such as BEGIN that the session handles itself. */
+/** Makes an empty PGlite result with this command tag, for a statement such as BEGIN that sendonce emulates instead of sending it. */
 function emulate(command: string): unknown {
   return { command, rows: [], fields: [], affectedRows: 0 };
 }

@@ -3,8 +3,8 @@ import { reportingWrite, watchForOwnLock } from '../escape/statements.ts';
 import { Attempt } from '../session/attempt.ts';
 
 /**
- * Watches the queries that a handler sends to the PGlite database itself instead of to its client. They are reported if they write, or if
- * they wait for PGlite's only connection, which the handler's transaction holds.
+ * Watches the queries that a handler sends to the PGlite database itself instead of through the handler's `client`. The user is warned if
+ * they write, or if they wait for PGlite's only connection, which the handler's transaction holds.
  */
 export function observePGlite(db: object & { isInTransaction?(): boolean }): void {
   const query: Interceptor = (proceed, args) => {
