@@ -126,9 +126,9 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
    */
   offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]>;
   /**
-   * For consumer libraries: creates the checkpoint of one assigned partition, to pass as `at.checkpoint`. Transactions can then leave their
-   * offsets to it. It does not replace a stored offset for which `isSuperseded` is true, such as a later owner's. Present with
-   * `commitOffsets` on Postgres and a retention of an hour or more.
+   * For consumer libraries: creates the checkpoint of one assigned partition, to pass as `at.checkpoint`. Transactions can then skip
+   * storing their offsets, and the checkpoint's `store()` writes the latest one. It does not replace a stored offset for which
+   * `isSuperseded` is true, such as a later owner's. Present only on Postgres, with `commitOffsets` and a retention of an hour or more.
    */
   createCheckpoint?(isSuperseded: (stored: StoredOffset) => boolean): OffsetCheckpoint;
   /**
@@ -142,8 +142,7 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
    */
   watchGroup?(groupId: string, topics: readonly string[]): GroupWatch | null;
   /**
-   * Runs one retention step, if one is due. Transaction stores do this automatically while they
-   * process messages.
+   * Runs the next step in the removal of expired keys, if one is due. Transaction stores do this automatically while they process messages.
    */
   maintain(): Promise<MaintenanceStep>;
   /** Waits for running calls; later calls fail. Does not close the store's connections. */

@@ -27,8 +27,9 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
    */
   readonly scope?: 'topic' | 'namespace' | undefined;
   /**
-   * Where to read a message's tenant. If several clients choose keys, this keeps one from claiming
-   * another's. The producing service must set it, not the client.
+   * Where to read a message's tenant, such as a header. Keys are then unique per tenant. If the callers of your API choose their own keys,
+   * this keeps one caller from using up another's key. The producing service must write the tenant into the message from the authenticated
+   * caller, and must not let the caller choose it.
    * @defaultValue no tenants
    */
   readonly tenant?: KeySource<M> | undefined;
@@ -93,14 +94,14 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
    */
   readonly leaseMs?: number | undefined;
   /**
-   * Stores each partition's next offset in the same transaction as the effect, to resume from. `@sendonce/consumer` stores it
-   * once per commit instead. Transaction stores only.
+   * Stores each partition's next offset in the same transaction as the effect, to resume from. `@sendonce/consumer` instead stores the
+   * offset once for each commit to Kafka. Transaction stores only.
    * @defaultValue `false`
    */
   readonly commitOffsets?: boolean | undefined;
   /**
-   * Lets several consumer groups use this namespace at the same time, so that only one of them handles each event. Otherwise that is
-   * reported as a mistake, and the check costs each consumer one store request every five seconds.
+   * Lets several consumer groups use this namespace at the same time, so that only one of them handles each event. With `false`,
+   * such sharing is reported as a mistake, and looking for it costs each consumer one store request every five seconds.
    * @defaultValue `false`
    */
   readonly allowSharedNamespace?: boolean | undefined;
@@ -117,7 +118,10 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
 export const clientSettings: unique symbol = Symbol.for('sendonce.client-settings');
 
 interface ClientSettings {
-  /** The rules of each consumed topic. Messages carry their own; listing them here makes an invalid rule fail at startup. */
+  /**
+   * The rules of each consumed topic. They are listed here only so that an invalid rule fails at startup: the rules that apply to a message
+   * are attached to that message.
+   */
   readonly topics: readonly TopicRules[];
   /** Whether a message whose business key was processed under another Kafka record key is a conflict instead of a duplicate. */
   readonly refusesSharedKeys: boolean;

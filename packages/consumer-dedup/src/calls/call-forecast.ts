@@ -9,12 +9,12 @@ const eventsPerCheck = 100;
  * Decides whether a consumer looks up an event's call records (the stored states and results of its external calls) before the handler
  * runs.
  *
- * Doing so for every event would cost a request even where no handler makes calls. Looking only at the handler's first call is not enough
- * either: an earlier run may have recorded a call that this run never reaches. So records are looked up in advance while handlers make
- * calls, and while the namespace has any records.
+ * Doing so for every event would cost a request even where no handler makes calls. Delaying the lookup until the handler makes its first
+ * call is not enough either: an earlier attempt may have recorded a call that this attempt never reaches. So records are looked up in
+ * advance while handlers make calls, and while the namespace has any records.
  *
- * Any other consumer only checks whether the namespace has records, whenever it may get an event that another member has begun: once for
- * each assignment of a partition, and for every message of a retry topic.
+ * At other times the consumer only checks whether the namespace has any records. It does so whenever it may get an event that another group
+ * member has begun: once for each assignment of a partition, and for every message of a retry topic.
  */
 export class CallForecast {
   readonly namespace: string;

@@ -11,7 +11,8 @@ import { resolveOptions } from '../options.ts';
  * with the client's default deduplicator. The function throws if the message's key is unusable.
  */
 export function callKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition, name: string) => string {
-  // The store and the namespace are placeholders, since reading a key uses neither. The group ID might not be a valid namespace.
+  // The store and the namespace are placeholders, since reading a message's key uses neither. The group ID serves as the namespace in
+  // `callKeyOf` below, but is not passed here because it might fail the option's validation.
   const options = { store: memoryStore(), namespace: 'none', onMissingKey: 'use-position' } as const;
   const reader = new MessageReader(resolveOptions(options));
   return (message, at, name) => {

@@ -42,8 +42,8 @@ export class EventCalls implements CallRecords {
   }
 
   /**
-   * Looks up the event's call records before its handler runs. Resolves to whether the event's key is known to be new, in which case the
-   * claim can wait for the handler's first statement.
+   * Looks up the event's call records before its handler runs. Resolves to whether the event's key is known to be new. If so, claiming the
+   * key can be postponed until the handler sends its first SQL statement.
    */
   async lookAhead(): Promise<boolean> {
     const found = await this.#store.lookUp(this.#view).catch(unlessNotSetUp);

@@ -5,21 +5,23 @@
  * replica that had not received that transaction. Kafka does not deliver the message again, so the effect is lost. Keys cannot reveal this,
  * because nobody asks for the key of a message that is not delivered.
  *
- * Every check rests on one fact: a failover loses only the end of the database's history. A database that has a transaction also has every
- * transaction that committed before it, provided that no failover came between the two.
+ * Every check rests on one fact: a failover loses only the end of the database's history. So if transaction B saw the writes of an earlier
+ * transaction A, any database that has B also has A. That B merely committed after A proves nothing: a failover between them may have lost A.
  *
- * 1. The stored offset (option `commitOffsets`). The database has a row with each partition's next offset. A transaction that updates the
- *    row also passes the offset that the row must have reached. If the row is lower, the transaction rolls back with `StoreBehindError`. An
+ * 1. The stored offset (option `commitOffsets`). The database has a row with each partition's next offset. Each update of the row also
+ *    states the offset that the row must already have reached. If the row is lower, the transaction rolls back with `StoreBehindError`. An
  *    unchecked update would move the row past the lost messages and hide the loss for ever. See `postgres/offsets.ts`.
  * 2. The previous message's key (`Checkpoint` below). Updating the row for every message is costly, so a transaction normally only checks
- *    that the key of the transaction before it exists. Before each commit to Kafka, a separate transaction, the checkpoint, looks for the
- *    last key and brings the row up to date. If a key is missing, the row stays behind, and check 1 fails.
+ *    that the key of the transaction before it exists. If the row is out of date before a commit to Kafka, a separate transaction, the
+ *    checkpoint, looks for the last key and updates the row. A missing key raises no error itself, but the row then stays behind, so check 1
+ *    fails at the next update.
  * 3. Every key (`concurrent-checkpoints.ts`). With the consumer's option `concurrency`, a partition's transactions commit in any order, so
  *    there is no "previous" one. Transactions store no offset, and the checkpoint stores one only after it has found every key.
  * 4. The order within a record key (`key-order.ts`). Check 3 finds a loss only at the next checkpoint. So that no message overtakes a lost
  *    one until then, each transaction also looks for the key of the previous message with the same record key.
- * 5. The commit count (`commit-counter.ts`). With `holdKeys` the stored offset stays at a waiting message, and proves nothing about later
- *    ones that have finished. A second row counts the partition's transactions, and checks 3 and 4 compare that count too.
+ * 5. The commit count (`commit-counter.ts`). With the consumer's option `holdKeys`, a failed message waits for its retry while messages with
+ *    other record keys go on. The stored offset stays at the waiting message, and proves nothing about later ones that have finished. So a
+ *    second row counts the partition's transactions, and checks 3 and 4 compare that count too.
  *
  * This package only detects a loss; `@sendonce/consumer` rewinds the partition and handles the lost messages again. Its
  * `store/store-watch.ts` compares the row with what the consumer has handled, also periodically, because an idle partition has no
@@ -27,8 +29,8 @@
  * finds the loss too. The outbox relay guards its cursor against the same problem with the `revision` column: see
  * `outbox/src/postgres/table.ts`.
  *
- * A key can also be missing because it has expired (`postgres/generations.ts`). So checks 2 and 4 then fall back on the stored offset, and
- * check 3 ignores keys that are older than the retention.
+ * A key can also be missing because it has expired (`postgres/generations.ts`). So when checks 2 and 4 miss a key, they report a loss only
+ * if the stored offset does not cover that key's message either. Check 3 ignores keys that are older than the retention.
  *
  * For what an operator sees and can tune, see "Stored offsets" and "Held keys" in docs/internals/mechanisms.md.
  */
@@ -99,7 +101,8 @@ interface DueCheckpoint {
   readonly offset: NextOffset;
   readonly key: CommittedKey;
   /**
-   * Whether the checkpoint may overwrite the stored offset `row`, which is `null` if the database lacks the row or the chain's last key.
+   * Whether the checkpoint may overwrite the stored offset `row`. The store passes `null` both if the row does not exist and if the chain's
+   * last key is missing. Nothing may be stored in either case.
    */
   mayReplace(row: StoredOffset | null): boolean;
   end(isStored: boolean): void;
@@ -111,11 +114,12 @@ interface DueCheckpoint {
  *
  * 1. A transaction stores its offset, which starts a {@link Chain}.
  * 2. Each later transaction looks for the chain's last key in its claim statement. If it finds the key and has processed a new message, it
- *    stores no offset and becomes the chain's end.
+ *    stores no offset and becomes the chain's end. After `interrupt()`, the next transaction stores its offset anyway, as in step 1.
  * 3. `store()` looks for the last key once more, and writes the chain's offset to the row.
  *
- * A missing key is not reported here. A transaction that misses it stores its own offset, and a checkpoint that misses it drops the chain.
- * If commits were lost, the row is behind what the consumer expects, which the next update or the consumer's comparison finds.
+ * This class reports no error for a missing key. A transaction that misses the key stores its own offset, and a checkpoint that misses it
+ * drops the chain. If commits were lost, the row is below the offset that the consumer expects. The next update of the row then fails with
+ * `StoreBehindError`, unless the consumer's periodic comparison finds the gap first.
  */
 export class Checkpoint implements OffsetCheckpoint {
   readonly owner: Checkpoints;
@@ -130,8 +134,8 @@ export class Checkpoint implements OffsetCheckpoint {
 
   store(): Promise<void> {
     if (isAhead(this.#chain)) return this.owner.store(this);
-    // No transaction has skipped its update since the last checkpoint, so the partition is quiet. Letting the next transaction update the
-    // row then costs less than a separate checkpoint transaction.
+    // The row is up to date, so no checkpoint is needed. No transaction has skipped its update since the last checkpoint, so the partition
+    // is quiet. The next transaction is told to update the row itself, which costs less than a separate checkpoint transaction.
     this.interrupt();
     return Promise.resolve();
   }
@@ -152,7 +156,7 @@ export class Checkpoint implements OffsetCheckpoint {
     });
   }
 
-  /** Has the transaction's claim look for the chain's last key. Call it before the claim, again in each attempt at the transaction. */
+  /** Makes the transaction's claim look for the chain's last key. Call it before the claim, in every attempt at the transaction. */
   link(transaction: DedupTransaction<unknown>): Link {
     const chain = this.#chain;
     if (chain !== null) transaction.expectKey?.(chain.key);
@@ -184,7 +188,8 @@ export class Checkpoint implements OffsetCheckpoint {
     if (chain === null || !isAhead(chain)) return null;
     const { last, key, storedTo } = chain;
     return {
-      // Without `processedFrom` the update never moves the row back. The partition's next owner may have stored a higher offset.
+      // An update may move the row back if `processedFrom` (the first newly processed offset) is below the stored offset. A checkpoint must
+      // not do that, because the partition's next owner may have stored a higher offset. So it passes `null`.
       offset: { ...last, processedFrom: null, expectedOffset: storedTo },
       key,
       mayReplace: (row) =>
@@ -202,7 +207,7 @@ export class Checkpoint implements OffsetCheckpoint {
 
 /** Connects one transaction to its partition's {@link Chain} of transactions that each found the key of the one before. */
 export interface Link {
-  /** The key that the partition's previous transaction committed, or `null` if this transaction starts a chain. */
+  /** The chain's last key, which this transaction's claim looks for. `null` if the partition has no chain at present. */
   readonly previousKey: CommittedKey | null;
   /**
    * Leaves `offset` to the next checkpoint and returns `null` if possible. Otherwise returns the offset that the transaction must store

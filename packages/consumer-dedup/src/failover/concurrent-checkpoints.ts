@@ -88,7 +88,10 @@ export class PendingKeys implements ConcurrentCheckpoint {
   readonly #keys = new Map<bigint, readonly CommittedKey[]>();
   /** Counts the partition's transactions if the consumer uses `holdKeys`. `null` until `startCounting`, and again after `restart`. */
   #counter: CommitCounter | null = null;
-  /** How often `restart` was called. Every call but the first follows a loss of commits, so the commit count must begin a new series. */
+  /**
+   * How often `restart` was called. Every call but the first means that the database has lost commits. The next `CommitCounter` must then
+   * begin a new series, so that its counts are not compared with those from before the loss.
+   */
   #starts = 0;
 
   constructor(owner: ConcurrentCheckpoints) {
@@ -156,7 +159,8 @@ export class PendingKeys implements ConcurrentCheckpoint {
       decide: (rowOf) => {
         const found = rowOf(row);
         if (!mayReplace(rowOf(partition)) || (running !== null && !reaches(found, running.stored))) return [];
-        // If this consumer is counting already, its own count covers what it has finished, so `previous` need not be compared.
+        // `previous` is the count that the partition's previous owner committed to Kafka. If this consumer is counting already (`running`),
+        // its own count was checked above and covers what it has finished, so `previous` need not be compared.
         hasPrevious = running !== null || (previous !== null && reaches(found, previous));
         counter = running ?? new CommitCounter(row, found, previous === null ? this.#starts <= 1 : hasPrevious);
         return running === null ? [counter.offsetOf(counter.current)] : [];

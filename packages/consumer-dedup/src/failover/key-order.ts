@@ -23,8 +23,8 @@ import type { TopicPartition } from '../model/message.ts';
 import type { CommittedKey, DedupTransaction, StoredRecord } from '../model/store.ts';
 
 /**
- * While more record keys than this are remembered, one transaction after each checkpoint reads the stored offset and provides a new
- * fallback key, so that the record keys below that offset can be forgotten.
+ * Once more record keys than this are remembered, one transaction after each checkpoint reads the stored offset. Its key then serves as
+ * evidence for all messages below that offset (the fallback key), so their record keys can be forgotten.
  */
 const recordKeysMax = 256;
 
@@ -36,25 +36,31 @@ export class KeyOrder {
   readonly #latest = new Map<string, CommittedKey & { readonly offset: bigint; readonly provenBy: bigint }>();
   /** With `holdKeys`, the row of the partition's `CommitCounter`. Its count is then checked instead of the partition's stored offset. */
   #row: Pick<Predecessor, 'topic' | 'partition'> | null = null;
-  /** For each message whose transaction had no key to rely on, the value that it has checked the stored offset to have reached. */
+  /**
+   * For each message whose claim found no earlier key, so that `verify` checked the stored offset instead: the value that the stored offset
+   * was confirmed to have reached.
+   */
   readonly #verified = new WeakMap<object, bigint>();
   /**
    * The key that a message without a remembered predecessor looks for. Its presence proves that the database has all forgotten messages.
    */
   #fallbackKey: CommittedKey | null = null;
-  /** Messages below this stored offset may have been forgotten, so only a transaction that has checked it can provide the fallback key. */
+  /**
+   * Messages below this offset may have been dropped from `#latest`. The fallback key is the evidence that the database has them, so it
+   * must come from a transaction which has confirmed that the stored offset is at least this high.
+   */
   #forgottenTo = 0n;
   #storedTo = 0n;
   #wantsNewFallback = false;
   /**
-   * Whether the store can look for a key during a claim. A retried transaction reports that it cannot, so the first attempt's value is
-   * kept.
+   * Whether the store can look for an earlier key during a claim. A retried transaction always reports that it cannot, so this stays true
+   * once any transaction has reported that it can.
    */
   #findsKeys = false;
 
   /**
-   * Has the transaction's claim look for the key of the message's predecessor, so call it before the claim. Returns what the database must
-   * have before the message's handler may run.
+   * Makes the transaction's claim look for the key of the message's predecessor (the previous message with the same record key). Call it
+   * before the claim. Returns what the database must have before the message's handler may run.
    */
   expect(transaction: DedupTransaction<unknown>, group: KeyGroup<unknown>, at: TopicPartition): Predecessor {
     this.#findsKeys ||= transaction.findsKeys === true && transaction.readOffset !== undefined;
@@ -75,8 +81,10 @@ export class KeyOrder {
   }
 
   /**
-   * Switches the checks to the row of a new commit counter. Call it while no transaction runs. The remembered messages are dropped: the new
-   * count was stored after them, so it covers those that survived, and it may never reach the `provenBy` of those that were lost.
+   * Makes the checks read `row`, the row of a new `CommitCounter`. Call it while no transaction runs.
+   *
+   * The remembered messages are dropped. Those that the database has need no further check, because the new count was stored after them.
+   * Those that it has lost could fail the check indefinitely, because the new count may never reach their `provenBy`.
    */
   useRow(row: Pick<Predecessor, 'topic' | 'partition'>): void {
     this.#row = row;
@@ -105,12 +113,13 @@ export class KeyOrder {
     provenBy: bigint,
   ): void {
     const { key, source: own } = group;
-    // This message repeats an event that was processed at another offset, so its key says nothing about the order at this offset.
+    // The message is a duplicate of an event that was processed at another offset. Its key says nothing about the order at the message's
+    // own offset, so it is not remembered.
     if (source.offset !== own.offset) return;
     const recordKey = recordKeyOf(group);
     if (recordKey !== null) this.#latest.set(recordKey, { key, processedAtMs, offset: own.offset!, provenBy });
-    // A duplicate cannot provide a new fallback key, so a long run of duplicates would grow `#latest` without bound. Dropping the fallback
-    // key lets `stored` forget them.
+    // Old entries of `#latest` are normally dropped when a new message provides a new fallback key. A duplicate cannot provide one, so a
+    // long series of duplicates would grow `#latest` without bound. Without a fallback key, `stored` drops the old entries itself.
     if (isDuplicate && this.#latest.size > recordKeysMax) this.#fallbackKey = null;
     const storedTo = isDuplicate ? undefined : this.#verified.get(group);
     if (storedTo === undefined || storedTo < this.#forgottenTo) return;

@@ -111,8 +111,8 @@ export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): readonly KeyG
 }
 
 /**
- * Returns one outcome per submitted message, in order. A message that repeats a key of the batch is compared with that key's record, or
- * shares the outcome of the key's first message if there is no record (rule D5).
+ * Returns one outcome per submitted message, in order. A message with the same key as an earlier one in the batch is a duplicate or a
+ * conflict, depending on the key's stored record. If the key was not processed, all its messages share the first one's outcome (rule D5).
  */
 export function spread<M, R>(
   reads: readonly Read<M>[],

@@ -76,8 +76,8 @@ class HandlerClaim implements Claim {
   }
 
   /**
-   * Finds the group of a message that the handler names. A consumer may give its handler copies, so the position counts as well as
-   * identity.
+   * Finds the key group of a message that the handler has passed back. A consumer may give its handler copies of the messages, so a message
+   * that is not found by object identity is looked up by its topic, partition and offset.
    */
   #find(message: ConsumedMessage | undefined): KeyGroup<unknown> | null {
     if (message === undefined) return null;
@@ -106,8 +106,8 @@ class HandlerClaim implements Claim {
 }
 
 /**
- * Returns the idempotency key of the external call `name`. `key` is the event's key, including its scope. External services store the
- * result, so the derivation must never change.
+ * Returns the idempotency key of the external call `name`. `key` is the event's key, including its scope (topic and tenant). External
+ * services store the returned key to recognise a repeated call, so the derivation must never change.
  */
 export function callKeyOf(namespace: string, key: Buffer, name: string): string {
   return uuidOf(JSON.stringify(['call', namespace, key.toString('base64'), name]));

@@ -117,7 +117,8 @@ export class MessageReader {
         'MISSING_KEY',
       );
     }
-    // Earlier releases keyed a moved message (a retry or replay) by its new position, so that position becomes its former key.
+    // A retried or replayed message is keyed by its original position, but earlier releases used its current position. So the current
+    // position is noted as `formerKey`, to find a key that such a release has stored.
     if (first !== undefined && formerKey === null) onFormer(null);
     return { businessKey: position, formerKey };
   }

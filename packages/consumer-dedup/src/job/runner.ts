@@ -18,8 +18,8 @@ export interface Job<M, R, Context> {
   /** Runs the caller's handler on `groups`, which must be in message order. Resolves with one result per group. */
   invoke(groups: readonly KeyGroup<M>[], context: Context): Promise<readonly R[]>;
   /**
-   * Returns the offsets that the transaction must store, given the outcomes so far. Empty without `commitOffsets`, and with
-   * `at.concurrent`.
+   * Returns the offsets that the transaction must store, given the outcomes so far. Returns none if `commitOffsets` is off. Also returns
+   * none if `at.concurrent` is set, because a separate checkpoint transaction then stores the offset.
    */
   offsetsAfter(found: ReadonlyMap<KeyGroup<M>, GroupOutcome<R>>): readonly NextOffset[];
 }

@@ -16,14 +16,18 @@ export interface TopicReaders {
   /** Replaces `sharedKeys` for a message in which `key` finds nothing, and whose key therefore comes from the default header. */
   readonly sharedDefaultKeys: SharedKeys;
   readonly comparesValues: boolean;
-  /** Whether reading calls functions of the application. Those expect each message once and in its turn, so no message is read ahead. */
+  /**
+   * Whether the key, tenant or fingerprint is read by a function of the application. Such a function expects to see each message once, when
+   * that message is processed. So the next message is then not read in advance.
+   */
   readonly callsApplication: boolean;
   /** Whether the key or the note may depend on `decodedValue`, which is used when the raw value is not JSON. */
   readonly readsDecoded: boolean;
 }
 
 /**
- * Returns a function that gives the cached readers for a topic's rules. Both functions throw {@link DedupConfigError} for invalid rules.
+ * Returns a function that gives the cached readers for a topic's rules. Invalid rules throw {@link DedupConfigError}: at once if they are
+ * in `settings`, otherwise from the returned function.
  */
 export function topicReaders(settings: Settings): (rules: TopicRules) => TopicReaders {
   const known = new WeakMap(

@@ -41,7 +41,7 @@ export class LeaseMarks {
       throw new DedupConfigError('markDone: takes one of the message objects that the handler was given', ['markDone']);
     }
     if (this.#isEnded || this.results.has(claim)) return this.#sent;
-    // The effect is done, even if its result can't be kept.
+    // The message is marked before its result is encoded, because its effect has happened even if the result cannot be stored.
     this.results.set(claim, result);
     if (this.#queued.push(claim) === 1) this.#sent = this.#sent.then(() => this.#send());
     try {
@@ -55,8 +55,8 @@ export class LeaseMarks {
 
   async #send(): Promise<void> {
     const claims = this.#queued.splice(0);
-    // After one failed request, each further mark would wait for its own timeout. The runner sends them together when the handler has
-    // ended.
+    // After one failed request, no more are sent from here, because each would probably wait for its own timeout. `lease-runner.ts` marks
+    // the remaining keys as done in one request when the handler has ended.
     if (this.#isStoreDown) return;
     await this.#operations.complete(claims).catch(() => {
       this.#isStoreDown = true;

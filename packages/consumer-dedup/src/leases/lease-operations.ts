@@ -130,7 +130,8 @@ export class LeaseOperations {
       else taken.set(group, takenOver(response.state));
     }
     if (free.length > 0) for (const { group } of await this.#mark(free)) taken.set(group, takenOver('held'));
-    // If the new claim counts as the first attempt, the store has forgotten the old one. A higher count means a takeover instead.
+    // The store counts the claims of each key. If the new claim is attempt 1, the store has lost the earlier claim, which is reported. A
+    // higher number means that the store still knew the key, as after a takeover by another consumer.
     const forgotten = free.filter(({ group, lease }) => lease.attempt === 1 && !taken.has(group));
     if (forgotten.length > 0) this.#reportForgotten(forgotten);
     return taken;

@@ -18,7 +18,7 @@ export class HeldBack {
     if (sequence !== null) this.#sequences.add(sequence);
   }
 
-  /** Whether `group` must wait behind one of the messages that were added. All of those must precede it in the batch. */
+  /** Whether `group` must wait behind one of the messages that were added. The caller must have added only messages that precede `group`. */
   has(group: KeyGroup<unknown>): boolean {
     return this.#sequences.size > 0 && this.#sequences.has(this.#sequenceOf(group));
   }
@@ -33,8 +33,8 @@ export class HeldBack {
 }
 
 /**
- * Splits messages into the batches that the handler is called with, keeping their order. A message that was tried before gets a call of its
- * own, so that another message's failure cannot repeat its effect yet again.
+ * Splits messages into the batches that the handler is called with, keeping their order. A message that was tried before may already have
+ * had its effect. It gets a handler call of its own, so that another message's failure cannot make it run yet again.
  */
 export function splitIntoHandlerCalls<T>(items: readonly T[], wasTried: (item: T) => boolean): T[][] {
   const calls: T[][] = [];

@@ -218,8 +218,9 @@ class LeaseRun {
       failure = { reason: 'handler', cause };
     }
     if (marks !== null) await marks.end();
-    // A `ResultError` means that the handler finished and only its return value is unusable. Its effects cannot be rolled back, so the keys
-    // are marked as done anyway, or the next delivery would repeat them. That does not apply if `markDone` threw the error part-way.
+    // A `ResultError` means that the handler finished and only its return value is unusable. Its effects cannot be rolled back, so all keys
+    // are marked as done anyway, or the next delivery would repeat the effects. The exception is a `ResultError` that `markDone` threw: it
+    // stopped the handler part-way, so only the messages that the handler had marked are done.
     const unusable = failure?.cause instanceof ResultError && !marks?.errors.has(failure.cause) ? failure : null;
     const done = failure === unusable ? claims : claims.filter((claim) => marks?.results.has(claim));
     const unsent = done.filter(({ refusal }) => refusal === undefined);

@@ -5,7 +5,7 @@ import { inMs } from './retention.ts';
 
 /**
  * Records a consumer group's entry, and returns the namespace's other entries, as `LeaseStore.announce` describes. An entry can be longer
- * than an index allows, so the primary key has its digest.
+ * than an index allows, so the primary key contains the entry's SHA-256 instead.
  */
 export async function announce(
   query: Query,

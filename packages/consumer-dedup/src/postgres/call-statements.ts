@@ -59,15 +59,20 @@ export interface CallStatements {
   /** Takes the advisory locks of several events until the transaction ends. $1 is the array of their lock IDs. */
   readonly lock: string;
   /**
-   * Writes the states and results of calls, and returns the rows that it has accepted. Parameters: $1 namespaces, $2 keys, $3 row names, $4
-   * contents, $5 milliseconds until the retention begins, $6 sums of the hashes that each run has seen, $7 this process's time in seconds.
+   * Writes the states and results of calls, and returns the rows that it has accepted. Parameters: $1 namespaces, $2 keys, $3 row names,
+   * $4 contents, $5 milliseconds until the retention begins, $6 the sum of each event's row hashes as the handler's run last saw them (to
+   * detect another run's writes), $7 this process's time in seconds.
    */
   readonly write: Forms;
-  /** Takes the advisory lock with the ID $1 in the handler's transaction, so it runs under the application's search_path. */
+  /**
+   * Takes one event's advisory lock, whose ID is $1. Unlike `lock`, it runs in the handler's transaction, under the application's
+   * search_path, so its names are schema-qualified.
+   */
   readonly lockOne: string;
   /**
    * Deletes call records in the handler's transaction, under the application's search_path. Fails with {@link staleView} if the event's
-   * rows have changed. Parameters: $1 namespace, $2 key in hexadecimal, $3 row names, $4 the sum of the hashes that the run has seen.
+   * rows have changed since the handler's run last saw them. Parameters: $1 namespace, $2 key in hexadecimal, $3 row names, $4 the sum of
+   * the row hashes that the run saw.
    */
   readonly remove: string;
 }

@@ -26,8 +26,8 @@ import { ownClockSeconds, readClocks } from './retention.ts';
 const callsVersion = 7;
 const durably: Statement = { sql: commitDurably, isFrequent: true };
 /**
- * The planner would scan the call table because it is small. Under `serializable`, a scan would make the transactions of all partitions
- * conflict with each other.
+ * Turns sequential scans off, which the planner would choose because the call table is small. Under `serializable`, such a scan would make
+ * the transactions of all partitions conflict with each other.
  */
 const avoidScans: Statement = { sql: 'SET LOCAL enable_seqscan = off', isFrequent: true };
 const allowScans: Statement = { sql: 'SET LOCAL enable_seqscan TO DEFAULT', isFrequent: true };
@@ -48,8 +48,8 @@ interface HashedRow extends CallRow {
 interface LookUpResult extends LookedUp {
   readonly rows: readonly HashedRow[];
   /**
-   * The offset that the database is known to have reached: the expected offset if it has the predecessor's key, otherwise the stored
-   * offset.
+   * The offset that the database is known to have reached. If the database has the key of the earlier event (`CallView.predecessor`), this
+   * is the expected offset. Otherwise it is the stored offset.
    */
   readonly reachedOffset: bigint;
 }
@@ -157,7 +157,8 @@ export class CallTable implements CallStore {
       for (const write of due) {
         const ofEvent = (written.get(idOf(write.view)) ?? []) as unknown as HashedRow[];
         const own = ofEvent.filter(({ name }) => write.rows.some((row) => row.name === name));
-        // The hashes are noted here, not by the caller, because the next batch may have further writes of this run and needs the new sum.
+        // The new rows' hashes are added to `view.seen` here, not by the caller. The next batch may be sent before the caller resumes, and
+        // a further write of the same handler run would be refused if it sent the old sum of hashes.
         noteSeen(write.view, own);
         results.set(write, own.length === write.rows.length ? own : null);
       }

@@ -20,7 +20,8 @@ export interface StoredKey {
 /** The JSON value that the claim function returns. */
 export interface ClaimResult {
   /**
-   * The current epoch. If it is not the caller's, nothing was done and the other fields are absent.
+   * The key tables' current epoch (their stage of rotation, see `generations.ts`). If the caller passed another epoch, nothing was claimed
+   * and the other fields are absent.
    */
   readonly epoch: number;
   /** How many of the keys were new, and are now claimed by this transaction. */
@@ -113,8 +114,8 @@ function insertInto(table: string, condition: string): string {
 }
 
 /**
- * During an overlap, a key inserted into the first table must also be inserted into the second, or
- * be removed again.
+ * Returns the SQL for an overlap, the stage of the rotation in which two key tables are written. A key that was inserted into `mainTable`
+ * must also be inserted into `extraTable`. If `extraTable` has the key already, it is deleted from `mainTable` again.
  */
 function takeInBoth(mainTable: string, extraTable: string): string {
   const ownIn = (table: string): string =>

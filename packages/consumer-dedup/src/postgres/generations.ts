@@ -24,7 +24,7 @@ export const epochLocks = 2;
 /** The number of epochs after which the tables' roles repeat. */
 export const epochPhases = 2 * generationTables;
 
-/** The key tables that the transactions of one epoch use, as indexes into `TableNames.keys`. */
+/** The key tables that transactions use during one epoch (one stage in the tables' rotation), as indexes into `TableNames.keys`. */
 export interface TablesInUse {
   /** The tables into which a claim inserts its key. Their unique indexes decide which of two concurrent claims wins. */
   readonly written: readonly number[];
@@ -51,7 +51,7 @@ export function phaseOf(epoch: number): number {
   return modulo(epoch, epochPhases);
 }
 
-/** The table that no transaction of this steady epoch uses, and that the next overlap will write. */
+/** Returns the index of the key table that is unused in the even epoch `epoch`. The next epoch begins to write that table. */
 export function spareTable(epoch: number): number {
   return tableOf(Math.floor(epoch / 2) + 1);
 }
@@ -61,8 +61,8 @@ export interface GenerationState {
   /** Whether the key table that is out of use (the spare) may still hold expired keys, and so has to be truncated. */
   readonly spareDirty: boolean;
   /**
-   * The time since the current generation's table became the only one written, by whichever shows less: the database's clock or this
-   * process's.
+   * The time since the current generation's table became the only one written. It is measured by the database's clock and by this
+   * process's, and the smaller value counts.
    */
   readonly ageMs: number;
   readonly retentionMs: number;

@@ -84,7 +84,10 @@ export interface Inspection {
   /** Whether the tables were dropped and only the functions are left, so that all keys are gone. */
   readonly isWiped: boolean;
   readonly withoutPrimaryKey: readonly string[];
-  /** Whether this role may call the functions of migration 5. False until that migration has run and so checked who owns them. */
+  /**
+   * Whether this role may call the functions that claim a single key and store a single offset (migration 5). False until that migration
+   * has run, because only the migration checks that no untrusted role has created functions of those names.
+   */
   readonly hasScalarFunctions: boolean;
   /** Whether this role may call the functions of migration 5, and that of migration 6, which looks for an earlier transaction's key. */
   readonly findsKeys: boolean;
@@ -144,8 +147,8 @@ export async function inspect(query: (sql: string) => Promise<readonly Row[]>, n
     ...(isStateGone ? [stateRow] : []),
     ...lost,
   ];
-  // If a condition fails, the migrations run again. They check each object's owner, add the two columns of the offsets table, and replace
-  // the functions that an earlier release's migration 1 has put back.
+  // If any of these conditions fails, `ensureSchema()` runs all migrations again. The migrations check each object's owner, add the columns
+  // `topic_id` and `reader`, and replace the old claim functions that an earlier release has restored by running migration 1.
   const isIntact =
     version >= requiredVersion &&
     missing.length === 0 &&
@@ -194,7 +197,7 @@ SELECT name, ${isTrusted('proowner')}, NULL, NULL, has_function_privilege(pg_pro
 JOIN pg_proc ON proname = ${ownName} AND pronamespace = ${schemaOid(schema)}`;
 }
 
-/** SQL for whether ON CONFLICT has an index on exactly these columns. Both arguments are SQL. */
+/** Returns SQL for whether `table` has a unique index on exactly `columns` that ON CONFLICT can use. Both arguments are SQL expressions. */
 function hasUniqueIndex(table: string, columns: string): string {
   return `EXISTS (SELECT FROM pg_index WHERE indrelid = ${table} AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL
   AND indnkeyatts = cardinality(${columns})

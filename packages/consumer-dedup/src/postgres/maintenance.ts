@@ -6,8 +6,9 @@ import { type TableNames, useSafeSearchPath } from './names.ts';
 import { applyRetention, type Clocks, inMs, readClocks, requestRetention } from './retention.ts';
 
 /**
- * How long a retention step waits for the previous epoch's transactions to end. A transaction that still begins with that epoch's lock
- * queues behind the step, so this also limits its delay.
+ * How long a step in the rotation of the key tables waits for the transactions of the previous epoch (rotation stage) to end. A process
+ * that has not noticed the current epoch still asks for the previous epoch's lock, and queues behind the waiting step. So this also limits
+ * the delay of that process's transactions.
  */
 const lockTimeoutMs = 200;
 
@@ -43,8 +44,8 @@ async function take(
   { later }: Clocks,
 ): Promise<MaintenanceStep> {
   const { epoch } = current;
-  // This lock is granted once no transaction of the previous epoch runs, and is held until the commit. A late transaction of that epoch
-  // waits for it, and then sees the new epoch.
+  // Every transaction holds a shared lock on its epoch's lock table. So this exclusive lock is granted once no transaction of the previous
+  // epoch runs. A transaction that still starts with that epoch waits until this step commits, and then finds that its epoch is outdated.
   const waitForEpochBefore = () => run(`LOCK TABLE ${epochs[lockOf(epoch - 1)]} IN ACCESS EXCLUSIVE MODE`);
   switch (nextStep(current)) {
     case 'clear':

@@ -12,7 +12,8 @@ export interface TableNames {
   /** The retention periods that deduplicators have requested, and when each request expires. */
   readonly retentions: string;
   /**
-   * Empty tables that exist only to be locked. Each transaction locks that of its epoch, so that a rotation can wait for the epoch to end.
+   * Empty tables that exist only to be locked. An epoch is one stage in the rotation of the key tables (see `generations.ts`). Each
+   * transaction locks the table of its epoch, so that the rotation can wait for all transactions of an epoch to end.
    */
   readonly epochs: readonly string[];
   readonly offsets: string;
@@ -32,7 +33,10 @@ export interface TableNames {
   readonly surveys: string;
   /** The table in which consumer groups announce themselves, so that two groups with the same namespace are detected. */
   readonly groups: string;
-  /** The table of external calls' records. It has those whose handlers have not committed, or have committed without the calls' results. */
+  /**
+   * The table that records handlers' external calls. A call's rows are normally deleted when its handler commits. They stay if, for
+   * example, the call's outcome is unknown or the handler has committed without receiving the call's result.
+   */
   readonly calls: string;
   readonly schema: string;
   /**
@@ -43,10 +47,10 @@ export interface TableNames {
 
 export const defaultTable = 'sendonce_dedup';
 
-/** Begins the store's own transactions, so that no name in them resolves to a function or operator that another role has created. */
+/** The first statement of the store's own transactions. It keeps names from resolving to functions or operators of other roles. */
 export const useSafeSearchPath = `SET LOCAL search_path = ${safeSearchPath}`;
 
-/** The longest prefix for which every derived name still fits in Postgres's limit of 63 bytes. */
+/** The maximum length of the name in the option `table`, so that every name derived from it fits in Postgres's limit of 63 bytes. */
 const maxTableLength = 63 - '_offsets_pkey'.length;
 
 /**

@@ -6,8 +6,9 @@ import type { TableNames } from './names.ts';
 // The queries on the offsets table, by which a failover's lost commits are noticed (see `failover/checkpoints.ts`). They run in the store's
 // own transactions, under the safe search_path. A handler's transaction stores its offset with the SQL of `statements.ts`.
 //
-// An update takes an expected offset, and fails if the row is below it. It moves the row back only for another topic ID, or when a message
-// below the stored offset is newly processed: without topic IDs, nothing else reveals a recreated topic.
+// An update takes an expected offset, and fails if the row is below it. An update lowers the stored offset only if the topic seems to have
+// been recreated: either the topic ID differs, or a message below the stored offset was new and not a duplicate. Without topic IDs, such a
+// message is the only sign.
 
 const columns = 'topic, topic_id, partition, next_offset::text AS next_offset, reader';
 

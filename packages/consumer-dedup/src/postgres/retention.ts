@@ -5,9 +5,9 @@ import type { TableNames } from './names.ts';
 // retention takes effect only after the requests for a longer one have expired.
 
 /**
- * How long a retention request stays valid, as a multiple of the retention. A key processed just
- * before the deduplicator stops must still get its full retention, and the request is renewed only
- * after a tenth of it.
+ * How long a consumer's request for a retention stays valid, as a multiple of that retention. A key processed just before the deduplicator
+ * stops must still get its full retention. The request is renewed only once a tenth of the retention has passed, so it has to be valid for
+ * more than 1.1 retentions.
  */
 export const validityPerRetention = 1.2;
 const renewedAt = 1.1;

@@ -26,7 +26,10 @@ interface ClaimForms {
    * `migration-6.ts`.
    */
   readonly findingKey: string;
-  /** Claims, and reports `has_key` as true without looking. Used when the same request has just committed the earlier key. */
+  /**
+   * Claims, and reports `has_key` as true without looking for the earlier transaction's key. It is for a claim that is sent in the same
+   * request as that transaction's COMMIT, so that no failover can come between them.
+   */
   readonly afterKey: string;
 }
 
@@ -36,8 +39,9 @@ export interface Statements {
   /** The key tables that a claim writes. */
   readonly written: readonly string[];
   /**
-   * Takes the epoch's lock, as the transaction's first statement. LOCK TABLE takes no snapshot, so at every isolation level the claim reads
-   * the epoch only once the lock is held. If the tables are in another epoch by then, the claim does nothing.
+   * The transaction's first statement: a shared lock that keeps the key tables from rotating too far while the transaction runs. LOCK TABLE
+   * takes no snapshot, so at every isolation level the claim reads the current epoch only once the lock is held. If that is no longer the
+   * `epoch` of these statements, the claim does nothing.
    */
   readonly lock: Statement;
   /** Claims an array of keys. See `claim-function.ts` for the parameters and the result. */

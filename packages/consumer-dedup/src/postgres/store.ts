@@ -107,7 +107,7 @@ export interface SchemaStatus {
 const repairTimeoutMs = 600_000;
 /**
  * How long an optional migration waits for a table lock. It is short because every other statement on the table queues behind the waiting
- * migration, which could otherwise last for a whole `pg_dump`.
+ * migration. Without a limit, consumers could be blocked for as long as a `pg_dump` runs.
  */
 const upgradeLockTimeoutMs = 500;
 /**
@@ -313,7 +313,8 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
             ),
         );
       } catch (error) {
-        // A missing object may mean that an older backup was restored. Until the next inspection, optional migrations count as not applied.
+        // A missing table or function may mean that an older backup was restored. So the last inspection is discarded, and until the next
+        // one, transactions do without the functions of the optional migrations.
         if (error instanceof StoreSetupError) this.#found = null;
         if (error instanceof StaleRun) continue;
         if (!(error instanceof StaleEpoch)) throw error;
@@ -340,8 +341,8 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
   async checkpoint(
     ...[namespace, partitions, decide]: Parameters<NonNullable<TransactionStore<Client>['checkpoint']>>
   ): Promise<void> {
-    // Checkpoints are only due after the function of migration 6 was used. If it is gone, an older backup was restored, which lacks the
-    // keys too.
+    // A checkpoint is requested only after transactions have used the function that looks for an earlier key (migration 6). If that
+    // function is gone now, an older backup was restored, which lacks the keys too. So every partition's key is reported as missing.
     if (!(this.#found ?? (await this.#inspect())).findsKeys) return void decide(partitions.map(() => null));
     await this.#own(commitDurably, async (query) => {
       const offsets = decide(await readIfKeysExist(query, this.#names, namespace, partitions));

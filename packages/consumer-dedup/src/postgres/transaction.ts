@@ -57,7 +57,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   readonly #settings: TransactionSettings;
   readonly #isolationLevel: IsolationLevel | null;
   readonly #statements: Statements;
-  /** Whether the functions of migration 5 can be called. */
+  /** Whether the functions that claim a single key and store a single offset (migration 5) can be called. */
   readonly #hasScalarFunctions: boolean;
   readonly #hasKeyFunction: boolean;
   #expectedKey: CommittedKey | null = null;
@@ -147,8 +147,8 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   expectNext(request: ClaimRequest, previous?: CommittedKey): void {
-    // This claim is sent in the request that commits the previous key. No failover can come between the two, so it need not look for that
-    // key.
+    // The next message's claim is sent in the same request as the COMMIT of the key `previous`. No failover can come between the two, so
+    // the claim need not check that `previous` exists.
     const { inAdvance } = this.#opening([request], previous ?? null, 'afterKey');
     if (inAdvance !== undefined) this.#transaction.expectNext(inAdvance());
   }
@@ -160,8 +160,8 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     const only = requests.length === 1 && this.#hasScalarFunctions ? requests[0]! : null;
     const values = only === null ? columnsFor(requests) : valuesFor(only);
     const previousKey = previous?.key.toString('hex');
-    // The ID matches a claim that was sent in advance with the transaction that needs it. NUL is a safe separator: no Postgres text has
-    // one.
+    // A claim may have been sent in advance, with the previous message's COMMIT. A transaction adopts that claim only if its own claim has
+    // the same `id`. NUL is a safe separator, because no Postgres text contains it.
     const id = only && `${epoch} ${previousKey} ${previous?.processedAtMs} ${namespace}\0${values.join('\0')}`;
     const form = previous === null ? 'alone' : link;
     if (form === 'findingKey') values.push(previousKey!, previous!.processedAtMs);
@@ -219,8 +219,8 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   /**
-   * Stores offsets in a request of their own instead of with the COMMIT. That is needed without migration 5, and when a wrapper around the
-   * store does not pass on `mayDefer`.
+   * Stores offsets in a request of their own instead of with the COMMIT. That is needed if the offset function of migration 5 is missing,
+   * or if the application has wrapped the store and its wrapper drops the `mayDefer` argument of `storeOffsets`.
    */
   async #storeAtOnce(offsets: readonly NextOffset[]): Promise<void> {
     const rows = await this.#query(this.#statements.storeOffsets, offsetColumns(offsets));

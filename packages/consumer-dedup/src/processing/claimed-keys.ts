@@ -17,7 +17,10 @@ export class ClaimedKeys<M, R, Client> {
   readonly transaction: DedupTransaction<Client>;
   readonly #claims: AliasedClaims<Client, Keyed>;
   readonly #settings: Settings;
-  /** Lets the transaction leave its offset to the partition's next checkpoint. `null` if the partition uses no such checkpoints. */
+  /**
+   * Lets the transaction skip storing its offset, which a later transaction (the partition's next checkpoint) then stores. `null` if the
+   * partition uses no such checkpoints.
+   */
   readonly link: Link | null;
 
   constructor(
@@ -46,7 +49,7 @@ export class ClaimedKeys<M, R, Client> {
     return this.#claims.forget(groups.map(({ key }) => key));
   }
 
-  /** Stores the offsets with the commit, or leaves them to the checkpoint. */
+  /** Stores the offsets with this transaction's commit, unless `link` lets the partition's next checkpoint store them later. */
   async storeOffsets(offsets: readonly NextOffset[]): Promise<void> {
     if (this.link !== null && offsets.length === 1) {
       const processed = [...this.found].find(([, { outcome }]) => outcome.status === 'processed');

@@ -22,8 +22,8 @@ export class HazardWatch {
   hazard: SharingHazard | null = null;
   #calls = 0;
   /**
-   * The number of the running handler call, or `null`. Only that call's use of the pool is a hazard: background work that outlives its
-   * handler has no defined order with later messages anyway.
+   * The sequence number of the running handler call, or `null`. A query through the pool counts as a hazard only if it comes from that
+   * call. Background work that outlives its handler is ignored, because it has no defined order with later messages anyway.
    */
   #watched: number | null = null;
   /** Resolves when the handler that is running has ended, which may be after its transaction. */
@@ -37,7 +37,8 @@ export class HazardWatch {
     const onUse = (): Error | null => {
       if (this.#watched !== call) return null;
       this.hazard ??= 'pool';
-      // The pool refuses a later handler, because its statement could neither see the earlier messages' effects nor be rolled back.
+      // Only the transaction's first handler may use the pool. A later handler's query could neither see the earlier messages' uncommitted
+      // effects nor be rolled back, so the pool fails that query with the error returned here.
       return call === 1 ? null : interrupted('used the pool');
     };
     this.#watched = call;
@@ -69,8 +70,8 @@ export class HazardWatch {
   }
 
   /**
-   * Interrupts a handler that is about to make an external call. A call gives up the transaction, which holds other messages' keys too, so
-   * even the first handler is interrupted.
+   * Interrupts a handler that is about to make an external call. The transaction is rolled back for such a call, which would release the
+   * other messages' keys too. So even the transaction's first handler is interrupted.
    */
   readonly #refuseCall = (): never => {
     this.hazard ??= 'call';
@@ -95,8 +96,9 @@ export class HazardWatch {
   }
 
   /**
-   * Waits for an interrupted handler after the rollback. If it was blocked by one of the transaction's locks, it continues now, and should
-   * end before other handlers run. The wait is limited, because it may instead be waiting for the earlier messages' effects.
+   * After the rollback, waits for an interrupted handler that is still running. A handler that was blocked by one of the transaction's
+   * locks continues now, and should end before other handlers run. The wait is limited, because the handler may instead be waiting for the
+   * earlier messages' effects, which appear only once those messages have run again.
    */
   afterRollback(): Promise<void> {
     return this.#awaitRunning(Math.min(blockedMs, this.#limitMs ?? blockedMs));

@@ -102,7 +102,8 @@ export class Processor {
       invoke: (fresh, context) => call.invoke(fresh.map(restored), context),
       offsetsAfter: (found) =>
         commitOffsets && !at?.concurrent ? nextOffsets(sources, spread(reads, groups, found), at) : [],
-      // The `onMessage` hook may add a note to a claim. The next message's note is not known yet, so it cannot be claimed in advance then.
+      // The `onMessage` hook may return a note, which the claim stores with the key. The hook has not seen the next message yet, so if the
+      // hook is in use, that message cannot be claimed in advance.
       readNext: () => (isBatch || watch !== undefined ? null : this.reader.readAhead(messages[0]!, at)),
     };
     const outcomes = spread(reads, groups, await runWatched(watch, () => this.#run(job, at)));

@@ -66,7 +66,8 @@ export class SharedTransactionRun<M extends ConsumedMessage> {
         groups.length,
         this.#at,
         async (keys) => {
-          // Call records are looked up only for a message in its own transaction, so nothing is shared while external calls are expected.
+          // The records of external calls are looked up only for a message that has its own transaction. So while handlers are expected to
+          // make such calls, the shared transaction is rolled back before any message runs.
           if (this.#state === 'claiming' && (await runner.expectsCalls(keys.transaction, this.#at)))
             throw new RollBack();
           await this.#share(keys, groups, work);

@@ -10,7 +10,7 @@ import { fail } from '../model/option-values.ts';
 import type { DedupStore, StoredOffset } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 
-/** The longest interval between retention checks: negligible in cost, yet frequent enough that no step is late. */
+/** The longest interval between two checks of whether expired keys are due for removal. It makes the cost and the delay negligible. */
 const maxMaintenanceIntervalMs = 60_000;
 const maintenanceChecksPerRetention = 50;
 
@@ -46,7 +46,10 @@ export class StoreLifecycle {
     return mustCheck && this.#settings.commitOffsets ? this.ready().then(() => this.#checkOffset(at)) : this.ready();
   }
 
-  /** Starts a retention step in the background if one is due. No message waits for it, and a failure only emits an event. */
+  /**
+   * Starts the store's maintenance, which removes expired keys, in the background if it is due. No message waits for it, and a failure only
+   * emits an event.
+   */
   afterClaim(keys: number): void {
     this.legacy.count(keys);
     const store = this.#store;
@@ -69,7 +72,7 @@ export class StoreLifecycle {
     );
     const store = this.#store;
     const stored = await asUpkeep(this.#settings, () => store.offsets(this.#settings.namespace, [...topics.keys()]));
-    // A store written against the first release has neither topic ids nor readers.
+    // A custom store that was written for this package's first release returns neither `topicId` nor `reader`, so both default to `null`.
     return stored
       .map(({ topicId = null, reader = null, ...offset }) => ({ ...offset, topicId, reader }))
       .filter(({ topic, topicId }) => topicId === null || topicId === (topics.get(topic) ?? topicId));

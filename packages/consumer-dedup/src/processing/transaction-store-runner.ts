@@ -126,7 +126,8 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
     const fresh = claimsLater ? groups : inMessageOrder(await claim());
     const handling =
       fresh.length === 0 ? null : keys.invoke(job, fresh, job.isolate === 'message' ? 'savepoint' : 'alone', calls);
-    // The next message is read here, while the handler waits for its first statement, so that this commit's request can claim it.
+    // To save a round trip, the next message's claim is sent in the same request as this transaction's COMMIT. That message is read now,
+    // while the handler is waiting for the database to respond to its first statement.
     const next = expectsCalls !== true && !claimsLater && transaction.expectNext && job.readNext?.();
     if (next && this.#aliasesOf(next).length === 0) {
       const isLinked = keys.link !== null && fresh.length > 0 && keys.transaction.findsKeys === true;
@@ -140,8 +141,8 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
     for (const group of failure === null ? [] : fresh) {
       const again = fresh.length === 1 ? failure : await keys.invoke(job, [group], 'savepoint');
       if (again === null) continue;
-      // The savepoint's rollback leaves the claim, which was made earlier. It must go, or the message's retry would be a duplicate (rule
-      // D7).
+      // The key was claimed before the savepoint, so rolling back to the savepoint has not removed it. The key must be deleted, or the
+      // message's retry would be skipped as a duplicate (rule D7).
       await keys.forget([group]);
       keys.found.set(group, failed(group, 'handler', again.cause));
     }
@@ -176,8 +177,9 @@ export class TransactionStoreRunner<Client> implements Runner<TransactionContext
 }
 
 /**
- * Returns what the database must have before a handler makes an external call, in a partition without `concurrency`. The transaction itself
- * notices a lost earlier message only when it commits, which is too late for a call.
+ * Returns what the database must have before a handler makes an external call, in a partition without `concurrency`. The transaction
+ * notices only at its commit that a failover has lost an earlier message. A call cannot be rolled back then, so it needs this earlier
+ * check.
  */
 function predecessorInPartition(at: TopicPartition | undefined, link: Link | null): Predecessor | null {
   if (at?.expectedOffset === undefined) return null;
