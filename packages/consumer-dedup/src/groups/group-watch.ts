@@ -57,7 +57,10 @@ const keepMs = 60_000;
  */
 const failuresBeforeWarning = 12;
 
-/** The open watches of this process, by store object. Through this map they find each other even if the store has no `announce` method. */
+/**
+ * The open {@link GroupWatch} objects of this process, by store object. This map lets consumers in one process detect each other even if
+ * the store has no `announce` method.
+ */
 const watchesOfStore = new WeakMap<DedupStore, Set<StoreGroupWatch>>();
 
 export class StoreGroupWatch implements GroupWatch {
@@ -73,8 +76,8 @@ export class StoreGroupWatch implements GroupWatch {
   #error: DedupError | null = null;
 
   /**
-   * `closesLate` is true if the watch may stay open after its consumer has stopped, as with KafkaJS. Being open then does not prove that
-   * its group is running, so `checkProcess` of other watches ignores it.
+   * `closesLate` is true if this object may be closed only some time after its consumer has stopped, as with KafkaJS. That it is still open
+   * then does not prove that its group is running, so other consumers ignore it in `checkProcess`.
    */
   constructor(context: GroupWatchContext, groupId: string, topics: readonly string[], closesLate: boolean) {
     this.#context = context;
@@ -86,7 +89,8 @@ export class StoreGroupWatch implements GroupWatch {
 
   async check(topics: readonly string[]): Promise<Error | null> {
     this.#consumer = { ...this.#consumer, topics: [...new Set(topics)].sort() };
-    // Watches in this process have no announcement time. The sum of a group's check counts serves as one, since it changes with each check.
+    // `Activity` regards a group as running while the time of its last announcement keeps changing. Consumers that are found in memory have
+    // no such time, so the total number of checks that their group has made takes its place.
     this.#checks++;
     const checks = new Map<string, number>();
     for (const other of this.#otherGroupsInProcess()) {
@@ -161,8 +165,8 @@ export class StoreGroupWatch implements GroupWatch {
 }
 
 /**
- * Whether two consumers are in different groups and can claim each other's keys. A consumer of a dead-letter topic shares the original
- * topic's keys on purpose, through `originalTopics`, so only the topics that are actually read are compared.
+ * Whether two consumers are in different groups and can claim each other's keys. Only the topics that they actually read are compared, not
+ * their `originalTopics`. A consumer of a dead-letter topic shares the original topic's keys on purpose, and must not be reported for that.
  */
 function competes(one: AnnouncedConsumer, other: AnnouncedConsumer): boolean {
   if (one.groupId === other.groupId) return false;

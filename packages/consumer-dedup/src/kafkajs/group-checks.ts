@@ -3,8 +3,9 @@ import { fail } from '../model/option-values.ts';
 
 const checkEveryMs = 5_000;
 /**
- * How many checks for a shared namespace follow the last message. KafkaJS does not notify a handler that its consumer has stopped, so
- * without this limit a stopped group could be announced for ever.
+ * How many more times the check for a shared namespace runs after a group's last message. Each check announces in the store that the group
+ * is running. KafkaJS does not notify a handler that its consumer has stopped, so without this limit a stopped group could be announced for
+ * ever.
  */
 const checksAfterMessage = 12;
 const checksPerWarning = 12;

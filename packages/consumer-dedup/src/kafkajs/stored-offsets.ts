@@ -14,8 +14,8 @@ interface Progress {
 }
 
 /**
- * Remembers the offset that one adapter's transactions have stored for each partition, with `commitOffsets`. The next transaction expects
- * that offset, and so detects that a database failover has lost commits.
+ * With `commitOffsets`, remembers the offset that one adapter's transactions have stored for each partition. The partition's next
+ * transaction checks that the database still has that offset. A lower one means that a failover has lost commits.
  */
 export class StoredOffsets {
   readonly #partitions = new Map<string, Progress>();
@@ -34,7 +34,8 @@ export class StoredOffsets {
   record(messages: readonly ConsumedMessage[], outcomes: readonly Outcome[], at: TopicPartition): void {
     const refused = outcomes.findIndex((outcome) => !isCommittable(outcome));
     const count = refused < 0 ? outcomes.length : refused;
-    // If a message failed, only a `processed` outcome proves that the transaction committed. Duplicates are reported after a rollback too.
+    // If a message failed, the transaction may have rolled back without storing its offset. Only a `processed` outcome proves that it
+    // committed, because `duplicate` outcomes are reported after a rollback too.
     if (count === 0 || (refused >= 0 && !outcomes.some(({ status }) => status === 'processed'))) return;
     const [first, last] = [offsetOf(messages[0]!), offsetOf(messages[count - 1]!)];
     if (first === null || last === null) return;

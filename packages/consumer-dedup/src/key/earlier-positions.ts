@@ -2,8 +2,9 @@ import { hash } from 'node:crypto';
 import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
 import { type ConsumedMessage, headerValues, type LogPosition } from '../model/message.ts';
 
-// The `sendonce-positions` header lists where a message has been before it was moved to a retry or dead-letter topic, or back. A message
-// without a business key is identified by its original position, so a producer that forged the header could suppress another message.
+// The `sendonce-positions` header lists a message's earlier positions, from before it was moved to a retry or dead-letter topic or replayed
+// from one. A message without a business key is identified by its original position, so a producer that forged the header could take
+// another message's identity, and have that message skipped as a duplicate.
 //
 // The header is therefore trusted only in retry topics and in the topics that `originalTopics` lists. Elsewhere it counts only if it names
 // an earlier position in the same topic, and has the digest of the message's value. So a producer cannot claim a position in another topic,
@@ -26,8 +27,9 @@ export function positionIn(message: ConsumedMessage, topic: string): LogPosition
 }
 
 /**
- * Returns the earlier position of a message that was written back to its own topic, as by a replay. Any producer can write the header, so
- * the position must be earlier in the same partition, or in a since recreated topic of the same name.
+ * Returns the earlier position of a message that was written back to its own topic, as by a replay. That position comes from the
+ * `sendonce-positions` header, which any producer can forge. So it is accepted only if it is earlier in the same partition, or if the topic
+ * has been recreated since.
  */
 export function positionBeforeReturn(message: ConsumedMessage, own: LogPosition): LogPosition | undefined {
   const { entries, digest } = read(message);

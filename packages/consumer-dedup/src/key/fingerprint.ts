@@ -8,16 +8,21 @@ import { traitIn, traitsDiffer, withoutTraits } from './record-traits.ts';
 
 // Decides whether a message with an already processed key is a duplicate (the same payload) or a conflict (another payload).
 //
-// The stored fingerprint is the SHA-256 of the value's bytes. That alone would make a conflict of a resend that only has other whitespace
-// or another member order. Earlier releases compare the fingerprint, so it cannot change. Instead, a digest of the normalized JSON goes at
-// the end of the claim's note, as `json:DIGEST`: every store keeps the note, and earlier releases do not compare it.
+// The stored fingerprint is the SHA-256 of the value's bytes. By the fingerprint alone, a resend whose JSON differs only in whitespace or
+// member order would be a conflict. Earlier releases compare the fingerprint, so it cannot change. Instead, a digest of the normalized JSON
+// goes at the end of the note (the text that is stored with each key), as `json:DIGEST`. Every store keeps the note, and earlier releases
+// do not compare it.
 //
-// A key that was stored without that digest matches only the same bytes, or a resend whose compact or sorted form equals those bytes.
+// A key that was stored without that digest matches only the same bytes, or a resend that equals those bytes once its whitespace is
+// removed, with or without sorting its members.
 
 /**
- * What is compared to distinguish a duplicate from a different payload with the same key: the value
- * (for JSON, ignoring member order and whitespace; for another format, its `decodedValue`), nothing (`false`), or what a function returns,
- * for payloads with a varying field such as the send time.
+ * What is compared to distinguish a duplicate from a different payload with the same key:
+ *
+ * - `'value'`: the message's value. JSON is compared without regard to member order and whitespace. For another format, the `decodedValue`
+ *   is compared.
+ * - `false`: nothing.
+ * - A function: its result. Use this for payloads with a varying field, such as the send time.
  */
 export type FingerprintSource<M extends ConsumedMessage = ConsumedMessage> =
   | 'value'
@@ -43,7 +48,7 @@ function sha256(bytes: Uint8Array | string): Buffer {
   return Buffer.from(hash('sha256', bytes, 'binary'), 'latin1');
 }
 
-/** Matches the digest of the normalized JSON at the end of a claim's note. */
+/** Matches the `json:DIGEST` suffix of a claim's note, which holds the digest of the message's normalized JSON. */
 const jsonTag = / ?json:([\w-]{22})$/;
 const digestLength = 22;
 const maxNoteLength = 256;
@@ -53,7 +58,10 @@ export interface Payload {
   readonly message: ConsumedMessage;
   readonly fingerprint: Buffer | null;
   readonly note: string | null;
-  /** The copy of the message from which its key and fingerprint were read, if `TopicRules.payloadOf` replaced its `decodedValue`. */
+  /**
+   * Set only if the topic has `TopicRules.payloadOf`: a copy of `message` whose `decodedValue` is that function's result. The key and the
+   * fingerprint were then read from this copy.
+   */
   readonly compared?: ConsumedMessage | undefined;
 }
 
@@ -62,8 +70,9 @@ function comparedText({ value, decodedValue }: ConsumedMessage): string | null {
 }
 
 /**
- * Appends the digest of the message's normalized JSON to a note. For a value in another format, the digest is that of its decoded value, if
- * it has one. Nothing is appended if the value is already normalized, since the fingerprint then serves as the digest.
+ * Appends the digest of the message's normalized JSON to a note. If the value is not JSON, as with Avro, the digest is computed from the
+ * message's `decodedValue`, if there is one. Nothing is appended if the value is already normalized, since the digest would then only
+ * repeat the fingerprint.
  */
 export function withJsonDigest(note: string | null, message: ConsumedMessage, fingerprint: Buffer): string | null {
   const text = comparedText(message);
@@ -73,14 +82,20 @@ export function withJsonDigest(note: string | null, message: ConsumedMessage, fi
   return note === null ? `json:${digest}` : joinNotes(note, `json:${digest}`);
 }
 
-/** Appends a message's digests to a note. If the result would be too long, the `rec:` digests are left out first, and then all of them. */
+/**
+ * Appends a message's digests (`rec:...` and `json:...`) to a note. If the result would be too long, only the `json:` digest is appended.
+ * If that is still too long, the note is returned unchanged.
+ */
 export function joinNotes(note: string, digest: string | null): string {
   if (digest === null) return note;
   const fitting = [digest, withoutTraits(digest).trim()].find(({ length }) => note.length + length < maxNoteLength);
   return fitting ? `${note} ${fitting}` : note;
 }
 
-/** Removes the digests from a stored note, which leaves the text that the `onMessage` hook gave, or `null`. */
+/**
+ * Removes the payload digests (`rec:...` and `json:...`) from a stored note. Returns what remains, which is the text that the `onMessage`
+ * hook gave, or `null` if nothing remains.
+ */
 export function withoutDigests(note: string | null): string | null {
   return withoutTraits(note ?? '').replace(jsonTag, '') || null;
 }
@@ -99,7 +114,8 @@ export function isSamePayload(
   const stored = jsonTag.exec(record.note ?? '')?.[1] ?? digestOf(record.fingerprint!);
   if (own === undefined) return stored === digestOf(fingerprint!);
   if (stored === own) return true;
-  // Earlier releases stored only the hash of the bytes. Those bytes were most likely compact JSON with this message's member order.
+  // A record from an earlier release has only the hash of the original bytes. Those bytes were most likely JSON without whitespace, in this
+  // message's member order, so try the digest of that form too.
   const text = jsonDocument(message.value ?? '');
   if (text !== null && stored === jsonDigest(normalizeJson(text, 'as-written'))) return true;
   const schema = traitIn(note, 'schema');

@@ -67,7 +67,7 @@ function comparable(_: string, field: unknown): unknown {
 interface Container {
   readonly isObject: boolean;
   readonly members: { readonly name: string; readonly value: string }[];
-  /** The name of the object member whose value is read next. It is empty while a name is expected, and always in an array. */
+  /** The name of the object member whose value is read next. It is empty until that name has been read. For an array it is always empty. */
   name: string;
 }
 

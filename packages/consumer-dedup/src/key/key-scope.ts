@@ -62,12 +62,13 @@ export function originalTopicReader(
 ): (message: ConsumedMessage, topic: string | null, given: OriginalTopic | undefined) => string {
   const byTopic = new Map(Object.entries(originals));
   return (message, topic, given) => {
-    // The topic that the caller's rule yields may itself be a dead-letter topic that `originalTopics` lists.
+    // `given` is the original topic according to the caller. That topic may itself be a dead-letter topic, so it is looked up in
+    // `originalTopics` too.
     const from = given === undefined ? topic : named(given, message, topic);
     const original = from === null ? undefined : byTopic.get(from);
     if (original === undefined) return from ?? '';
-    // A message that was replayed into this dead-letter topic from a second one has lost the header that names its original topic. The
-    // `sendonce-positions` header still has that topic.
+    // `from` is a retry or dead-letter topic. A message that was replayed into it from another dead-letter topic has lost the header that
+    // names its original topic. In that case, read the original topic from the `sendonce-positions` header.
     const isUnnamed = typeof original !== 'string' && headerValues(message.headers, original.header)[0] === undefined;
     let first = (isUnnamed ? topicBefore(message, from!) : undefined) ?? named(original, message, from);
     // If a message was dead-lettered more than once, its header names the previous dead-letter topic. Follow its earlier positions back to
@@ -83,8 +84,8 @@ export function originalTopicReader(
 }
 
 /**
- * The headers in which `@sendonce/consumer` names a message's previous topic. It appends them after the sender's own headers, which may
- * have the same names, so only the last value counts.
+ * The headers in which `@sendonce/consumer` names a message's previous topic when it moves the message to a retry or dead-letter topic. It
+ * appends them after the original producer's headers, which may have the same names, so only the last value counts.
  */
 const appendedHeaders = ['delayed-topic', 'parked-topic'];
 

@@ -19,7 +19,7 @@ import { hasRegistryFrame, jsonDocument, jsonText, parseJsonPointer, resolveJson
 // Stores hold keys that earlier releases derived, so any change to these steps would let duplicates through. Two different business keys
 // must also never get the same bytes, which is why inexact numbers and malformed text are refused.
 
-/** The default header for the business key. A producer can set it from the record. */
+/** The default header for the business key. sendonce's producer sets it with the `idempotencyKey` option. */
 export const idempotencyKeyHeader = 'idempotency-key';
 /** @deprecated Use {@link idempotencyKeyHeader}. */
 export const IDEMPOTENCY_KEY_HEADER = 'idempotency-key';
@@ -54,8 +54,8 @@ const positionPrefix = Buffer.from('position:');
 /**
  * Returns a message's business key as the bytes that stores keep, or `null` if it has none. Throws {@link KeyError} for an unusable key.
  *
- * If earlier releases read this message's key differently, `onFormer` is called with what they read: a blank key, which they accepted, or
- * `null` if they missed a header because of its letter case.
+ * If earlier releases read this message's key differently, `onFormer` is called with what they read. That is either a blank key, which they
+ * accepted as valid, or `null` if they overlooked the key header because its name has another letter case.
  */
 export type KeyReader = (message: ConsumedMessage, onFormer?: OnFormer) => Buffer | null;
 type OnFormer = (key: Buffer | null) => void;
@@ -91,7 +91,8 @@ function createSourceReader(
       const tokens = parseJsonPointer(source.jsonPointer, option);
       return ({ value, decodedValue }) => {
         if (value === null || value === undefined) return null;
-        // JSON is read from its text, so that a decoder changes no stored key and rounds no number.
+        // If the value is JSON, read the key from its text instead of from `decodedValue`. A decoder could round a number or change the key
+        // in another way, and the key would then no longer match the stored one.
         const isDecoded = typeof decodedValue === 'object' && jsonDocument(value) === null;
         return isDecoded ? resolveJsonPointer(decodedValue, tokens) : readJson(value, source.jsonPointer, tokens);
       };
@@ -261,7 +262,8 @@ function hashedKey(key: Buffer): Buffer {
 }
 
 function startsWith(key: Buffer, prefix: Buffer): boolean {
-  // Comparing the first byte rules out almost every key without creating a subarray: 5 ns for both prefixes instead of 105 ns.
+  // Comparing the first byte rules out almost every key without creating a subarray. That cuts the time to test a key for `sha256:` and
+  // `position:` from 105 ns to 5 ns.
   return key[0] === prefix[0] && key.subarray(0, prefix.length).equals(prefix);
 }
 

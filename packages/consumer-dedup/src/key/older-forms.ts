@@ -33,8 +33,8 @@ export function* olderFormsOf(text: string): Generator<string> {
     return normalizeJson(JSON.stringify(copy(value, '')));
   };
   try {
-    // This first call also collects the empty fields. If it does not reproduce the text, parsing has rounded a number, and the guesses
-    // could match a different payload.
+    // With nothing omitted, `formWithout` should reproduce the text. If it does not, `JSON.parse` has rounded a number, and a guess could
+    // match a different payload, so none is made. This call also collects the paths of the empty fields in `empty`.
     if (formWithout(new Set()) !== normalizeJson(text)) return;
     let left = Math.min(maxForms, maxCharacters / text.length);
     for (const paths of likeliestFirst([...empty])) {

@@ -10,7 +10,10 @@ export type Trait = 'key' | 'type' | 'schema';
 
 const traitsTag = /(?:^| )rec:(?<key>[\w-]{0,8})\.(?<type>[\w-]{0,8})\.(?<schema>[\w-]{0,8})(?= json:[\w-]{22}$|$)/;
 
-/** Returns the `rec:KEY.TYPE.SCHEMA` text for a message's note, or `null` if none of its traits is known. */
+/**
+ * Returns `rec:KEY.TYPE.SCHEMA`, the digests of a message's record key, type header and schema ID, for the note that is stored with its
+ * claim. Returns `null` if none of the three is known.
+ */
 export function traitsOf({ key, value, headers }: ConsumedMessage, typeHeader: string | undefined): string | null {
   const header = (name: string): HeaderValue => headerValues(headers, name).findLast(Boolean);
   const schema = header('__value_schema_id') ?? (value && hasRegistryFrame(value) ? value.slice(1, 5) : null);
@@ -22,7 +25,10 @@ export function traitIn(note: string | null, trait: Trait): string | null {
   return traitsTag.exec(note ?? '')?.groups?.[trait] || null;
 }
 
-/** Whether two notes have different digests for a trait. Returns false if either note lacks that digest. */
+/**
+ * Whether two claims' notes have different digests for `trait`: the record key, the type header or the schema ID. Returns false if either
+ * note lacks that digest.
+ */
 export function traitsDiffer(trait: Trait, note: string | null, other: string | null): boolean {
   if (note === other) return false;
   const [one, two] = [traitIn(note, trait), traitIn(other, trait)];

@@ -5,8 +5,9 @@ import { createKeyScope } from './key-scope.ts';
 const readKey = createKeyReader('record-key');
 
 /**
- * Returns the stored keys under which a tool should look for a business key, or for the position of a message without one. There is one for
- * each value of the `scope` option, both without a tenant. Returns an empty list for a blank key.
+ * Returns the stored keys under which a tool should look for a business key, or for the position of a message that has no business key. The
+ * list has two entries, one for `scope: 'topic'` and one for `scope: 'namespace'`, and neither includes a tenant. It is empty for a blank
+ * key.
  */
 export function storedKeysOf(topic: string, key: Uint8Array | LogPosition): Buffer[] {
   const message = { key: key instanceof Uint8Array ? key : null, value: null };

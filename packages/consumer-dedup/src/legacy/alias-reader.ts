@@ -7,8 +7,9 @@ import { type Alias, nameOf, noAliases } from './alias.ts';
 
 // Derives a message's aliases (see alias.ts), and decides whether a record under an alias belongs to that message.
 //
-// A format 1 key has no scope, so its record may be of another topic's or tenant's event. It counts for the topic that its message was read
-// from. If either side has no topic, the payload must match. With a `tenant`, only the same topic, partition and offset count.
+// A key in format 1 has no `topic/tenant/` prefix, so its record may be of another topic's or tenant's event. The record therefore applies
+// only to the topic that its own message was read from. If the record or the new message has no topic, their payloads must match instead.
+// With a `tenant`, the record must have the message's topic, partition and offset.
 
 /** A message together with the keys that were read from it. */
 export interface Keyed extends Payload {
@@ -23,19 +24,22 @@ export interface Keyed extends Payload {
 
 export interface FormerKey {
   readonly key: Buffer;
-  /** True if the former key is blank. Unrelated messages shared such a key, so it is read as an alias but never written. */
+  /**
+   * True if the former key is blank. Unrelated messages could all have that same key, so it is only looked up, and never written as an
+   * alias.
+   */
   readonly isBlank: boolean;
   /**
-   * True if the `key` option finds nothing in the message, and this release falls back to the `idempotency-key` header. The former key is
-   * then the message's log position.
+   * True if the `key` option finds nothing in the message, and this release falls back to the `idempotency-key` header. Earlier releases
+   * used the message's log position instead, so that position is the former key.
    */
   readonly isFallback?: boolean;
 }
 
 /**
- * Returns the scoped key from which the keys of a handler's external calls and published events are derived. Other systems have stored
- * those derived keys, so they must not change: a message that falls back to the `idempotency-key` header still derives them from its
- * position.
+ * Returns the scoped key from which the idempotency keys of a handler's external calls and published events are derived. Other systems have
+ * stored those derived keys, so they must not change between releases. If a message is now deduplicated by its `idempotency-key` header
+ * (`isFallback`), this therefore returns the key that earlier releases used: its log position.
  */
 export function derivationKeyOf(keyed: Keyed): Buffer {
   return keyed.formerKey?.isFallback ? scopedFormerKey(keyed) : keyed.key;
@@ -75,8 +79,8 @@ export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, with
     const { businessKey, formerKey } = keyed;
     const hasFormat1 = withFormat1 && scoped !== null;
     if (formerKey === null) return hasFormat1 ? [format1(keyed, businessKey)] : noAliases;
-    // A fallback's former key is the message's first position, which it keeps when it moves to another topic. The stored record may then
-    // have another position than the message, so only the payloads are compared.
+    // With `isFallback`, the former key is the message's original log position, which stays the same when the message moves to a retry or
+    // dead-letter topic. The record may then have been stored while the message was at another position, so only the payloads are compared.
     const isSame = formerKey.isFallback ? isSamePayload : isSameRecord;
     const former = [scopedFormerKey(keyed), ...(hasFormat1 ? [formerKey.key] : [])].map((name) => ({
       key: name,
@@ -96,8 +100,9 @@ function isSameRecord(keyed: Keyed, record: StoredRecord): boolean {
 }
 
 /**
- * Whether a format 1 record is of the same event as the message, judging by its topic. Format 1 recorded the topic that a message was read
- * from, if the caller passed one. It recorded no tenant, so this is always false for a message with a tenant.
+ * Whether a record in format 1 (a key without the `topic/tenant/` prefix) is of the same event as the message, judging by the topic that
+ * the record names. That is the topic from which the record's message was read, if the caller passed one. The record names no tenant, so
+ * the result is always false for a message with a tenant.
  */
 function isSameEvent(
   keyed: Keyed,
@@ -109,7 +114,8 @@ function isSameEvent(
   const topic = keyed.key.toString('latin1', 0, keyed.key.indexOf('/'));
   const readFrom = record.source.topic ?? '';
   const original = Object.hasOwn(originalTopics, readFrom) ? originalTopics[readFrom] : readFrom;
-  // If the business key looks scoped, the record may be that of another key in the current format, so the payload must match too.
+  // If the business key itself looks like `topic/tenant/key`, the record may belong to another event's key in the current format. The topic
+  // alone then proves nothing, so the payload must match too.
   if (original === topic) return !looksScoped || isSamePayload(keyed, record);
   const isTopicUnknown = topic === '' || readFrom === '' || typeof original === 'object';
   return (isTopicUnknown || readFrom === keyed.source.topic) && isSamePayload(keyed, record);

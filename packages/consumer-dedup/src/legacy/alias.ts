@@ -64,7 +64,10 @@ export function earlierRecord(
   return undefined;
 }
 
-/** Returns the claims of the aliases that have `isWritten`, and removes them from `claimed`. The caller releases whatever remains there. */
+/**
+ * Removes from `claimed` the claims of the aliases that are to be stored with the key (`isWritten`), and returns them. The claims that
+ * remain in `claimed` served only for reading, and the caller releases them.
+ */
 export function takeWritten<T>(aliases: readonly Alias[], claimed: Map<string, T>): T[] {
   return aliases.flatMap(({ key, isWritten }) => {
     const claim = isWritten ? claimed.get(nameOf(key)) : undefined;

@@ -69,7 +69,8 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
     }
     const unneeded: Lease[] = [];
     try {
-      // One request's alias can be another request's key. Release such aliases, or the claim of the key would find it held by ourselves.
+      // In a batch, one request's alias can have the same name as another request's key. Release such aliases first. Otherwise the claim of
+      // that key below would find it held by the alias lease that this call has just taken.
       if (this.#keys === this.#aliases) {
         const own = requests.map(({ key }) => ({ key, isWritten: true, matches: () => false }));
         await releaseQuietly(this.#aliases, namespace, takeWritten(own, leased));

@@ -5,17 +5,23 @@ import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { scopedKeyPattern } from './alias-reader.ts';
 
-// Decides whether keys also need their format 1 alias (see alias.ts). With `legacyKeys: 'auto'`, the deduplicator asks the store about once
-// a minute. The store searches for format 1 keys once per retention period, and the aliases stop when none is left.
+// Decides whether keys also need their format 1 alias, the name without the `topic/tenant/` prefix that an earlier release used (see
+// alias.ts). With `legacyKeys: 'auto'`, the deduplicator asks the store about once a minute. The store searches for format 1 keys once per
+// retention period, and the aliases are no longer claimed once no such key is left.
 //
-// A consumer of the format 1 release may be running without having written a key yet. So both formats are also written for one retention
-// period after that release set up the Postgres tables, and for a consumer's first 1,000 messages in an empty namespace of a Redis server
-// that the release has used.
+// A consumer of the format 1 release may be running without having written a key yet. So the aliases are also written in two cases where
+// the search finds nothing:
+//
+// - In Postgres, for one retention period after that release set up the tables.
+// - In Redis, for a consumer's first 1,000 messages, if the namespace was empty and that release has used the server.
 
 const searchEveryMs = 60_000;
 /** How long `open` and `close` wait for a search. A search that takes longer continues in the background. */
 const searchWaitMs = 5_000;
-/** If no format 1 key has appeared in a new namespace after this many messages, no consumer of that format is assumed to be running. */
+/**
+ * If no format 1 key has appeared in a new namespace after this many messages, the deduplicator assumes that no consumer of the format 1
+ * release is running.
+ */
 const trialMessages = 1_000;
 
 /**

@@ -6,11 +6,11 @@ import { aliasNote } from './alias.ts';
 const searchTimeoutMs = 600_000;
 
 /**
- * Reports whether a namespace has format 1 keys in Postgres. It also reports `present` if the release that writes them has set the tables
- * up recently, since its consumers may still be running. A search's result is saved in the table `surveys`, where all consumers reuse it
- * for one retention period.
+ * Reports whether a namespace has format 1 keys (without a topic or tenant) in Postgres. It also reports `present` if the earlier release
+ * that writes such keys has set the tables up recently, since its consumers may still be running. A search's result is saved in the table
+ * `surveys`, where all consumers reuse it for one retention period.
  *
- * `migration1RanLast` is an SQL condition that is true if that release was the last to set the tables up.
+ * `migration1RanLast` is an SQL condition that is true if that earlier release was the last to set the tables up.
  */
 export async function findLegacyKeys(
   send: Query,
@@ -29,8 +29,8 @@ export async function findLegacyKeys(
     retentionMs,
   );
   if (known !== null) return { keys: known === 'true' ? 'present' : 'absent' };
-  // An advisory lock lets only one consumer search at a time. The others report `present`, and so keep both formats until their next check.
-  // Empty tables are cheap to search, and need no lock.
+  // An advisory lock lets only one consumer search at a time. The others report `present` to be safe, and so keep reading and writing keys
+  // in format 1 too until they ask again. Empty tables are cheap to search, and need no lock.
   const isEmpty = keys.map((table) => `NOT EXISTS (SELECT FROM ${table})`).join(' AND ');
   const lock = `pg_try_advisory_xact_lock('${surveys}'::regclass::int4, hashtext($1))`;
   if ((await query(`SELECT (${lock} OR ${isEmpty})::text AS found`, namespace)) !== 'true') return { keys: 'present' };

@@ -46,8 +46,9 @@ export class LegacyKeySearch {
    * Reports whether the namespace has format 1 keys, which have no scope prefix. An empty namespace is `undecided` on a server that the
    * format 1 release has used, since a consumer of that release may be waiting for its first message.
    *
-   * On other servers the result is saved under another marker, `format1-unused`. That marker is no longer read once a format 1 consumer
-   * claims a key, so the search then runs again.
+   * The result is cached in the marker key `format1`, or in `format1-unused` if that release has never used the server. If a format 1
+   * consumer starts later, its first claim makes the server count as used. The result in `format1-unused` is then no longer read, so the
+   * search runs again.
    */
   async format1(query: LegacyKeysQuery, scopedKey: string): Promise<Presence> {
     const scoped = new RegExp(scopedKey);
@@ -79,15 +80,15 @@ export class LegacyKeySearch {
   }
 
   /**
-   * Whether this application seems to have stored keys of the namespace under `bare`, which is the store's prefix without ioredis's
-   * `keyPrefix`.
+   * Whether this application seems to have stored keys of the namespace without ioredis's `keyPrefix`, as earlier releases did with ioredis
+   * before 5.9. `bare` is the store's own prefix, with which the names of such keys begin.
    */
   async unprefixed(query: LegacyKeysQuery, bare: string): Promise<boolean> {
     const presence = await this.#remembered('unprefixed', query, async () => {
       const owner = await this.#client
         .callBuffer('get', this.#marker('owner', query.namespace, bare))
         .catch((error: unknown) => {
-          // A Redis user that may not read unprefixed keys cannot have written any, so treat them as another application's.
+          // A Redis user that may not read unprefixed keys cannot have written any. So report that another application owns those keys.
           if (error instanceof Error && error.message.startsWith('NOPERM')) return 'another user';
           throw error;
         });
@@ -104,8 +105,8 @@ export class LegacyKeySearch {
     const known = await read();
     if (known !== undefined && !(known === 'undecided' && query.decide)) return known;
     const presence = await search();
-    // When consumers start together, a later search finds the first consumer's new keys and concludes `absent`. NX keeps that from
-    // overwriting the first consumer's `undecided`.
+    // When consumers start together, the first finds an empty namespace, saves `undecided`, and starts to write keys. A slower consumer's
+    // search sees those new keys and concludes `absent`. NX keeps that result from overwriting the `undecided`.
     const onlyFirst = known === undefined && presence !== 'present' ? ['NX'] : [];
     const written = await this.#client.callBuffer('set', marker, presence, 'PX', query.retentionMs, ...onlyFirst);
     return written === null ? ((await read()) ?? presence) : presence;
@@ -136,8 +137,8 @@ export class LegacyKeySearch {
   }
 
   /**
-   * Whether any of these keys was written by an earlier release, as opposed to being an alias that this release wrote. The note shows
-   * which. For a key under a shared lease, the note is in the lease record.
+   * Whether any of these keys was written by an earlier release. This release writes keys under the same names as aliases, but stores
+   * `aliasNote` with them, so those do not count. For a key under a shared lease, the note is in the lease record.
    */
   async #hasOriginal(prefix: string, names: readonly Buffer[]): Promise<boolean> {
     const read = async (keys: readonly (Buffer | string)[]): Promise<Buffer[]> =>

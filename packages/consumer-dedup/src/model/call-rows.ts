@@ -1,6 +1,6 @@
-// The rows that record an event's external calls. Format 1 has a row for each call's result, under the call's name. Format 2 adds a row for
-// each call's state, under `statePrefix` plus the name; no call's own name can begin with that prefix. Earlier releases ignore the state
-// rows and remove them with the others, so format 2 needs no migration.
+// The rows that record an event's external calls. Each call can have two: a row with its result, under the call's name, and a row with its
+// state, under `statePrefix` plus the name. No call's own name can begin with that prefix. Earlier releases wrote only result rows
+// (format 1). They ignore the state rows that format 2 adds, and delete them together with the result rows, so format 2 needs no migration.
 
 import type { CallState } from '@sendonce/postgres';
 
@@ -11,7 +11,10 @@ export interface CallRow {
   readonly result: string | null;
 }
 
-/** A call's state as it is stored. The event's fingerprint (in base64) and note show whether a later run has the same payload. */
+/**
+ * An external call's state as it is stored. It includes the fingerprint (in base64) and the note of the event that made the call, so that a
+ * later run of the handler can tell whether its message has the same payload.
+ */
 export interface StoredCallState extends CallState {
   readonly fingerprint: string | null;
   readonly note: string | null;

@@ -8,8 +8,8 @@ export interface EventId {
 }
 
 /**
- * Evidence that the database still has an earlier event of the partition. Before a handler makes an external call, the database must have
- * `key`, or else a stored offset of at least `expectedOffset`. If it has neither, a failover has lost the earlier event.
+ * Identifies an earlier event of the same partition, so that the store can check that a failover has not lost that event. Before a handler
+ * makes an external call, the database must have either the earlier event's `key` or a stored offset of at least `expectedOffset`.
  */
 export interface Predecessor {
   readonly key: CommittedKey | null;
@@ -23,7 +23,9 @@ export interface Predecessor {
  */
 export interface CallView extends EventId {
   readonly predecessor: Predecessor | null;
-  /** The hash of each row that this run has read or written, by row name. The {@link CallStore} keeps this map up to date. */
+  /**
+   * The hash of each row that this run of the handler has read or written, by row name. The {@link CallStore} keeps this map up to date.
+   */
   readonly seen: Map<string, bigint>;
 }
 
@@ -45,11 +47,15 @@ export interface CallStore {
    * Writes call rows. A row with a call's state replaces the stored one, whereas a row with a result never replaces an earlier result.
    * Resolves to the rows as they are stored afterwards, or to `null` if the write was refused:
    *
-   * - A state is refused if the view is stale, or a failover has lost the event's predecessor.
-   * - A result is refused if another consumer has committed the event's key and settled the call.
+   * - A state is refused if another run of the handler has changed the rows since `view` saw them, or if a failover has lost the earlier
+   *   event that `view.predecessor` names.
+   * - A result is refused if another consumer has committed the event's key and the call's state row no longer exists.
    */
   write(view: CallView, rows: readonly CallRow[], keepMs: number): Promise<readonly CallRow[] | null>;
-  /** Deletes the named rows when the transaction commits. If the view is stale by then, the transaction rejects with {@link StaleRun}. */
+  /**
+   * Deletes the named rows when the transaction commits. If another run of the handler has changed the event's rows by then, the
+   * transaction rejects with {@link StaleRun}.
+   */
   removeWithCommit(transaction: Transaction<unknown>, view: CallView, rowNames: readonly string[]): void;
 }
 
@@ -57,8 +63,9 @@ export interface CallStore {
 export interface CallingTransaction extends DedupTransaction<unknown> {
   readonly calls: CallStore;
   /**
-   * Allows the handler to make external calls, and must be called before the handler starts. The database transaction is not open during a
-   * call: `claim` begins it afterwards, and rejects if the handler must not continue.
+   * Allows the handler to make external calls, and must be called before the handler starts. No database transaction is open during an
+   * external call. The `claim` callback begins the transaction afterwards by claiming the event's key, and rejects if the handler must not
+   * continue.
    */
   allowCalls(claim: () => Promise<void>): Transaction<unknown>;
 }

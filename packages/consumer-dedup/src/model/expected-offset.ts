@@ -2,8 +2,9 @@ import { StoreBehindError } from './errors.ts';
 import type { MessageSource, TopicPartition } from './message.ts';
 
 /**
- * Returns `at` with its `expectedOffset` lowered to the first offset of these messages, or removed if that is 0. The messages are being
- * read again, so it does no harm if the store has lost transactions from their first offset on.
+ * Returns `at` with its `expectedOffset` lowered to the first offset in `sources`, if that is lower. An `expectedOffset` of 0 is removed.
+ * Messages below the expected offset are being read again, so it does no harm if the store has lost their transactions, and the offset
+ * check must not fail for them.
  */
 export function withExpectedOffset(
   at: TopicPartition | undefined,

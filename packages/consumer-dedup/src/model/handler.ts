@@ -79,9 +79,9 @@ export interface SharedTransaction<M, Context> {
    */
   readonly hazard?: SharingHazard | null;
   /**
-   * Runs the handler for the next message, unless that is a duplicate, and resolves when the handler has ended or is found to be blocked.
-   * The claims of messages that never run are released. Rejects only if it is called more than `count` times, or after the `work` function
-   * given to `shareTransaction` has resolved.
+   * Runs the handler for the next message, unless the message is a duplicate. Resolves when the handler has ended, or has taken so long
+   * that it counts as `blocked`. If `run` is called fewer than `count` times, the claims of the remaining messages are released. Rejects
+   * only if it is called more than `count` times, or after the `work` function given to `shareTransaction` has resolved.
    */
   run(handler: Handler<M, Context, unknown>): Promise<SharedCall>;
 }
@@ -92,8 +92,8 @@ export interface SharedCall {
   readonly hasFailed: boolean;
   /**
    * Returns the message's outcome and reports it to the hooks. Call this once, after `shareTransaction` has resolved. If the shared
-   * transaction did not commit, the message is first processed again in a transaction of its own, as by `process`. If `at` is `null`, the
-   * message fails instead.
+   * transaction did not commit, the message is first processed again in a transaction of its own, as by `process`. Pass `null` as `at` to
+   * skip that second attempt and get a `failed` outcome instead.
    */
   finish(at: TopicPartition | null): Promise<Outcome>;
 }

@@ -73,9 +73,8 @@ export interface LeaseLostEvent {
 }
 
 /**
- * The store lost claims whose handler had finished: it was flushed, lost data, or its retention is
- * shorter than the handler's run time. The keys are still marked as done, since no other consumer
- * holds them.
+ * When a handler finished, the store no longer had its claims. The store was flushed or lost data, or its retention is shorter than the
+ * handler's run time. No other consumer held the keys, so the deduplicator marked them as done anyway.
  */
 export interface ClaimsForgottenEvent {
   readonly namespace: string;
@@ -110,7 +109,7 @@ export interface PartitionBlockedEvent {
   readonly error: unknown;
   /** The number of failed deliveries of this message so far. */
   readonly deliveries: number;
-  /** The minimum time until it is redelivered. */
+  /** The minimum time until the message is redelivered. */
   readonly retryInMs: number;
 }
 

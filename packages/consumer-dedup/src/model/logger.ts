@@ -9,8 +9,8 @@ import {
 import type { MessageSource } from './message.ts';
 
 /**
- * Receives warnings. pino, winston, `console` and Nest's `Logger` also receive their fields, in their own calling convention. Any other object
- * receives only the line, because its second parameter could mean anything.
+ * Receives warnings. pino, winston, `console` and Nest's `Logger` also receive each warning's structured fields, in the argument order that
+ * the logger expects. Any other object receives only the text, because the meaning of its second parameter is unknown.
  */
 export interface DedupLogger {
   warn(message: string): void;
@@ -42,7 +42,7 @@ export function warn(
   { topic, partition, offset, err }: Partial<MessageSource> & { readonly err?: unknown } = {},
 ): void {
   const source = { topic: topic ?? undefined, partition: partition ?? undefined, offset: offset ?? undefined };
-  // Only warnings are logged, so the logger needs no `info`.
+  // `DedupLogger` lacks the `info` method of `AnyLogger`. The cast is safe, because only warnings are logged.
   log(logger as AnyLogger | undefined, 'warn', message, { code, namespace, ...source, err });
 }
 

@@ -91,13 +91,13 @@ export interface TopicPartition {
    */
   readonly isCopied?: boolean | undefined;
   /**
-   * An object whose identity changes each time the partition is assigned. It is set only if the handler can make external calls through the
-   * sendonce client, and enables the recording of those calls.
+   * An object that is replaced each time the partition is assigned to the consumer. Setting it enables the recording of the handler's
+   * external calls, so it is set only if the handler can make such calls through the sendonce client.
    */
   readonly assignment?: object | undefined;
   /**
-   * The partition's checkpoint from `createCheckpoint`. The transaction may then store no offset, and leave that to the checkpoint.
-   * Requires `reader` and `expectedOffset`.
+   * The partition's checkpoint from `createCheckpoint`. With it, a transaction can skip storing its offset, and the checkpoint stores the
+   * offset later. Requires `reader` and `expectedOffset`.
    */
   readonly checkpoint?: OffsetCheckpoint | undefined;
   /**
@@ -113,14 +113,14 @@ export interface TopicPartition {
  */
 export interface OffsetCheckpoint {
   /**
-   * Stores the remembered offset, unless the database has lost one of the transactions. In that case the stored offset stays behind, which
-   * `offsets` and the `expectedOffset` check then reveal. Call this before committing offsets to Kafka, and before comparing a position
-   * with `offsets`. Calls in the same tick share one transaction.
+   * Stores the remembered offset, unless a failover has lost one of the partition's transactions. In that case the older stored offset
+   * remains, so the loss shows in the deduplicator's `offsets` and in the next `expectedOffset` check. Call this before committing offsets
+   * to Kafka, and before comparing a position with `offsets`. Calls in the same tick share one transaction.
    */
   store(): Promise<void>;
   /**
-   * Makes the next transaction store its offset itself. Call this after skipping a message, so that the message is not read again after a
-   * crash.
+   * Makes the partition's next transaction store its offset instead of leaving that to the checkpoint. Call this after skipping a message.
+   * The stored offset then soon passes that message, so that it is not read again after a crash.
    */
   interrupt(): void;
 }

@@ -17,8 +17,8 @@ export interface NextOffset extends StoredOffset {
    */
   readonly processedFrom: bigint | null;
   /**
-   * The offset that earlier transactions are known to have stored: above 0 and below `nextOffset`. If the store has a lower one, it has
-   * lost transactions. See `TransactionStore.checksOffsets`.
+   * The offset that earlier transactions are known to have stored. If set, it is above 0 and below `nextOffset`. A store that has a lower
+   * offset has lost transactions. See `TransactionStore.checksOffsets`.
    */
   readonly expectedOffset?: bigint | undefined;
 }
@@ -33,11 +33,12 @@ export interface ConcurrentCheckpoint {
    * before `offset` must already have its outcome. Calls in the same tick share one transaction.
    */
   store(offset: NextOffset | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<CheckpointResult>;
-  /** Forgets the keys from `offset` on. Call this when the consumer rewinds the partition to that offset. */
+  /** Forgets the remembered keys of the messages from `offset` on. Call this when the consumer rewinds the partition to that offset. */
   restart(offset: bigint): void;
   /**
-   * Makes each later checkpoint store a count of the partition's transactions, and then forget their keys. A consumer with `holdKeys` needs
-   * this, because its offset stays at a waiting message while later ones finish.
+   * Makes each later call of `store` also write a count of the partition's committed transactions. A lower count in the database then
+   * reveals a loss, so the keys of those transactions need no longer be remembered. A consumer with `holdKeys` needs this: its offset stays
+   * at a message that waits for a retry, so the keys of later messages would pile up.
    *
    * Resolves to whether the database has reached the count `previous`. Rejects unless `mayReplace` accepts the stored offset.
    */
@@ -51,8 +52,8 @@ export interface ConcurrentCheckpoint {
 }
 
 /**
- * A count of a partition's committed transactions. After the database has lost transactions, counting starts a new series, and counts of
- * different series cannot be compared.
+ * A count of a partition's committed transactions. `series` identifies one uninterrupted period of counting, and changes after the database
+ * has lost transactions. Counts with different `series` cannot be compared.
  */
 export interface CommitCount {
   readonly series: number;

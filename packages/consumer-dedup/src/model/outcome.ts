@@ -70,8 +70,8 @@ export type Outcome<R = unknown> = Processed<R> | Duplicate | Conflict | InProgr
 export type Committable<R = unknown> = Processed<R> | Duplicate;
 
 /**
- * The outcomes after which committing the offset would drop the message. That is the caller's
- * decision.
+ * The outcomes in which the message was not processed. Committing its offset would drop the message, so the caller must decide whether to
+ * retry or to skip it.
  */
 export type Uncommittable = Conflict | InProgress | Failed;
 

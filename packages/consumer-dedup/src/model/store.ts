@@ -75,7 +75,10 @@ export interface LegacyKeysQuery {
    * `null`, the store need not search for format 1 keys.
    */
   readonly scopedKey: string | null;
-  /** If true, the store must respond `present` or `absent`, not `undecided`: the consumer has handled enough messages to stop waiting. */
+  /**
+   * If true, the store must respond `present` or `absent`, not `undecided`. The consumer has then handled enough messages that it no longer
+   * waits for format 1 keys to appear.
+   */
   readonly decide: boolean;
   /** Aborted when the deduplicator closes. */
   readonly signal: AbortSignal;
@@ -176,8 +179,8 @@ export interface TransactionSettings {
   readonly leaseMs: number;
   readonly onRetry: (attempt: number, error: unknown) => void;
   /**
-   * Called if the handler locks a table before its first query, although the claim has already taken the transaction's snapshot. The
-   * handler then does not see what was committed while it waited for the lock.
+   * Called if the handler runs LOCK TABLE before its first query, at an isolation level that uses one snapshot for the whole transaction.
+   * The claim has already taken that snapshot, so the handler does not see what was committed while it waited for the lock.
    */
   readonly onLateLock?: (() => void) | undefined;
 }
@@ -206,9 +209,11 @@ export interface DedupTransaction<Client> {
    */
   claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
   /**
-   * Called when a handler has returned. Revokes that handler's use of the client, and rejects if its work must not commit. The next handler
-   * call reads `client` again. `isShared` means that several messages share the transaction: the call then also rejects if the transaction
-   * is aborted, or if an earlier handler's work may have been undone.
+   * Called when a handler has returned. Ends that handler's access to `client`, and rejects if the handler's work must not commit. A later
+   * handler needs a new client, so the deduplicator reads the `client` property again for it.
+   *
+   * `isShared` means that several messages share the transaction. `endHandler` then also rejects if the transaction is aborted, or if an
+   * earlier handler's work may have been undone.
    */
   endHandler?(isShared?: boolean): Promise<void>;
   /**
@@ -226,9 +231,9 @@ export interface DedupTransaction<Client> {
   /** Stores handler results, as JSON text, with keys that this transaction has claimed. */
   keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void>;
   /**
-   * Stores partitions' offsets in this transaction. A stored offset moves back only if the topic was recreated, which shows in another
-   * topic ID, or in a message before the stored offset that is not a duplicate. Duplicates do not move it back, since they may come from a
-   * stale consumer.
+   * Stores partitions' offsets in this transaction. A stored offset moves back only if the topic was recreated. There are two signs of
+   * that: the topic ID has changed, or a message below the stored offset is not a duplicate. Duplicates do not move the offset back, since
+   * they may come from a stale consumer.
    *
    * With `mayDefer`, the store may send the offsets with the commit. An error then rejects the transaction instead of this call.
    */
@@ -239,15 +244,19 @@ export interface DedupTransaction<Client> {
    */
   keepNotes?(notes: readonly { readonly key: Buffer; readonly note: string }[]): Promise<void>;
   /**
-   * Lets the store prepare the next claim. As soon as this transaction has committed, another with the same settings will probably claim
-   * only the key in `request`, and pass `previous`, a key of this transaction, to `expectKey`. This is only a hint, and must not throw.
+   * A hint that lets the store prepare the next claim. As soon as this transaction has committed, the next one will probably begin with the
+   * same settings and claim only the key in `request`. `previous` is the key of this transaction that the next one will pass to
+   * `expectKey`. This method must not throw.
    */
   expectNext?(request: ClaimRequest, previous?: CommittedKey): void;
-  /** Whether `expectKey` is cheap enough to use in every transaction, which {@link TransactionStore.checkpoint} requires. */
+  /**
+   * Whether `expectKey` is cheap enough to use in every transaction. Only then can transactions leave the storing of their offsets to
+   * {@link TransactionStore.checkpoint}.
+   */
   readonly findsKeys?: boolean | undefined;
   /**
-   * Makes `claim` also check that the key of an earlier transaction still exists, since a failover may have lost it. `claim` reports the
-   * result in `hasExpectedKey`.
+   * Makes `claim` also check that `key`, which an earlier transaction committed, still exists, since a failover may have lost it. `claim`
+   * reports the result in `hasExpectedKey`.
    */
   expectKey?(key: CommittedKey): void;
   readonly hasExpectedKey?: boolean | undefined;
@@ -260,8 +269,14 @@ export interface DedupTransaction<Client> {
 }
 
 /**
- * What {@link TransactionStore.maintain} did. `none`: no step was due. `cleared`: it removed expired keys. `overlap-begun` and `advanced`:
- * it began or finished the switch to a new table of keys. `busy`: running transactions or another process were in the way.
+ * What {@link TransactionStore.maintain} did. The store writes keys to several tables in rotation, so that it can empty a whole table once
+ * its keys have expired.
+ *
+ * - `none`: nothing was due.
+ * - `cleared`: expired keys were removed.
+ * - `overlap-begun`: the switch to the next table has begun.
+ * - `advanced`: the switch to the next table has finished.
+ * - `busy`: running transactions or another process prevented the work.
  */
 export type MaintenanceStep = 'none' | 'cleared' | 'overlap-begun' | 'advanced' | 'busy';
 
@@ -281,7 +296,8 @@ export interface TransactionStore<Client> {
    * Prepares the store, and ensures that keys are kept for at least `retentionMs`. The deduplicator calls this before the first use, and
    * again after a rejection. Resolves to warnings about guarantees that the current setup weakens.
    *
-   * A store that resolves to `undefined` was written for an earlier release, and is assumed to have keys in that release's format 1.
+   * A custom store that was written for an earlier release resolves to `undefined` instead. It is assumed to have keys in that release's
+   * format 1, without a topic or tenant.
    */
   open(retentionMs: number): Promise<readonly string[]>;
   /**
@@ -302,12 +318,12 @@ export interface TransactionStore<Client> {
   /** Reads the namespace's stored offsets for the partitions of these topics. */
   offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
   /**
-   * Stores offsets on behalf of transactions that ran one after another, each of which only checked that its predecessor's key exists. Each
-   * entry of `partitions` has the offset that the partition's last transaction reached, and that transaction's key. Requires
-   * `checksOffsets`.
+   * Stores offsets on behalf of transactions that ran one after another and stored none themselves. Each of them checked that the previous
+   * transaction's key exists, so a database that has the last key has lost none of them. Each entry of `partitions` has the offset that the
+   * partition's last transaction reached, and that transaction's key. Requires `checksOffsets`.
    *
    * In one durable transaction, the store must:
-   * 1. Read each partition's stored offset, or take `null` if the offset or the key is missing.
+   * 1. Read each partition's stored offset, or take `null` if the database lacks the offset or the entry's key.
    * 2. Pass those to `decide`, and store the offsets that it returns, as `storeOffsets` does.
    */
   checkpoint?(

@@ -122,7 +122,8 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
       const warnings = this.#searchesUnprefixed ? await this.#findUnprefixed(query) : [];
       if (!this.#client.options?.keyPrefix) await this.#legacy.register(query);
       if (query.scopedKey === null) return { keys: 'absent', warnings };
-      // Keys without `keyPrefix` may be in format 1 or in the current format, so format 1 must be read too while they are in use.
+      // A warning means that keys without `keyPrefix` were found. Such keys may also be in format 1 (without a topic or tenant), so report
+      // format 1 as present for as long as they are read or written.
       if (warnings.length > 0 || this.#writesUnprefixed) return { keys: 'present', warnings };
       return { keys: await this.#legacy.format1(query, query.scopedKey) };
     } catch (error) {
@@ -143,8 +144,9 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
       this.#unprefixed.set(namespace, 'ignore');
       return [];
     }
-    // Write unprefixed keys only if this ioredis version is one that omitted the prefix. Otherwise the keys may belong to an application
-    // without a `keyPrefix`, which would skip its own messages as duplicates of ours.
+    // Write unprefixed keys only if the installed ioredis is a version with which earlier releases omitted the prefix. With any other
+    // version, the keys that were found may belong to an application that has no `keyPrefix`. If we wrote such keys too, that application
+    // would skip its own messages as duplicates of ours.
     const writes = await ignoredKeyPrefix(this.#client);
     this.#unprefixed.set(namespace, writes ? 'write' : 'read');
     const sideBySide = writes ? '' : ' Set unprefixedKeys: true while consumers with such an ioredis still run.';
@@ -155,8 +157,9 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
 }
 
 /**
- * Returns the alias for a key's name without `keyPrefix`. Applications with different prefixes all wrote to that same name, so a record
- * there counts only if its fingerprint does not differ from the message's.
+ * Returns the alias under which an earlier release may have stored a key: its name without ioredis's `keyPrefix`. Applications with
+ * different prefixes all wrote to that same name, so a record under it may be another application's. The record is therefore ignored if its
+ * fingerprint differs from the message's.
  */
 function unprefixedAlias({ key, fingerprint }: ClaimRequest, isWritten: boolean): Alias {
   return { key, isWritten, matches: (record) => !fingerprintsDiffer(record.fingerprint, fingerprint) };

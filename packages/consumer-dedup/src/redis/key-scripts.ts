@@ -34,8 +34,8 @@ local first = struct.pack('>dddd', micros, 1, lease_ends_ms, claimed_ms)
 `;
 
 /**
- * Defines `own_mark`, which checks whether a key's last claim has the given ID. If so, it returns that claim's takeover mark, `T` or `-`,
- * and otherwise nil.
+ * Defines `own_mark`, which checks whether a key's last claim has the given ID. If so, it returns `T` if that claim took over an expired
+ * lease, or `-` if it did not. For any other claim it returns nil.
  */
 const ownMark = `
 local function own_mark(key, id)
@@ -98,8 +98,8 @@ end
 
 export const keyScripts = {
   /**
-   * Claims one key under a lease of its own. ARGV: 1 to 4 as in `claimStart`, 5 the key's message. Returns the claim's four doubles if the
-   * key is new, and otherwise a list as `claimTogether` does.
+   * Claims one key under a lease of its own. ARGV: 1 to 4 as in `claimStart`, 5 the key's `encodeMessage` line. If the key is new, returns
+   * its fence, attempt number, lease end and claim time as four doubles. Otherwise returns a list as `claimTogether` does.
    */
   claimAlone: script(`${claimStart}
 if redis.call('SET', KEYS[1], 'H' .. first .. ARGV[5] .. ARGV[4] .. '-\\n' .. ARGV[1], 'PX', ARGV[2], 'NX') then return first end
@@ -108,12 +108,12 @@ return { first, string.char(0) .. claim_again(KEYS[1], ARGV[5]) }
 `),
   /**
    * Claims several keys, and puts the new ones under one shared lease, which takes the claim's ID. KEYS: the keys, then the lease record.
-   * ARGV: 1 to 4 as in `claimStart`, 5 the keys' messages, concatenated. Returns a list: first the four doubles that apply to all new keys,
-   * then, for each key that already existed, its index as a byte followed by the result of `claim_again`.
+   * ARGV: 1 to 4 as in `claimStart`, 5 the keys' `encodeMessage` lines, concatenated. Returns a list: first the four doubles that apply to
+   * all new keys, then, for each key that already existed, its index as a byte followed by the result of `claim_again`.
    *
-   * A new key's own value is only a pointer to the lease, short enough for Redis to embed it in its object. Completion normally writes only
-   * the lease record, and so cannot reset the keys' expiry. They are therefore kept for the retention plus one lease, which is enough at
-   * whatever time in the lease they are completed.
+   * A new key's own value is only a pointer to the lease, short enough for Redis to store it in one allocation (`embstr`). Completion
+   * normally writes only the lease record, and so cannot reset the keys' expiry. The claim therefore sets the keys to expire after the
+   * lease plus the retention, which leaves a full retention even if they are completed at the very end of the lease.
    */
   claimTogether: script(`${claimStart}${claimAgain}
 local id, messages, count = ARGV[4], ARGV[5], #KEYS - 1
@@ -150,8 +150,8 @@ return replies
 `),
   /**
    * Claims keys that their shared lease has marked as abandoned. ARGV: 1 to 4 as in `claimStart`, then four values for each key: its old
-   * value, the old claim's fence, `T` if the old lease had expired, and the message. Returns a response for each key as `claim_again` does.
-   * A key that has come under another shared lease meanwhile is reported as held.
+   * value (the pointer to that lease), the old claim's fence, `T` if the old lease had expired, and the key's `encodeMessage` line. Returns
+   * a response for each key as `claim_again` does. A key that has come under another shared lease meanwhile is reported as held.
    */
   claimAbandoned: script(`${claimStart}${claimAgain}
 local replies = {}
@@ -176,8 +176,8 @@ return each_held(2, function(key)
 end)
 `),
   /**
-   * Marks each key as done if it is still held under its fence. ARGV: the retention in ms, then each key's fence and result. A result has
-   * `-` before it, and an empty string means that there is none.
+   * Marks each key as done if it is still held under its fence. ARGV: the retention in ms, then each key's fence and result. A handler's
+   * result is passed with the prefix `-`, and a missing result as an empty string.
    */
   complete: script(`${doneFunction}
 local replies = ''

@@ -13,9 +13,9 @@ import { clock, doneFunction, helpers, keysPerCallMax, type Script, script } fro
  *     O  done, as recorded in the key's own value, with its result if one was kept
  *     h, f  abandoned after the lease expired (h) or the key was released (f): the next claim of the key gets it
  *
- * Every change of a key's state is decided in this record, and another claim overwrites the key only after the record shows it as
- * abandoned. So a completion and a takeover never both succeed, although a completion may read only the record. A takeover also needs no
- * script that touches both the record and the key, which may be in different Cluster slots.
+ * This record alone decides each key's state. Another claim may overwrite a key only after marking it as abandoned in the record, and a key
+ * with that mark can no longer be completed. So a completion and a takeover never both succeed, even if the completion does not read the
+ * key itself. A takeover also needs no script that touches both the record and the key, which may be in different Cluster slots.
  */
 const sharedFunctions = `
 local STATES_AT, MOST_KEYS = 26, ${keysPerCallMax}
@@ -69,7 +69,7 @@ const sharedScript = (body: string): Script => script(clock + helpers + doneFunc
  */
 export const sharedLease = {
   /**
-   * Reads the states of keys, and marks those that can be claimed again as abandoned.
+   * Reads the states of keys, and marks those that can be claimed again as abandoned, so that their old holder can no longer complete them.
    *
    * ARGV: 1 the keys' indexes as bytes, 2 the caller's lease length in ms, 3 the caller's upper bound on Redis's time (see
    * server-clock.ts).
@@ -78,7 +78,7 @@ export const sharedLease = {
    * 1. A byte for each key: `D` done, `H` held, `O` done as recorded in its own value, `T` abandoned after the lease expired, or `F`
    *    abandoned after a release.
    * 2. The remaining lease time, the fence and the claim's time, as doubles.
-   * 3. The messages of the `D` keys.
+   * 3. The `encodeMessage` lines (position, fingerprint and note) of the `D` keys.
    */
   inspect: sharedScript(`
 local lease = lease_of(KEYS[1], nil)
@@ -114,8 +114,9 @@ local rest_ms = math.max(0, lease.ends_ms - believed_ms)
 return { table.concat(replies), struct.pack('>ddd', rest_ms, lease.fence, lease.claimed_ms), table.concat(of_done) }
 `),
   /**
-   * Marks held keys as done, in the lease record only. Returns nil if the lease has expired: the keys would then expire before a full
-   * retention has passed, so the caller must use `completeEach`, which resets their expiry.
+   * Marks held keys as done, in the lease record only. This leaves each key's expiry at one retention after the end of the lease. If the
+   * lease has already ended, that would keep the keys for less than a full retention. The script then returns nil, and the caller must use
+   * `completeEach`, which resets the keys' expiry.
    */
   complete: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])
@@ -159,9 +160,9 @@ redis.call('PEXPIRE', KEYS[1], tonumber(ARGV[3]) + 1000)
 return table.concat(replies)
 `),
   /**
-   * Marks each key as done in its own value, as if it had been claimed alone. This is needed to store results, and after the lease has
-   * expired. KEYS: the lease record, then the keys. ARGV: 1 the fence, 2 the indexes, 3 the retention in ms, 4 the lease's ID, then each
-   * key's result as `encodeResult` gives it.
+   * Marks keys as done by replacing each key's pointer to the lease with a full value, as if the key had been claimed alone. It is used
+   * instead of `complete` when there are handler results to store, or when the lease has expired. KEYS: the lease record, then the keys.
+   * ARGV: 1 the fence, 2 the indexes, 3 the retention in ms, 4 the lease's ID, then each key's result as `encodeResult` gives it.
    */
   completeEach: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])

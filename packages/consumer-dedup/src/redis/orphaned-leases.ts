@@ -41,8 +41,8 @@ export class OrphanedLeases {
 }
 
 /**
- * Rethrows a connection error, but ignores an error reply. Redis might refuse the same release every time, and the keys could then never be
- * claimed.
+ * Rethrows a connection error, but ignores an error reply from Redis. Redis might refuse the same release every time. Each claim of the
+ * keys first retries that release, so rethrowing the refusal would make every such claim fail.
  */
 function unlessRefused(error: unknown): void {
   if (!(error instanceof Error) || error.name !== 'ReplyError') throw error;

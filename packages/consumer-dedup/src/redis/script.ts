@@ -41,8 +41,8 @@ end
 `;
 
 /**
- * Lua functions that several scripts share. Lua creates each function anew in every script call, so the paths that run for every message,
- * claiming one new key and completing it, do not define them.
+ * Lua functions that several scripts share. Defining them takes time in every script call. The most frequent operations, claiming one new
+ * key and completing it, therefore do without them.
  */
 export const helpers = `
 local HEADER_BYTES = 33

@@ -1,4 +1,4 @@
-/** The upper bound that means "no limit". It is passed to Lua scripts, whose numbers are doubles. */
+/** Stands for an unknown upper bound on Redis's time. It replaces `Infinity` in the arguments of Lua scripts, whose numbers are doubles. */
 const neverMs = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -6,8 +6,8 @@ const neverMs = Number.MAX_SAFE_INTEGER;
  * consumer's lease as expired only if it has expired both by Redis's clock and by this estimate. Otherwise a forward jump of Redis's clock,
  * or a failover to a replica with a fast clock, would expire all leases at once.
  *
- * The estimate follows a forward jump only once it has lasted for one to two `windowMs`. It follows a backward jump, and the first
- * response, at once.
+ * The first response sets the estimate, and a backward jump of Redis's clock lowers it at once. A forward jump raises the estimate only
+ * after the jump has lasted for one to two `windowMs`.
  */
 export class ServerClock {
   /** The smallest lead of Redis's clock over ours in the current time window. `#aheadBeforeMs` is the same for the previous window. */

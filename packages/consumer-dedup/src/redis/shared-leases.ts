@@ -45,7 +45,9 @@ export class SharedLeaseHandle {
  */
 export interface Abandoned {
   readonly state: 'abandoned';
-  /** The value that the claim found in the Redis key, or an empty buffer if the key is known to have been overwritten since. */
+  /**
+   * The pointer to the shared lease that the claim read from the Redis key. It is empty if the key is known to have been overwritten since.
+   */
   readonly value: Buffer;
   /** The fence of the previous claim, or 0 if its lease record no longer exists. */
   readonly fence: number;
@@ -98,7 +100,8 @@ export class SharedLeases {
       const state = String.fromCharCode(states[at]!);
       if (state === 'D') return { state: 'done', record: records.next().value! };
       if (state === 'H') return { state: 'held', remainingMs: numbers.readDoubleBE(0) };
-      // The key was completed in its own value after our claim had read it. Claiming it again will return that new value.
+      // After our claim read the key's pointer, the holder completed the key and replaced the pointer with a full value. Reporting the key
+      // as abandoned makes the caller claim it again, and that claim returns the new value.
       if (state === 'O') return { state: 'abandoned', value: Buffer.alloc(0), fence: 0, takeover: false };
       return { state: 'abandoned', value, fence: numbers.readDoubleBE(8), takeover: state === 'T' };
     });

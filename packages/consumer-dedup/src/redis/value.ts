@@ -1,7 +1,7 @@
 import { StoreSetupError } from '../model/errors.ts';
 import type { ClaimRequest, DoneAnswer, HeldAnswer, LeasedAnswer, StoredRecord } from '../model/store.ts';
 
-/** The byte offset of the fence in a key's stored value. key-scripts.ts describes the layout to which this and the next offsets refer. */
+/** The byte offsets of the fields in a key's stored value, whose layout key-scripts.ts describes. */
 const fenceAt = 1;
 const attemptAt = 9;
 const claimedAt = 25;
@@ -46,7 +46,10 @@ export interface SharedResponse {
   readonly value: Buffer;
 }
 
-/** Decodes the lease that a claim script returns for its new keys. The layout is that of a stored value without the leading state byte. */
+/**
+ * Decodes the fence, attempt number and claim time that a claim script returns for its new keys. They are laid out as in a key's stored
+ * value (see key-scripts.ts), but without the leading state byte.
+ */
 export function decodeClaim(claim: Buffer): LeasedAnswer {
   return {
     state: 'leased',

@@ -83,8 +83,8 @@ export const crashPoints: readonly CrashPoint[] = [
 ];
 
 /**
- * The last row of the crash table: what changes if the host disappears with the process, as in a power cut or a network partition. No
- * connection is closed then, so the store is not notified.
+ * The last row of the crash table in docs/reference/deduplication.md. It says how the results change if the process's whole host
+ * disappears, as in a power cut or a network partition. No connection is closed then, so the store does not notice the crash at once.
  */
 export const hostVanishes: Readonly<Record<Durability, string>> = {
   transaction: 'the same, after `leaseMs`; PGlite’s data stays on the host’s disk',
@@ -93,8 +93,8 @@ export const hostVanishes: Readonly<Record<Durability, string>> = {
 };
 
 /**
- * The `leaseMs` of the crash tests, which is short so that the takeover is quick. Transaction stores get more, because one late keep-alive
- * aborts a transaction, whereas an expired lease stays usable until it is taken over.
+ * The `leaseMs` of the crash tests, which is short so that the takeover is quick. Transaction stores need a longer lease, because a single
+ * late keep-alive aborts the transaction. In a lease store, an expired lease stays usable until another consumer takes it over.
  */
 const crashLeaseMs = { lease: 400, transaction: 1_500 } as const;
 

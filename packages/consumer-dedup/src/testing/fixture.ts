@@ -16,9 +16,9 @@ export interface Fixture {
   readonly name: string;
   /** Creates a deduplicator whose store has its own connection, which simulates another consumer process. */
   consumer(options?: Options): Deduplicator<DedupStore>;
-  /** A handler that applies the run's effect once. `expectEffects` checks how often that has happened. */
+  /** A handler that applies the test's countable effect once. `expectEffects` checks how often that has happened. */
   effect(message: unknown, context: AnyContext): Promise<void>;
-  /** A batch handler that applies the run's effect once for each message. */
+  /** A batch handler that applies the test's countable effect once for each message. */
   effectOfEach(messages: readonly unknown[], context: AnyContext): Promise<void>;
   expectEffects(count: number): Promise<void>;
 }

@@ -44,12 +44,13 @@ export const transactionCases: readonly Case[] = [
           partition: 0,
           topicId,
         });
-      // Without topic IDs, as with KafkaJS, a recreated topic shows only in a new message that lies before the stored offset.
+      // Without topic IDs, as with KafkaJS, the only sign of a recreated topic is a message below the stored offset that is not a
+      // duplicate.
       await process(999n);
       expectEqual(await next(), [1_000n]);
       await dedup.process(messageOf('recreated', { offset: 0n }), () => undefined);
       expectEqual(await next(), [1n]);
-      // The first message that comes with a topic ID continues from the stored offset, and binds that offset to its ID.
+      // The stored offset has no topic ID yet. The first message that has one continues from that offset, and its ID is stored with it.
       await process(1n, 'second');
       expectEqual([await next(), await next('second'), await next('third')], [[2n], [2n], []]);
       await process(7n, 'third');
@@ -95,7 +96,8 @@ export const transactionCases: readonly Case[] = [
       expectEqual(await process(9n, 9n), 5n);
       expectEqual(await process(9n, 5n, 'second'), null);
       await expectEffects(1);
-      // The store is not behind if the missing offsets are those being read again, or offsets that have no message.
+      // The store is not behind in these cases. Message 5 is being read again, so the higher expected offset does not apply to it.
+      // Message 9 follows offsets that have no messages, so the stored offset only has to reach the expected 6.
       expectEqual(await process(5n, 9n), 'processed');
       expectEqual(await process(9n, 6n), 'processed');
       expectEqual(await process(4n, 10n), 'duplicate');
