@@ -164,8 +164,8 @@ export class ClusterView {
   }
 
   /**
-   * Falls back to cached metadata, so that a failed request does not delay the assignment of known
-   * partitions.
+   * Refreshes the metadata of `topics`. If that fails and all of them are cached, returns the cached metadata, so that the failure does not
+   * delay the assignment of known partitions.
    */
   async #requestOrCached(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
     try {

@@ -21,7 +21,8 @@ export async function matchingTopics(transport: ProtocolTransport, patterns: rea
     const what = `Cannot list the cluster's topics: the broker returned ${protocolErrorName(body.errorCode)}.`;
     throw new SendonceError(what, { code: 'TOPIC_UNKNOWN', retriable: true });
   }
-  // A restarted ZooKeeper-mode broker serves clients before the controller has sent it the topics.
+  // A restarted ZooKeeper-mode broker serves clients before the controller has sent it the topics. Its empty list must not be taken to mean
+  // that all topics were deleted.
   if (body.topics.length === 0 && (body.controllerId < 0 || body.brokers.length === 0)) {
     const what = "Cannot list the cluster's topics: the broker knows no controller yet, as just after its start.";
     throw new SendonceError(what, { code: 'TOPIC_UNKNOWN', retriable: true });

@@ -3,7 +3,7 @@ import { hash } from 'node:crypto';
 const scopeLength = 8;
 const idLength = 12;
 
-/** The source of a regular expression that matches a topic tag. */
+/** The source of a regular expression that matches a topic tag (see {@link topicTagOf}). */
 export const topicTagPattern = `[0-9a-f]{${scopeLength + idLength}}`;
 
 const digest = (text: string, length: number): string => hash('sha256', text, 'hex').slice(0, length);

@@ -41,7 +41,8 @@ interface Requested extends FetchTarget {
 const { NONE, OFFSET_OUT_OF_RANGE } = protocolErrorCodes;
 
 /**
- * After a follower fails, its leader serves the partitions for this long, so that it does not recommend the same follower again at once.
+ * After a fetch from a follower fails, requests to the leader omit the consumer's rack for this long. The leader then serves the partitions
+ * itself, instead of recommending the same follower again at once.
  */
 const withoutRackMs = 30_000;
 
@@ -201,7 +202,8 @@ export class Exchanges {
       const { partition } = state;
       const found = response.of(target);
       partition.buffer.budget.change(state.account, -reservedBytes);
-      // A fetch session reports changed end offsets only once, so they are recorded even if the partition has moved since the request.
+      // A fetch session reports a change of the end offsets only once. So they are recorded even if the rest of the response is outdated,
+      // as after a seek.
       if (found?.errorCode === NONE) this.#noteOffsets(state, found, nowMs);
       if (!state.awaits(entry)) hadBatches ||= hasBytes(found);
       else if (found === undefined && isIncremental) this.#succeeded(state, nowMs);
@@ -230,8 +232,8 @@ export class Exchanges {
       }
       this.#succeeded(state, nowMs);
       if (state.brokerId !== entry.brokerId) continue;
-      // An empty response is trusted only after a long wait. With a shorter one, the broker may have interrupted a read from tiered
-      // storage.
+      // An empty response proves that there is no backlog only if `maxWaitMs` was long. With a short one, the broker may have abandoned a
+      // read from tiered storage.
       if (!hadBatches && maxWaitMs >= backlogWaitMs) state.foundEmpty();
       else if (hadBatches && reservedBytes > 0) state.passedOver(maxBytes);
     }
@@ -246,7 +248,8 @@ export class Exchanges {
 
   #succeeded({ partition }: FetchState, nowMs: number): void {
     partition.confirmTopic(nowMs);
-    // A start position without an epoch takes this leader's, so that the next leader can validate it even if no record arrives.
+    // If the start position came without a leader epoch, it gets the current leader's epoch. A later leader can then check the position for
+    // log truncation even if no record has been fetched.
     partition.fetching.epochs.assume(partition.fetching.validatedBy?.epoch ?? -1);
     this.#deps.recovery.succeeded(partition);
   }

@@ -29,7 +29,8 @@ export interface Candidate {
   /** The likely size of the partition's next batch, or 0 if it is unknown. */
   readonly batchBytes: number;
   /**
-   * Whether to try a small fetch when there is no memory for `batchBytes`. If the batch is indeed too large, it is fetched and discarded.
+   * Whether to send a small fetch when there is no memory for `batchBytes`, in case that estimate is too high. If the batch is indeed too
+   * large, it is discarded on arrival.
    */
   readonly mayProbe: boolean;
   readonly account: MemoryAccount;
@@ -73,16 +74,23 @@ export interface FetchPlan<C> {
   readonly waitingForMemory: readonly C[];
 }
 
-/** The maximum wait of a poll while other partitions may need the same connection, or are waiting to join the session. */
+/**
+ * The `maxWaitMs` of a fetch for caught-up partitions while a long wait would delay others: those that may need the same connection, or
+ * that are waiting to be added to the fetch session.
+ */
 export const shortWaitMs = 50;
 /**
- * The minimum `maxWaitMs` of a request for records that are known to exist, and the Java client's default. The broker responds as soon as
- * it has read them. But before Kafka 3.8 the wait also limits a read from tiered storage, which is discarded if it takes longer.
+ * The minimum `maxWaitMs` of a request for records that are known to exist. It is also the Java client's default. This wait delays nothing,
+ * because the broker responds as soon as it has read the records. A shorter one could stall the partition: before Kafka 3.8, the broker
+ * abandons a read from tiered storage that takes longer than `maxWaitMs`.
  */
 export const backlogWaitMs = 500;
 /** The prefetch limit per partition. More does not raise throughput. */
 const aheadBytesMax = 8 * 1024 * 1024;
-/** Kafka's default `max.partition.fetch.bytes`. */
+/**
+ * The `maxBytes` limit for a partition that is caught up, or whose backlog size is unknown. It is Kafka's default
+ * `max.partition.fetch.bytes`.
+ */
 const partitionBytes = 1024 * 1024;
 /** Extra bytes to request, for records that were written since the backlog was measured. */
 const backlogSlackBytes = 1024;
@@ -173,7 +181,8 @@ function planBacklog<C extends Candidate>(
     const { brokerId, account } = candidate;
     if (full.has(brokerId)) continue;
     const { responseBytes, freeBacklogConnections } = connectionsOf(brokerId);
-    // A partition is in only one request at a time. If no other has a backlog, it may therefore use the bytes of both connections.
+    // A partition is in only one request at a time, so it can use only one of the broker's two backlog connections. If it is the only
+    // partition with a backlog, its request may therefore be twice the normal size.
     const mostBytes = isAlone ? 2 * responseBytes : responseBytes;
     const bytes = bytesFor(candidate, Math.min(mostBytes, wantedBytes(candidate, aheadBytes, budget)), budget);
     if (bytes === 0) {

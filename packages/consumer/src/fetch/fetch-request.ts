@@ -87,8 +87,8 @@ interface EpochQuery extends TopicPartition {
 }
 
 /**
- * A leader's OffsetForLeaderEpoch result: the end of its latest epoch that is not after the requested one. The offset and the epoch are
- * -1 if the leader cannot tell.
+ * A partition leader's OffsetForLeaderEpoch result: the highest leader epoch in its log that does not exceed the requested epoch, and the
+ * offset at which that epoch ends. Both are -1 if the leader cannot tell.
  */
 export interface EpochEnd extends Position {
   readonly errorCode: number;

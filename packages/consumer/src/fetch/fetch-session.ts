@@ -4,8 +4,8 @@ import type { TopicPartition } from '../model/topic-partition.ts';
 /** A partition's parameters in a Fetch request. */
 export interface FetchTarget extends TopicPartition {
   /**
-   * The `Partition` object, which is new for each assignment. What the broker's session cached for an earlier assignment must not be
-   * reused.
+   * The `Partition` object, which is new each time that the partition is assigned. A different object forces a full request, because what
+   * the broker's fetch session cached for an earlier assignment must not be reused.
    */
   readonly owner: { readonly name: string };
   readonly topicId: string | undefined;

@@ -7,10 +7,16 @@ import { admittedCount, type Candidate } from './fetch-plan.ts';
 import type { PartitionResponse } from './fetch-request.ts';
 import { splitBatches, withoutResponse } from './split-batches.ts';
 
-/** The limit of the guessed batch size. A larger batch arrives anyway once its partition is the first in a request. */
+/**
+ * The upper limit when the guessed batch size is raised. A larger batch still arrives once its partition is the first in a request, because
+ * the broker returns the first batch whatever its size.
+ */
 const largestGuessBytes = 1024 * 1024 + 1024;
 const guessDecay = 0.9;
-/** A partition counts as throttled for this long after a throttle time, so that it does so continuously under a steady quota. */
+/**
+ * A partition still counts as throttled for this long after its broker's throttle time has ended. Under a steady quota, its status then
+ * does not flip between one throttled response and the next.
+ */
 const throttleLingersMs = 5_000;
 /** A late response counts as still arriving for this long after its most recent bytes. */
 const receivingMs = 5_000;
@@ -50,7 +56,7 @@ export class FetchState implements Candidate {
   replica: { readonly brokerId: number; readonly untilMs: number } | null = null;
   servedAt = 0;
   batchBytes = 0;
-  /** Whether the memory pool has been exhausted for so long that waiting for free memory may not help. */
+  /** Whether the memory pool that all partitions share has been exhausted for so long that waiting for free memory may not help. */
   isPoolStuck = false;
   readonly #topicSizes: Map<string, number>;
   /**
@@ -60,9 +66,15 @@ export class FetchState implements Candidate {
   #throttledUntilMs = Number.NEGATIVE_INFINITY;
   #bytesPerOffset: number | undefined;
   #entry: RequestEntry | null = null;
-  /** The offset of the last batch that was discarded on arrival for lack of memory, or -1. At that offset, `batchBytes` is exact. */
+  /**
+   * The fetch offset at which a batch was last discarded on arrival for lack of memory, or -1. While the partition stays at this offset,
+   * `batchBytes` is that batch's real size and not a guess.
+   */
   #refusedAt = -1;
-  /** The readable end offset at the last fetch that returned nothing, as after compaction. No backlog is assumed until that end changes. */
+  /**
+   * The partition's readable end offset when a fetch last returned nothing although records were expected, as after compaction. The
+   * partition is taken to have no backlog until its end offset differs from this one.
+   */
   #emptyTo = -1;
 
   /** `topicSizes` is shared by all partitions, and has each topic's most recent average of bytes per offset. */
@@ -119,7 +131,8 @@ export class FetchState implements Candidate {
   /** Chooses the broker to fetch from, given the leader in the metadata. */
   route(known: Leader, nowMs: number): void {
     const { validatedBy } = this.partition.fetching;
-    // Metadata from a broker that lags behind does not replace a newer leader while fetches from it succeed.
+    // Metadata may come from a lagging broker and name an earlier leader. Such metadata is ignored for as long as fetches from the newer
+    // leader, `validatedBy`, succeed.
     const leader = validatedBy !== null && known.epoch >= 0 && known.epoch < validatedBy.epoch ? validatedBy : known;
     const isSame = leader.brokerId === this.leader.brokerId && leader.epoch === this.leader.epoch;
     this.leader = leader;

@@ -27,7 +27,7 @@ interface Dependencies {
   readonly supervisor: Supervisor;
 }
 
-/** Finds the partitions that can be fetched, has the scheduler plan their requests, and sends those (rule H7). */
+/** Finds the partitions that can be fetched, plans their requests with `planFetches`, and sends those requests (rule H7). */
 export class Fetcher {
   readonly #deps: Dependencies;
   readonly budget: MemoryBudget;
@@ -52,7 +52,8 @@ export class Fetcher {
   }
 
   /**
-   * Schedules a round of fetch planning. Call it when partitions, their buffers or their leaders change. Calls in one turn are coalesced.
+   * Schedules a round of fetch planning. Call it when partitions, their buffers or their leaders change. All calls in one turn of the event
+   * loop cause a single round.
    */
   wake(): void {
     if (this.#isScheduled || this.#deps.supervisor.isClosed) return;
@@ -75,8 +76,8 @@ export class Fetcher {
   }
 
   /**
-   * Ends the partition's fetch error after its leader has responded to another kind of request. This applies only while the partition is
-   * not being fetched, since no successful fetch can end the error then.
+   * Clears the partition's ongoing fetch error after its leader has responded to a request other than Fetch. This applies only while the
+   * partition is not being fetched, since no successful fetch can clear the error then.
    */
   noteLeaderResponded(partition: Partition, nowMs: number): void {
     const { isPaused, fetching } = partition;
@@ -105,8 +106,8 @@ export class Fetcher {
     this.#waitingForMemory = new Set(waitingForMemory);
     const isMemoryShort = waitingForMemory.length > 0 || this.budget.isAnyWaitingToDecompress;
     if (isMemoryShort) for (const partition of this.#deps.partitions.values()) partition.evictIfIdle(nowMs);
-    // While memory is short, the fetcher polls for partitions to evict: nothing wakes it when one stalls or a paused one's handler
-    // returns.
+    // While memory is short, the fetcher runs again on a timer to look for partitions whose records it can evict. Nothing else would wake
+    // it when a partition stalls, or when the handler of a paused partition returns.
     this.#wakeIn(isMemoryShort ? Math.min(nextInMs, evictEveryMs) : nextInMs);
     this.#recovery.proceed();
     // Workers are woken after the next requests are sent, so that the brokers work on those while the handlers run.

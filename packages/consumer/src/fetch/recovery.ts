@@ -114,8 +114,8 @@ export class Recovery {
   }
 
   /**
-   * Refreshes metadata if a topic was not confirmed shortly before the fetch was sent. Needed for fetches that identify topics by name,
-   * as before Kafka 3.1, whose response could otherwise come from a recreated topic unnoticed.
+   * Refreshes metadata, unless recent responses had shown, when the fetch was sent, that none of the topics was recreated. This is needed
+   * for fetches that identify topics by name, as before Kafka 3.1, because their records could come from a recreated topic unnoticed.
    */
   async confirmTopicsIfStale(partitions: readonly Partition[], sentAtMs: number): Promise<void> {
     if (partitions.some((partition) => partition.topicId !== undefined && partition.isTopicUnconfirmed(sentAtMs)))

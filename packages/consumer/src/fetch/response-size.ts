@@ -4,7 +4,10 @@ const initialBytes = 1024 * 1024;
 const largestBytes = 2 * 1024 * 1024;
 /** The target time for a response to arrive. No record is handled before its response is complete, and heartbeats may share the link. */
 const transferMs = 1_000;
-/** A throttle time above this shrinks the responses. They are too large for the quota, so records would arrive in rare bursts. */
+/**
+ * A throttle time above this shows that responses are too large for the quota, so that records would arrive in rare bursts. The response
+ * size is then halved.
+ */
 const longThrottleMs = 1_000;
 /** The window over which Kafka measures a client's rate. */
 const quotaWindowMs = 10_000;

@@ -20,7 +20,10 @@ class Share<Member> {
   readonly member: Member;
   /** For each subscribed topic, how many partitions the member owns before this rebalance. */
   readonly owned = new Map<string, number>();
-  /** The topics of which the member already owns an extra partition. Giving it that topic's extra moves no partition. */
+  /**
+   * The topics of which the member already owns an extra partition, one more than the even split. Assigning such a topic's extra to this
+   * member moves no partition.
+   */
   readonly ownedExtras = new Set<string>();
   /** The topics of which the member gets an extra partition that it already owns. */
   readonly keptExtras = new Set<string>();
@@ -80,7 +83,8 @@ export function balance<Member extends Subscribing>(
     }
     return { topic, ofTopic, subscribed, least, extras: ofTopic.length % subscribed.length };
   });
-  // Extras that involve no choice are handed out first, so that the topics with more candidates can then even out the totals.
+  // A topic's extras (the partitions left over after an even split) go first to the members that already own one. Topics with fewer
+  // candidates for their extras are served first, so that those with more candidates can then even out the members' totals.
   const open = topics.map(({ topic, subscribed, extras }) => {
     const owning = subscribed.filter(({ ownedExtras }) => ownedExtras.has(topic));
     if (owning.length > extras) return { topic, candidates: owning, count: extras };
@@ -98,12 +102,15 @@ export function balance<Member extends Subscribing>(
   );
 }
 
-/** Moves extra partitions from the largest shares to those that have at least two fewer. */
+/**
+ * Evens out the members' totals. Moves extra partitions (see {@link Share}) from the members with the most partitions to members that have
+ * at least two fewer.
+ */
 function evenOut<Member>(shares: Share<Member>[]): void {
   let steps = 0;
   const moveBetween = (donor: Share<Member>, receiver: Share<Member>): boolean => {
-    // Prefer an extra that the receiver already owns, then one that is new to the donor. Neither takes a partition from its current
-    // owner.
+    // Choose the topic whose extra partition goes to the receiver. Prefer a topic of which the receiver already owns an extra, then one
+    // whose extra the donor does not own yet. Neither choice takes a partition from its current owner.
     for (const topics of [receiver.ownedExtras, donor.newExtras, donor.keptExtras]) {
       for (const topic of topics) {
         steps++;

@@ -39,7 +39,10 @@ interface JoinedMember {
   readonly metadata: Uint8Array;
 }
 
-/** Whether an assignment that a restarted static member inherited is known to be final, and to be computed for the same topics. */
+/**
+ * Whether a restarted static member can keep the assignment that it inherited. The assignment must be known to involve no pending
+ * revocation, which a `basis` shows, and must have been computed for the same topics.
+ */
 function isComputedFor(topics: readonly string[], { basis }: Assignment): boolean {
   return basis !== null && areSameTopics(basis.topics, topics);
 }
@@ -267,17 +270,20 @@ export class ClassicMember implements GroupMember {
       ...new Set(subscribers.flatMap(({ topics }) => topics)),
     ]);
     // When the group switches to an eager protocol, cooperative members have joined without revoking their partitions, and cannot commit
-    // until this assignment is out. So they keep their partitions for one more generation, in which they finish and commit.
+    // until they have received this assignment. So this assignment leaves all partitions with their owners, which can then finish and
+    // commit. Another rebalance follows and moves the partitions.
     this.#hasDeferred = turnsEager && subscribers.some(({ owned }) => owned.length > 0);
     const assigned = this.#hasDeferred
       ? keepOwners(subscribers, this.#assignedCounts)
       : assignPartitions(protocol, subscribers, this.#assignedCounts);
-    // The members are told if any client may prefer an eager protocol, because it may lead an eager rebalance after this leader has left.
+    // If any member may prefer an eager protocol, the assignments say so. That member may become the leader after this one has left, and
+    // then lead an eager rebalance.
     const isMixed = isCooperative(protocol) && members.some(({ metadata }) => mayBeEager(metadata));
     return subscribers.map(({ memberId, topics, owned }, index) => {
       const partitions = assigned.get(memberId)!;
-      // An assignment that takes partitions from a member is not final: they are reassigned only when the member rejoins. If a static
-      // member stops before that, the process that replaces it must start that rebalance.
+      // An assignment that takes partitions from a member is not final: those partitions get a new owner only in the rebalance that the
+      // member starts by rejoining. If a static member stops before it rejoins, its replacement must start that rebalance. So such an
+      // assignment has no `basis`, which makes the replacement rejoin.
       const isFinal = !this.#hasDeferred && includesAll(partitions, owned);
       const partitionCounts = memberId === this.#memberId ? this.#assignedCounts : new Map<string, number>();
       const basis = members[index]!.groupInstanceId !== null && isFinal ? { topics, partitionCounts } : null;
@@ -299,8 +305,8 @@ export class ClassicMember implements GroupMember {
   }
 
   /**
-   * Whether this member may have been fenced although no other process has its instance ID, so that it should rejoin. Each possible cause
-   * is accepted only once.
+   * Whether this member should rejoin after it was fenced, because the cause may be its own late JoinGroup request or a coordinator
+   * restart, and not another process with its instance ID. Each such possible cause allows only one rejoin.
    */
   #mayRejoinAfterFencing(): boolean {
     if (this.#unacknowledgedJoins > 0) this.#unacknowledgedJoins--;

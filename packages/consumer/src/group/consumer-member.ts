@@ -38,12 +38,13 @@ export class ConsumerMember implements GroupMember {
   /** Whether a heartbeat failed whose response may have carried an assignment. If so, the member joins again to get its full assignment. */
   #mayHaveMissed = false;
   /**
-   * Whether the coordinator has fenced this member's epoch. The coordinator then keeps the member's partitions and rejects its requests
-   * until the member leaves or its session expires, so the next join leaves first.
+   * Whether the coordinator has rejected this member's epoch with FENCED_MEMBER_EPOCH. The coordinator then keeps the member's partitions
+   * and rejects its requests until the member leaves or its session expires. So the member leaves the group before it joins again.
    */
   #isEpochRefused = false;
   /**
-   * Whether this member has chosen the `range` assignor without a `serverAssignor` option, and whether the broker turned out to lack it.
+   * `'asked'` once this member has requested the `range` assignor by its own choice, without a `serverAssignor` option. `'unsupported'` if
+   * the broker then turned out not to have that assignor.
    */
   #range: 'unasked' | 'asked' | 'unsupported' = 'unasked';
 
@@ -96,8 +97,8 @@ export class ConsumerMember implements GroupMember {
   }
 
   async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
-    // After a lost response this member's epoch may be outdated. The coordinator then accepts it only with a list of the owned
-    // partitions.
+    // After a lost response, this member's epoch may be outdated. The coordinator accepts an outdated epoch only if the request also lists
+    // the member's partitions, so they are sent in that case.
     const topicPartitions = this.#mayHaveMissed ? this.#byIds(owned) : null;
     const isChanged = await this.#send({ memberEpoch: this.#epoch, topicPartitions });
     return isChanged || this.#mayHaveMissed || this.mustRejoin;
@@ -121,9 +122,9 @@ export class ConsumerMember implements GroupMember {
   }
 
   /**
-   * Chooses the server-side assignor, or returns `null` to leave the choice as it is. The broker's default, `uniform`, balances only
-   * totals, so one member may get a topic and another its idle retry topic. `range` balances each topic, but gives all topics with a
-   * single partition to the same member.
+   * Chooses the server-side assignor, or returns `null` to leave the choice as it is. The broker's default, `uniform`, balances only the
+   * totals, so one member may get a whole topic and another only its idle retry topic. `range` balances each topic, so it is chosen for
+   * several topics. The exception is if several topics have a single partition, because `range` gives all of those to one member.
    */
   async #chooseAssignor(): Promise<string | null> {
     if (this.#range === 'unsupported') return null;

@@ -45,7 +45,10 @@ export class Coordinator {
     this.#timeoutMs = timeoutMs;
   }
 
-  /** Sends a request to the coordinator. A request that waits for other members needs its own `connection`, or it blocks the rest. */
+  /**
+   * Sends a request to the coordinator. A request that waits for other members, such as JoinGroup, must name its own `connection` in
+   * `options`, or it would block the other requests to the coordinator.
+   */
   async request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
@@ -165,8 +168,8 @@ export class Coordinator {
     const found = await lookUpCoordinator(
       this.#transport,
       { key: groupId, keyType: 0 },
-      // The lookup uses its own connection. If it broke a shared one, later requests could overtake those still in flight to the
-      // coordinator.
+      // The lookup uses its own connection. If a failed lookup broke a connection that it shared with other requests, later requests would
+      // go out on a new connection, and could overtake those still in flight to the coordinator.
       { timeoutMs: findTimeoutMs, connection: 'find' },
     );
     if (found.errorCode === protocolErrorCodes.NONE) return found.nodeId;

@@ -19,8 +19,9 @@ export interface Description {
 }
 
 export function descriptionOf(group: DescribedGroup, memberId: string, generation: number): Description {
-  // The response omits partitions that a member is still revoking, so those show only as missing from their next owner. The coordinator
-  // recomputes the targets only at the next heartbeat, so an assignment epoch behind the group epoch also counts as unsettled.
+  // The group is unsettled if a member has not reached its target assignment. The response omits partitions that a member is still
+  // revoking, so those show only as missing from their next owner's assignment. The group is also unsettled if its assignment epoch is
+  // behind its group epoch, because the coordinator recomputes the targets only at the next heartbeat.
   const isUnsettled =
     group.assignmentEpoch < group.groupEpoch ||
     group.members.some(({ memberEpoch, assignment, targetAssignment }) =>
@@ -30,8 +31,8 @@ export function descriptionOf(group: DescribedGroup, memberId: string, generatio
     );
   const own = group.members.find((each) => each.memberId === memberId);
   if (own === undefined) return { generation, isUnsettled, targetCount: 0 };
-  // If the coordinator has a newer epoch for this member, the heartbeat response with that epoch, and perhaps more partitions, may be
-  // lost.
+  // If the coordinator has a newer epoch for this member than the member knows, the heartbeat response with that epoch may have been lost.
+  // It may also have assigned more partitions, so the assignment counts as unsettled.
   const isBehind = own.memberEpoch > generation;
   return { generation, isUnsettled: isUnsettled || isBehind, targetCount: countOf(own.targetAssignment) };
 }

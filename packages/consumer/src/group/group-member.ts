@@ -84,8 +84,8 @@ export interface GroupMember {
   /** The partition counts from which the current assignment was computed. The map is empty unless this member is the group leader. */
   readonly assignedCounts: ReadonlyMap<string, number>;
   /**
-   * Joins or rejoins, and resolves with the member's full assignment. Calls `loseAll` if its partitions
-   * were reassigned before it could revoke them, as when another client leads a group that turns eager.
+   * Joins or rejoins the group, and resolves with the member's full assignment. Calls `loseAll` if the member's partitions were reassigned
+   * before it could revoke them, as when the group switches to an eager protocol while another kind of client is its leader.
    * @throws {GroupError} if the join fails.
    */
   join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]>;

@@ -4,7 +4,10 @@ import type { Subscriber } from './assignment.ts';
 
 /** The first version of the subscription format that includes the generation. All current clients can read it. */
 const subscriptionVersion = 2;
-/** The assignment version that this client normally writes. Cooperative Java clients write a later one, which reveals such a leader. */
+/**
+ * The assignment version that sendonce normally writes as group leader. Cooperative Java clients write a later version, so a member can
+ * tell from the version that such a client leads the group.
+ */
 const assignmentVersion = 0;
 /** The assignment version that tells a member that the group is mixed (see {@link Assignment.isMixed}). The format is the same. */
 const mixedAssignmentVersion = 1;
@@ -38,8 +41,8 @@ export function decodeSubscription(memberId: string, bytes: Uint8Array): Subscri
 }
 
 /**
- * Whether a subscription comes from another client that may prefer an eager protocol. A client that lists owned partitions is
- * cooperative.
+ * Whether a subscription comes from a client other than sendonce that may prefer an eager rebalance protocol. Only cooperative clients list
+ * owned partitions in their subscription, so a subscription that lists any is not eager.
  */
 export function mayBeEager(subscription: Uint8Array): boolean {
   const { userData, ownedPartitions } = consumerSubscription.decode(subscription);
@@ -54,8 +57,8 @@ function versionOf(bytes: Uint8Array): number {
 
 /**
  * The inputs from which an assignment was computed, which the leader stores in the assignment's user data. The coordinator gives a
- * restarted static member its previous assignment without a rebalance, whatever has changed. These inputs let the member see if it is
- * outdated.
+ * restarted static member its previous assignment without a rebalance, whatever has changed. The member compares these inputs with the
+ * current ones to find out whether that assignment is outdated.
  */
 export interface AssignmentBasis {
   /** The topics that the member subscribed to. */

@@ -36,7 +36,8 @@ export class Membership {
   #hasLeft = false;
 
   constructor({ groupProtocol, groupInstanceId, drainTimeoutMs, ...deps }: MembershipOptions) {
-    // A driver gets no extra time: the consumer waits for its handlers without a limit, until the coordinator removes the member.
+    // With a `Driver` (the KafkaJS-compatible consumer), no grace time is added. The consumer then waits for running handlers without a
+    // limit of its own, until the coordinator removes the member.
     const rebalanceTimeoutMs = drainTimeoutMs + (deps.driver === undefined ? rebalanceGraceMs : 0);
     this.#deps = { ...deps, groupInstanceId: groupInstanceId ?? null, rebalanceTimeoutMs };
     this.#isAuto = groupProtocol === 'auto';

@@ -20,11 +20,14 @@ export interface ConcurrentProgress extends DedupCheckpoint {
   readonly lostFrom: number | null;
   /** Records that the handler processed the message at `offset`, which therefore was not a duplicate. */
   noteProcessed(offset: number): void;
-  /** Adds the messages handled since the last call to the partition's reading, and to what the next `store` writes. */
+  /**
+   * Adds the messages handled since the last call to the offset that the next `store` writes to the database, and to the partition's
+   * `Reading`, which the next commit to Kafka includes.
+   */
   count(): void;
   /**
-   * Starts counting the partition's transactions in the database. Called with `holdKeys`, before the first message. Resolves to whether
-   * the database has reached `previous`, the count that the previous owner committed.
+   * Makes the deduplicator count the partition's transactions in its database, so that a loss can be noticed. Called only with `holdKeys`,
+   * before the first message. Resolves with whether the database has reached `previous`, the count in the previous owner's commit.
    */
   startCounting(previous: CommitCount | null): Promise<boolean>;
 }
@@ -36,7 +39,10 @@ export class CommitState {
    * transactions.
    */
   crashes: CrashCount | null = null;
-  /** The `KeyLanes.revision` that the last commit included. If the revision has changed since, the held keys need a new commit. */
+  /**
+   * With `holdKeys`, the `KeyLanes.revision` that the last commit included. A different revision means that the keys with unfinished
+   * messages may have changed, so the commit metadata must be written again.
+   */
   committedLanes: number | undefined;
   readonly #partition: Owner;
   #committedTo = -1;
@@ -74,8 +80,8 @@ export class CommitState {
   }
 
   /**
-   * The checkpoint that stores the partition's offset in the deduplicator's database, so that not every transaction has to. A seek does
-   * not replace it. `null` if the deduplicator has no checkpoints.
+   * The object that stores the partition's offset in the deduplicator's database before each commit to Kafka, so that not every message's
+   * transaction has to. A seek does not replace it. `null` if the deduplicator does not support such checkpoints.
    */
   get checkpoint(): DedupCheckpoint | null {
     return this.#concurrent ?? this.#checkpoint;
@@ -178,12 +184,18 @@ export class CommitState {
     this.#isInTransactions = true;
   }
 
-  /** Records that messages have been handled. If the handler has not used a transaction by then, it is taken not to use them. */
+  /**
+   * Records that messages have been handled. If no transaction has been used for them, the application is assumed not to commit offsets in
+   * transactions.
+   */
   noteDelivered(): void {
     this.#isInTransactions ??= false;
   }
 
-  /** Replaces the reading and forces a commit, so that the group's metadata names the new reading even if the offset is unchanged. */
+  /**
+   * Replaces the partition's `Reading` after a start or seek. Forces a commit, so that the commit metadata has the new reading's ID even if
+   * the offset is unchanged.
+   */
   beginReading(reading: Reading): void {
     this.#reading = reading;
     this.invalidate();

@@ -39,7 +39,10 @@ interface Dependencies {
 const source = 'committing';
 /** Commit errors are reported only if they last this long, so that brief ones, as in a rebalance, are not. */
 const graceMs = 10_000;
-/** The shortest interval between commits that repeat an offset, in case a delayed earlier commit has overwritten it. */
+/**
+ * After a commit that got no response and may still arrive, the current offset is committed repeatedly in case that commit has overwritten
+ * it. This is the shortest interval between those repetitions.
+ */
 const repeatMs = 1_000;
 /** The shortest pause after a failed commit. A transaction can fail without any I/O, so retrying at once could become a busy loop. */
 const retryMs = 100;
@@ -77,7 +80,7 @@ export class Committer {
     if (deps.intervalMs !== null) void deps.supervisor.keepRunning(() => this.#renew());
   }
 
-  /** Schedules a commit unless one is already scheduled. This is called for each message, so that case must be cheap. */
+  /** Schedules a commit unless one is already scheduled. This is called for each message, so it must be cheap when one already is. */
   schedule(): void {
     if (!this.#isScheduled && this.#deps.intervalMs !== null) this.#commitLater(this.#deps.intervalMs);
   }
@@ -121,7 +124,8 @@ export class Committer {
     for (;;) {
       await supervisor.sleep(renewEveryMs);
       if (supervisor.isClosed) return;
-      // With transactions, a partition cannot commit while its message keeps failing. The renewal then has to happen at its revocation.
+      // With `transactions`, a partition cannot commit while its handler is busy, as with a message that keeps failing. Its request for a
+      // renewal is then kept through a revocation, whose final commit renews the offset.
       for (const { commits, handling } of partitions.values())
         commits.renewIfUnchanged(transactions !== undefined && handling.isBusy);
       this.schedule();
@@ -130,8 +134,9 @@ export class Committer {
 
   /** A partition of a deleted topic needs no commit: the broker could accept the old offset for a new topic of the same name. */
   #needsCommit({ commits, topic }: Partition): boolean {
-    // If handlers run their own transactions, the consumer still sends plain commits. One that got no response may arrive late and
-    // overwrite a transaction's offset, so the current offset is committed repeatedly while that can happen.
+    // If handlers commit offsets in their own transactions, the consumer still sends OffsetCommit requests as well. Such a request that got
+    // no response may arrive late and overwrite a transaction's offset. So the current offset is committed repeatedly for as long as that
+    // can happen.
     const mayBeMovedBack =
       this.#unacknowledgedIn !== null && commits.isInTransactions === true && commits.isCommittable;
     return (commits.isDirty || mayBeMovedBack) && !this.#deps.cluster.isMissing(topic);
@@ -182,7 +187,8 @@ export class Committer {
     if (partitions.every(({ commits }) => commits.checkpoint === null)) return this.#send(partitions, offsets, 'none');
     return storeCheckpoints(partitions, this.#deps.runtime).then(({ stored, error }) => {
       if (error !== null) this.#deps.errors.failed(source, error, graceMs);
-      // 'refused' keeps a revocation from retrying until the database is back. The next owner recognises the messages as duplicates.
+      // After a database error the action is 'refused', because with 'retry' a revocation would keep trying while the database is down.
+      // Leaving the offsets uncommitted is safe: the next owner recognises the redelivered messages as duplicates.
       const action = error === null ? 'none' : 'refused';
       return stored.length === 0 ? action : this.#send(stored, offsets, action);
     });
@@ -263,7 +269,8 @@ function commitOf({ partition, handling, fetching, commits, topicTag }: Partitio
     commits.noteCommittedBlockage(blockage);
     commits.committedLanes = revision;
     commits.crashes?.noteCommitted(sections.crashes);
-    // If a seek has replaced the reading during the request, the partition still needs a commit, even at the same offset.
+    // A seek during the request starts a new `Reading`, whose ID this commit's metadata lacks. The partition then still needs a commit,
+    // even at the same offset.
     if (commits.reading === reading) commits.committed(handledTo);
   };
   return { entry, acknowledge };

@@ -9,7 +9,10 @@ import type { Partition } from './partition.ts';
  */
 const waitMaxMs = 300;
 
-/** Checks that the partitions' topics were not recreated, by refreshing metadata. The refresh replaces those that were. Never rejects. */
+/**
+ * Refreshes metadata to check that the partitions' topics were not deleted and recreated. If a topic was, the refresh replaces its
+ * `Partition` objects with new ones. Never rejects.
+ */
 export async function confirmTopics(
   { cluster, runtime }: { readonly cluster: ClusterView; readonly runtime: Runtime },
   partitions: readonly Partition[],

@@ -25,7 +25,10 @@ export interface Crashes {
 const startsBeforeSuspicion = 2;
 /** A message fails after this many crashes. Fewer could be a coincidence, such as a deployment or a node failure while it ran. */
 export const crashesBeforeFailure = 3;
-/** Each further start without progress multiplies the number of suspects by this factor, since the crashing message must come later. */
+/**
+ * Each further start without progress multiplies the number of suspects (messages that run alone) by this factor. The previous suspects did
+ * not include the message that crashes the process, so it must be further ahead in the log.
+ */
 const suspectsGrowth = 4;
 const maxSuspects = 100_000;
 const maxOffsets = 10;
@@ -53,7 +56,7 @@ export class CrashCount {
   /** The offsets of the messages whose crashes have already been reported as a failure. */
   readonly #reported = new Set<number>();
   readonly #starts: number;
-  /** The partition has made progress, which resets the count of starts, once it is past this offset. */
+  /** Once the partition is past this offset, it has made progress, and the count of starts without progress is reset. */
   #position = Number.POSITIVE_INFINITY;
   #suspectsLeft: number;
   #running: number | null = null;
@@ -82,7 +85,8 @@ export class CrashCount {
   }
 
   /**
-   * Whether the crash counts need a commit of their own. A count of starts that progress has reset can wait for the next regular commit.
+   * Whether the crash counts have changed in a way that must be committed even if the offset is unchanged. If progress has only reset the
+   * count of starts, that can wait for the next regular commit.
    */
   get isDirty(): boolean {
     const committed = this.#committed;
@@ -91,7 +95,10 @@ export class CrashCount {
     return isUrgent && String(committed) !== String(this.encode() ?? []);
   }
 
-  /** Records the offset at which the partition starts. After a later start, caused by a seek or a rewind, any offset counts as progress. */
+  /**
+   * Records the offset at which the partition starts, so that advancing past it counts as progress. If the partition starts again after a
+   * seek or a rewind, that counts as progress by itself.
+   */
   noteStart(position: number): void {
     this.#position = this.#position === Number.POSITIVE_INFINITY ? position : -1;
   }
@@ -100,7 +107,10 @@ export class CrashCount {
     return this.#byOffset.has(offset) || this.#isAmongSuspects(offset);
   }
 
-  /** A message that was written after this owner started cannot have crashed an earlier owner, so it is never a suspect. */
+  /**
+   * Whether the message is among the next ones that must run alone to find the cause of a crash. A message that was written after this
+   * consumer started on the partition cannot have crashed an earlier owner, so it never is.
+   */
   #isAmongSuspects(offset: number): boolean {
     return this.#suspectsLeft > 0 && offset < this.#partition.fetching.firstReadableTo;
   }
@@ -109,7 +119,10 @@ export class CrashCount {
     return this.#byOffset.get(offset) ?? 0;
   }
 
-  /** Records that messages are about to be delivered. Returns true, on the first call only, if this start has not been committed yet. */
+  /**
+   * Records that messages are about to be delivered. The first call returns true if no commit has counted this start of the partition yet,
+   * so that the caller commits first. Later calls return false.
+   */
   noteDelivery(): boolean {
     if (this.#hasDelivered) return false;
     this.#hasDelivered = true;
@@ -128,7 +141,10 @@ export class CrashCount {
     this.#running = offset;
   }
 
-  /** Records the end of a suspect's attempt. The process has survived the message, which clears it, unless the attempt was interrupted. */
+  /**
+   * Records the end of an attempt of a suspect (a message that runs alone because it may crash the process). Since the process has
+   * survived, the message is no longer suspected, unless the attempt was interrupted.
+   */
   end(offset: number, isInterrupted: boolean): void {
     this.#running = null;
     if (isInterrupted) return;

@@ -36,7 +36,9 @@ export type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler';
 
 /** Tracks how far a partition's messages have been decoded and handled, and what its running handler calls are waiting for. */
 export class HandlingState {
-  /** The external calls that the partition's handlers are making at present through the client's `call`. */
+  /**
+   * The external calls, such as HTTP requests, that the partition's handlers are making at present through the sendonce client's `call`.
+   */
   readonly externalCalls: RunningItems<{ readonly description: string }> = new RunningItems();
   readonly #buffer: BatchBuffer;
   readonly #calls: Record<CallStage, number> = { awaitingSlot: 0, holdingSlot: 0, dedup: 0, handler: 0 };
@@ -60,8 +62,8 @@ export class HandlingState {
   }
 
   /**
-   * The state whose handler calls the partition is waiting for: that of an earlier assignment while it still runs, and otherwise this
-   * one.
+   * The `HandlingState` whose handler calls the partition is waiting for. While a handler from an earlier assignment of the partition still
+   * runs, that is the earlier assignment's `HandlingState`. Otherwise it is `this`.
    */
   get current(): HandlingState {
     return this.#predecessor?.current ?? this;
@@ -90,13 +92,19 @@ export class HandlingState {
     return this.#readTo;
   }
 
-  /** The committable offset: every message before it has an outcome (rule H2). -1 if it has to be read from the group. */
+  /**
+   * The committable offset: every message before it has an outcome, such as handled, dead-lettered or skipped (rule H2). It is -1 while the
+   * position has to be read from the group's committed offset.
+   */
   get handledTo(): number {
     if (this.#lastHandled !== null) this.handled(Number(this.#lastHandled.offset) + 1);
     return this.#handledTo;
   }
 
-  /** Each message before this offset has an outcome, or belongs to a held key. Without `holdKeys` it is {@link handledTo}. */
+  /**
+   * Each message before this offset has finished, or is held back because a message with its key has failed (the `holdKeys` option).
+   * Without that option, this is {@link handledTo}.
+   */
   get passedTo(): number {
     return Math.max(this.#passedTo, this.handledTo);
   }

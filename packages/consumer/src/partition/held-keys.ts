@@ -1,7 +1,8 @@
 /**
- * With `holdKeys`, the committed offset stays at the oldest waiting message while later ones finish. The commit therefore also says how far the
- * partition was read, and where the unfinished messages of each key begin. The next owner reads from the committed offset, and passes over
- * everything else without decoding it or asking the deduplicator, whose keys may have expired.
+ * With `holdKeys`, a failing message holds back only the later messages of its own record key. The committed offset stays at the oldest
+ * unfinished message while those of other keys finish. The commit's metadata therefore also says how far the partition was read, and where
+ * the unfinished messages of each key begin. The next owner reads from the committed offset, and skips the finished messages without
+ * decoding them. It does not ask the deduplicator about them, since their deduplication keys may have expired.
  */
 import { hash } from 'node:crypto';
 import type { CommitCount } from '../model/deduplicator.ts';
@@ -20,9 +21,15 @@ export interface HeldKey {
 export interface HeldKeys {
   /** Every message before this offset has finished, unless its key is in `keys` and it is at or after that key's offset. */
   readonly readTo: number;
-  /** The leader epoch of the record before `readTo`, or -1. A later epoch below `readTo` shows that the log was truncated. */
+  /**
+   * The leader epoch of the record before `readTo`, or -1 if it is unknown. If a record before `readTo` turns out to have a later epoch,
+   * the log was truncated and that record is new.
+   */
   readonly leaderEpoch: number;
-  /** The transaction count that the deduplicator's database must have reached. If it has not, a failover has lost finished messages. */
+  /**
+   * How many of the partition's transactions the deduplicator's database must contain. If it has fewer, a failover has lost the effects of
+   * finished messages.
+   */
   readonly commitCount: CommitCount | null;
   /** The keys that have unfinished messages, sorted by offset. */
   readonly keys: readonly HeldKey[];
@@ -44,7 +51,10 @@ export function keyHashOf(key: Buffer | null): number {
   return key === null ? 0 : Number.parseInt(hash('sha256', key, 'hex').slice(0, 9), 16) || 1;
 }
 
-/** Creates a function that returns the held key of a message before `readTo`, or `undefined` if that message has finished. */
+/**
+ * Creates a function that looks up a message in the held keys. It returns the entry of the message's key if the message is unfinished, and
+ * `undefined` if it has finished. It applies only to messages before `readTo`.
+ */
 export function heldKeyFinder({
   keys,
 }: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined {

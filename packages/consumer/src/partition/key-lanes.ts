@@ -17,9 +17,9 @@ const messageOverheadBytes = 400;
 let lastRevision = 0;
 
 /**
- * Tracks the unfinished messages of a partition with `holdKeys`, in one lane per key, until the next seek or restart. Finished messages
- * are forgotten. Once a lane's message has failed, the lane is *held* until it is empty. A held lane's messages are copied, so that they
- * keep no fetched batch in memory. The other lanes are *flowing*.
+ * Tracks the unfinished messages of a partition with `holdKeys`, in one lane (queue) per record key, until the next seek or restart.
+ * Finished messages are forgotten. Once a message has failed, its lane is *held* until the lane is empty. A held lane's messages are
+ * copied, so that they keep no fetched batch in memory. The lanes that are not held are called *flowing*.
  */
 export class KeyLanes {
   /** A number that changes whenever the result of {@link heldKeys} may have changed, which shows that a commit is due. */
@@ -63,7 +63,7 @@ export class KeyLanes {
     return [...this.#held].filter(({ code }) => code !== null).sort((one, other) => firstOf(one) - firstOf(other));
   }
 
-  /** Each message before this offset has finished or is held. */
+  /** Each message before this offset has finished, or is held back because a message with its key has failed. */
   get passedTo(): number {
     return Number(this.#flowing.values().next().value?.offset ?? this.readTo);
   }
@@ -76,8 +76,8 @@ export class KeyLanes {
   }
 
   /**
-   * Must be called before the first message. `isInheritedValid` says whether the database still has the effects of the messages that the
-   * previous owner finished. If it does not, those messages are delivered again.
+   * Keeps or discards the previous owner's held keys, and must be called before the first message. `isInheritedValid` says whether the
+   * database still has the effects of the messages that the previous owner finished. If it does not, those messages are delivered again.
    */
   confirm(isInheritedValid: boolean, commitCount: () => CommitCount | null): void {
     if (!isInheritedValid) this.#inherited = null;
@@ -86,8 +86,8 @@ export class KeyLanes {
   }
 
   /**
-   * Adds a message to its key's lane, unless the previous owner finished it. Returns the lane only if it is new: the caller must then run
-   * it.
+   * Adds a message to its key's lane (queue), unless the partition's previous owner finished the message. Returns the lane only if this
+   * call created it. The caller must then start handling the lane's messages.
    */
   add(message: ConsumerMessage): Lane | null {
     const offset = Number(message.offset);
@@ -132,8 +132,8 @@ export class KeyLanes {
   }
 
   /**
-   * Returns the held keys to commit with {@link handledTo}, or `null` if the offset alone says what has finished. `epochBefore` returns
-   * the leader epoch of the record before an offset.
+   * Returns the keys with unfinished messages, to be committed together with {@link handledTo}. Returns `null` if that offset alone says
+   * which messages have finished. `epochBefore` returns the leader epoch of the record before an offset.
    */
   heldKeys(epochBefore: (offset: number) => number): HeldKeys | null {
     const inherited = this.#inherited !== null && this.#inherited.readTo > this.readTo ? this.#inherited : null;
@@ -146,7 +146,8 @@ export class KeyLanes {
     const hashes = new Set(own.map(({ hash }) => hash));
     const unread = (inherited?.keys ?? []).flatMap((key) => {
       if (key.offset >= this.readTo) return key;
-      // This owner has read past the inherited key's offset. Even if the key has no lane left, more of its messages may follow `readTo`.
+      // This consumer has read past the offset at which the previous owner held the key, but the key may have more unfinished messages from
+      // `readTo` on. So the key stays held from `readTo`, unless one of this consumer's own lanes already covers it.
       return key.hash === 0 || hashes.has(key.hash) ? [] : { ...key, offset: this.readTo, code: null };
     });
     return {
@@ -158,8 +159,8 @@ export class KeyLanes {
   }
 
   /**
-   * Returns the previous owner's held keys if they cover this message. Drops them once the message is beyond them, or the log was
-   * truncated.
+   * Returns the previous owner's held keys if they say whether this message has finished. Discards them once a message is beyond what that
+   * owner had read, or has a later leader epoch, which shows that the log was truncated.
    */
   #inheritedAt({
     offset,

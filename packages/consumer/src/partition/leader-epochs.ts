@@ -35,14 +35,14 @@ export class LeaderEpochs {
     while (this.#starts.length > 0 && this.#starts.at(-1)!.offset >= offset) this.#starts.pop();
   }
 
-  /** The epoch of the record before `offset`, which is committed with that offset. */
+  /** Returns the leader epoch of the record before `offset`. A commit of `offset` carries this epoch. */
   before(offset: number): number {
     return this.#starts.findLast((start) => start.offset < offset)?.leaderEpoch ?? this.#initial;
   }
 
   /**
    * Returns the position up to which the leader's log agrees with what was fetched. `end` is the leader's OffsetForLeaderEpoch response:
-   * the end of its latest epoch that is not after {@link last}.
+   * the highest leader epoch in its log that does not exceed {@link last}, and the offset at which that epoch ends.
    */
   agreesUntil(end: Position): Position {
     // Fetched records of an epoch that the leader does not have are not in its log, even if their offsets are below `end`.

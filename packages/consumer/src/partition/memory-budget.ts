@@ -45,7 +45,7 @@ export class MemoryBudget {
   readonly #fetchAheadBytes: number;
   readonly #poolBytes: number;
   readonly #accounts = new Set<MemoryAccount>();
-  /** Partitions that wait for the pool to decompress a batch, in order of arrival. */
+  /** The partitions that wait for memory from the common pool in order to decompress a batch, in order of arrival. */
   readonly #queue = new Set<MemoryAccount>();
   readonly #onFreed: () => void;
   /**
@@ -70,7 +70,7 @@ export class MemoryBudget {
     return Math.floor(forPrefetch * this.#fetchAheadBytes);
   }
 
-  /** Whether a partition that holds nothing may fetch one batch of any size. */
+  /** Whether a partition that uses no memory at present may fetch one batch of any size. */
   get canFetchBatch(): boolean {
     const { fetched, decompressed } = this.#count();
     return fetched + decompressed < fetchUntil * this.#poolBytes || fetched < guaranteed * this.#poolBytes;
@@ -122,7 +122,10 @@ export class MemoryBudget {
     return Math.max(0, this.shareBytes - account.fetchedBytes) + Math.max(0, Math.floor(inPool));
   }
 
-  /** Returns how large a partition's next batch may be when decompressed. There is no limit if the partition may borrow from the pool. */
+  /**
+   * Returns how large a partition's next batch may be when decompressed. That is what remains of the memory reserved for the partition (its
+   * share), or unlimited if the partition may borrow from the common memory pool.
+   */
   decompressionRoomOf(account: MemoryAccount): number {
     const [first = account] = this.#queue;
     const isWithinFairPart = account.decompressedBytes * Math.max(1, this.#holders) < this.#poolBytes / 2;
@@ -131,8 +134,8 @@ export class MemoryBudget {
   }
 
   /**
-   * Queues a partition whose next batch was too large to decompress. A partition that still has decompressed messages is not queued: it
-   * waits for those to be handled instead.
+   * Puts a partition in the queue for decompression memory, because its next batch did not fit. A partition that still has decompressed
+   * messages is not queued: it waits until those are handled, which frees its own memory.
    */
   waitToDecompress(account: MemoryAccount): void {
     if (account.decompressedBytes === 0 && this.#accounts.has(account)) this.#queue.add(account);

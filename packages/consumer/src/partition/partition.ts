@@ -66,7 +66,10 @@ export class Partition implements TopicPartition {
   #topicConfirmedAtMs = Number.NEGATIVE_INFINITY;
   #state: PartitionState = 'starting';
   #pass = new Pass();
-  /** The pass that was current when the revocation began. Its running handlers may still finish and be committed. */
+  /**
+   * The `Pass` (cancellation token) that was current when the revocation began. Handlers that run under it may still finish and be
+   * committed.
+   */
   #draining: Pass | null = null;
   #changes = 0;
   #isPaused = false;
@@ -95,14 +98,17 @@ export class Partition implements TopicPartition {
     return this.#state === 'starting' || this.#state === 'running';
   }
 
-  /** The current {@link Pass}. A worker keeps it before it reads messages, and checks after each `await` whether it has been cancelled. */
+  /**
+   * The current {@link Pass} (cancellation token). A worker saves it before it reads messages, and checks after each `await` whether it has
+   * been cancelled.
+   */
   get pass(): Pass {
     return this.#pass;
   }
 
   /**
-   * A counter of pauses, seeks, revocations and other changes. When it differs, the worker must recheck the state before the next
-   * message.
+   * A counter of pauses, seeks, revocations and other changes. If it has risen since the worker last read it, the worker must recheck the
+   * partition's state before the next message.
    */
   get changes(): number {
     return this.#changes;
@@ -316,8 +322,8 @@ export class Partition implements TopicPartition {
   }
 
   /**
-   * Frees memory that the partition borrowed from the pool, if it is paused or stalled or its records are not due. The records are
-   * fetched again when they are needed.
+   * Discards the partition's fetched records if they take more than its share of the memory budget, and the partition is paused, is
+   * stalled, or has retry-topic records that are not due yet. The records are fetched again when they are needed.
    */
   evictIfIdle(nowMs: number): void {
     const { account, budget, next } = this.buffer;
@@ -328,7 +334,7 @@ export class Partition implements TopicPartition {
     if (this.isPaused && !worker?.strategy.hasStartedMessages) {
       fetching.refetch(handledTo);
       handling.read(handledTo);
-      // Cancelling the pass makes the worker drop a partly handled batch.
+      // This cancels the worker's `Pass`, which makes the worker drop a partly handled batch.
       this.#interrupt();
     } else if (!this.isPaused && next !== undefined && dueInMs > 0 && handledTo >= fetching.bufferedFrom) {
       fetching.refetch(fetching.bufferedFrom, dueInMs);
@@ -339,7 +345,8 @@ export class Partition implements TopicPartition {
     this.fetching.discard();
     if (this.#pass === this.#draining) this.#pass.drain();
     else this.#pass.cancel();
-    // A new pass begins even during a revocation. Handler calls that still start then belong to it, and so may finish.
+    // A new `Pass` (cancellation token) is created even during a revocation. A handler call that still starts after this point thus gets a
+    // token that is not cancelled, and may finish.
     this.#pass = new Pass();
     this.#change();
   }

@@ -1,6 +1,7 @@
 /**
- * A pass is one uninterrupted run of a worker through a partition's messages, and serves as its cancellation token. A seek, an eviction
- * from memory or a revocation cancels the pass and begins a new one. Messages that were read in a cancelled pass must not be started.
+ * A `Pass` is the cancellation token for the messages that a partition's worker reads. A seek, a revocation or the eviction of the
+ * partition's records from memory cancels the current pass and creates a new one. Messages that were read under a cancelled pass must not
+ * be given to the handler.
  */
 export class Pass {
   #state: 'active' | 'draining' | 'cancelled' = 'active';

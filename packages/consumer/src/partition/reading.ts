@@ -17,8 +17,8 @@ import type { EffectOffset } from '../model/deduplicator.ts';
  */
 export interface StoredState {
   /**
-   * The offset that the database is known to have reached, or 0 for none. It includes an offset that the next checkpoint has yet to
-   * write. If the database has a lower offset after that checkpoint, it has lost transactions.
+   * The offset that the database is known to have reached, or 0 for none. It may already be the offset that the next checkpoint (the write
+   * of the offset before a commit to Kafka) will store. If the database has a lower offset after that write, it has lost transactions.
    */
   storedTo: number;
   /** Describes the creation of the partition's offset row, while that is so recent that a failover could lose the whole row. */
@@ -28,13 +28,17 @@ export interface StoredState {
 }
 
 /**
- * A decrease of the stored offset after a seek or a log truncation: the database had offsets up to `to`, and messages from `from` on are
- * then processed. A failover that loses these effects brings back the old, higher offset, so comparing offsets alone would miss the loss.
+ * Describes a decrease of the stored offset after a seek or a log truncation. The database had reached `to`, and messages from the lower
+ * offset `from` on are then processed. A failover that loses their effects brings back the old, higher offset, so comparing offsets alone
+ * would miss the loss.
  */
 export interface MoveBack {
   readonly from: number;
   readonly to: number;
-  /** The ordinal of the last reading known to have stored an offset since the decrease. A row from an earlier reading shows a loss. */
+  /**
+   * The ordinal (sequence number) of the last reading that is known to have stored an offset since the decrease. If the database's row has
+   * a lower ordinal, a failover has brought back an older row, and effects are lost.
+   */
   readonly storedBy: number;
   readonly atMs: number;
 }
@@ -43,7 +47,10 @@ export interface Creation {
   /** The first offset that the row covers. If the row is lost, the partition is read again from here. */
   readonly offset: number;
   readonly atMs: number;
-  /** The {@link namespaceTag} of the row's namespace. After the namespace is renamed the row is missing too, but nothing was lost. */
+  /**
+   * The {@link namespaceTag} of the namespace in which the row was created. If the application has renamed its namespace since, the row is
+   * not found either, and this tag keeps that from being taken for a loss.
+   */
   readonly namespace: string;
 }
 
@@ -57,19 +64,19 @@ export interface Reading extends CommittedReading {
   /** The sequence number of this reading among those of its partition. It is also the last part of the ID. */
   readonly ordinal: number;
   readonly startOffset: number;
-  /** The offset that earlier readings had stored in the database before this one began. */
+  /** The partition's offset in the database when this reading began. */
   storedBefore: number;
 }
 
-/** The state that a new reading takes over from the partition's earlier readings. */
+/** The state that a new `Reading` takes over from the partition's earlier readings, when the partition starts again or seeks. */
 export interface InheritedState extends StoredState {
   /** The highest ordinal (sequence number) of the earlier readings. */
   readonly ordinal: number;
 }
 
 /**
- * Parses a reading's ordinal from its ID or from a stored `reader`. The ordinal numbers a partition's readings in sequence. It is 0 for a
- * reading of an earlier release, which had no ordinals.
+ * Parses a reading's ordinal (its sequence number within the partition) from the reading's ID, or from the `reader` string of a stored
+ * offset. Returns 0 if an earlier release, which had no ordinals, wrote the ID.
  */
 export function ordinalOf(idOrReader: string | null): number {
   return Number(/^[a-z\d]+_(\d{1,15})\b/.exec(idOrReader ?? '')?.[1] ?? 0);
@@ -89,7 +96,10 @@ export function inheritFrom(before: CommittedReading | null, stored: EffectOffse
   };
 }
 
-/** Creates a reading. Its ID starts with `topicTag`, which parsers can recognise because it is longer than the random part can be. */
+/**
+ * Creates a reading, with an ID that consists of `topicTag`, a random part and the ordinal. The tag needs no separator: it is longer than
+ * the random part can be, so a parser can tell whether an ID has one.
+ */
 export function newReading(
   startOffset: number,
   before: InheritedState | null,
@@ -102,7 +112,10 @@ export function newReading(
   return { id, ordinal, startOffset, storedTo, storedBefore: storedTo, created, movedBack };
 }
 
-/** Records that messages from offset `from` on may be processed although the database has had a higher offset, `to` or more. */
+/**
+ * Records that the stored offset is about to decrease: the database has reached at least `to`, and messages from the lower offset `from` on
+ * may now be processed (see {@link MoveBack}).
+ */
 export function recordMoveBack(state: StoredState, from: number, to: number, runtime: Runtime): void {
   const { created, movedBack, storedTo } = state;
   if (created !== null && from < created.offset) state.created = { ...created, offset: from };
@@ -116,7 +129,7 @@ export function recordMoveBack(state: StoredState, from: number, to: number, run
 
 /** The range of offsets that one database transaction covered when it stored the partition's offset. */
 export interface StoredRange {
-  /** The ordinal of the reading in which the transaction ran. */
+  /** The ordinal (sequence number) of the `Reading` during which the transaction ran. */
   readonly storedBy: number;
   readonly firstOffset: number;
   /** The offset of the first message that was not a duplicate, or `null` if all were duplicates. */
@@ -125,8 +138,8 @@ export interface StoredRange {
 }
 
 /**
- * Updates `state` after a transaction has stored an offset. As in the database, only a message that is not a duplicate can lower the
- * offset.
+ * Updates `state` after a transaction has stored an offset. It follows the database's rule: a transaction can lower the stored offset only
+ * if it processed a message that was not a duplicate.
  */
 export function recordStored(
   state: StoredState,
@@ -147,9 +160,9 @@ export function namespaceTag(namespace: string | undefined): string {
 }
 
 /**
- * Builds the `reader` string that the database stores with an offset: the reading's ID, the leader epoch and the group ID. The epoch is
- * inside this string so that every store keeps it, and so that an earlier release overwrites it together with the offset. Such a release
- * sees an unknown reading of its group, and resumes at the group's committed offset.
+ * Builds the `reader` string that the database stores with an offset: the reading's ID, the leader epoch and the group ID. The leader epoch
+ * is part of this string so that every store keeps it, and so that an earlier release of sendonce overwrites it together with the offset.
+ * Such a release takes the ID and epoch together for an unknown ID, and so resumes at the group's committed offset.
  */
 export function readerOf({ id }: CommittedReading, groupId: string, leaderEpoch: number): string {
   return leaderEpoch < 0 ? `${id} ${groupId}` : `${id}@${leaderEpoch} ${groupId}`;

@@ -2,7 +2,7 @@ import { type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/co
 import { textOf } from '../observe/error-text.ts';
 import type { Partition } from './partition.ts';
 
-/** The longest time for which an unresponsive database delays the commit of the other partitions. */
+/** The longest wait for the database. After it, the partitions whose offsets were stored are committed to Kafka without the others. */
 const timeoutMs = 5_000;
 
 /**

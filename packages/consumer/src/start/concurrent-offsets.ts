@@ -27,11 +27,12 @@ interface Unstored {
 }
 
 /**
- * Stores the offset of a partition with `concurrency` or `holdKeys` in the deduplicator's database. Its transactions commit in any order,
- * so only checkpoints store an offset: that of the oldest unfinished message. See "Stored offsets" in docs/internals/mechanisms.md.
+ * Stores the offset of a partition with `concurrency` or `holdKeys` in the deduplicator's database. The messages' transactions commit in
+ * any order, so none of them can store an offset. A separate write, the checkpoint, stores the offset of the oldest unfinished message. See
+ * "Stored offsets" in docs/internals/mechanisms.md.
  *
- * 1. `count` adds the newly handled messages to the reading, which the next commit to Kafka includes.
- * 2. `store` has the deduplicator look for those messages' keys, and write the offset only if it finds them all.
+ * 1. `count` records the newly handled messages in the partition's `Reading`, which the next commit to Kafka includes.
+ * 2. `store` has the deduplicator look for those messages' deduplication keys, and write the offset only if it finds them all.
  * 3. If a key is missing, a failover has lost it, and no offset is stored any more. The database's row then stays behind the group's
  *    commit, so this consumer or the next owner rewinds.
  *
@@ -61,8 +62,8 @@ export class ConcurrentOffsets implements ConcurrentProgress {
   }
 
   get expectedOffset(): number {
-    // After a seek back, a checkpoint whose outcome is unknown may have lowered the stored offset, so expect no more than its first
-    // offset.
+    // After a seek back, a checkpoint whose outcome is unknown may have lowered the stored offset. So the database is not expected to be
+    // beyond the first offset of any range that is still unstored.
     return this.#unstored.reduce((least, { firstOffset }) => Math.min(least, firstOffset), this.#confirmed.storedTo);
   }
 
@@ -77,7 +78,8 @@ export class ConcurrentOffsets implements ConcurrentProgress {
     const { reading, to: firstOffset } = counted;
     const nextOffset = handling.handledTo;
     if (nextOffset <= firstOffset) return;
-    // After a seek back or a truncation, duplicates count as processed: an owner may have processed them and died before its checkpoint.
+    // After a seek back or a truncation, duplicates count as processed, so that they lower the stored offset. An earlier owner may have
+    // processed them, and died before its checkpoint could lower that offset.
     const from = counted.processedFrom ?? (firstOffset < (reading.movedBack?.to ?? 0) ? firstOffset : nextOffset);
     const range = { firstOffset, nextOffset, processedFrom: from < nextOffset ? from : null };
     if (range.processedFrom !== null) counted.processedFrom = null;
@@ -107,7 +109,8 @@ export class ConcurrentOffsets implements ConcurrentProgress {
   }
 
   /**
-   * Whether a checkpoint may overwrite the offset row. It may not if a later owner wrote the row, or if the row shows lost transactions.
+   * Whether the partition's offset row in the database may be overwritten. It may not if a later owner of the partition wrote the row, or
+   * if the row shows that a failover has lost transactions.
    */
   #mayReplace(row: EffectOffset | null, expected: number): boolean {
     const { commits } = this.#partition;
@@ -135,7 +138,8 @@ export class ConcurrentOffsets implements ConcurrentProgress {
     const last = ranges.at(-1);
     const expected = this.expectedOffset;
     const processed = ranges.flatMap(({ processedFrom }) => processedFrom ?? []);
-    // Duplicates after a seek back do not lower the offset that earlier messages have reached.
+    // After a seek back, the last range may contain only duplicates, and those must not lower the stored offset. So the offset is taken
+    // from the range that ends at the reading's `storedTo`, which need not be the last range.
     const furthest = ranges.findLast(({ nextOffset }) => nextOffset === last!.reading.storedTo) ?? last;
     const offset = furthest && {
       topic,

@@ -112,8 +112,8 @@ function resume(
 }
 
 /**
- * Describes the creation of an offset row that the group's commit does not mention, because the consumer that created the row died before
- * its next commit. Returns `null` in any other case.
+ * Returns a `Creation` for an offset row that exists in the database although the group's commit does not mention it. That happens if the
+ * consumer that created the row died before its next commit to Kafka. Returns `null` in any other case.
  */
 function uncommittedCreation(lookup: Lookup, { topic }: Partition, ofGroup: GroupOffset | undefined): Creation | null {
   const isUnknown = ofGroup === undefined ? !maySkip(lookup, topic) : ofGroup.reading?.storedTo === 0;

@@ -11,7 +11,8 @@ import { type Lookup, resetPositionOf, startAt } from './start-at.ts';
 export async function reposition(lookup: Lookup, led: readonly Partition[]): Promise<void> {
   const { cluster, errors, observer, onRemovedMessages, runtime, untagged } = lookup;
   const [firsts, ends] = await Promise.all([positionsAt(lookup, led, 'earliest'), positionsAt(lookup, led, 'latest')]);
-  // The offsets may be out of range because the topic was recreated. In that case, the refresh replaces the partitions.
+  // The offsets may be out of range because the topic was recreated. In that case, the refresh replaces these `Partition` objects with new
+  // ones, and the loop below skips them.
   await cluster.refreshAfterNow();
   for (const partition of led) {
     const { name, commits, fetching, handling } = partition;
@@ -73,8 +74,9 @@ function positionInLog(
   const wanted = truncatedAt ?? { offset: passedTo, leaderEpoch: epochs.before(passedTo) };
   if (wanted.offset < earliest.offset) return earliest;
   if (truncatedAt !== null || wanted.offset <= latest.offset) return wanted;
-  // Only a new leader truncates a log, so a shorter log without a newer leader epoch belongs to a recreated topic, which is read from its
-  // start. For a position without a topic ID, this is the only sign of the recreation.
+  // The position is beyond the log end. Only a new leader truncates a log, so if the leader epoch has not risen, the topic must have been
+  // recreated, and it is read from its start. This check applies only to a position that came without a topic ID, for which nothing else
+  // would reveal the recreation.
   const withoutId = untagged?.offset === passedTo ? untagged : topicId === undefined ? wanted : null;
   return withoutId !== null && latest.leaderEpoch >= 0 && latest.leaderEpoch <= withoutId.leaderEpoch
     ? earliest

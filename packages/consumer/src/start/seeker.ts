@@ -60,8 +60,8 @@ export class Seeker {
     this.#applied.set(name, call);
     partition.restart();
     const { commits, handling, topic } = partition;
-    // A seek before the partition's first start must record the topic's partition count. Otherwise its commit would make the higher
-    // partitions of a new group look as if they were added later, and `from` would not apply to them.
+    // A seek before the partition's first start must record the topic's partition count. After a commit without that count, the members of
+    // a new group would take all higher-numbered partitions as added later, and read them from the beginning instead of at `from`.
     if (handling.handledTo < 0 && commits.initialCount === null && maySkip(this.#deps, topic))
       commits.noteInitialCount(cluster.firstCountOf(topic) ?? null);
     startAt(this.#deps, partition, { offset, leaderEpoch: -1 });

@@ -37,7 +37,10 @@ export interface Lookup
   readonly errors: OngoingErrors;
   readonly observer: Observer;
   readonly timeoutMs: number;
-  /** How many messages a partition can have started beyond its committable offset, or `null` if crashes cannot be counted. */
+  /**
+   * The most messages of one partition that can be started beyond its committable offset. `CrashCount` needs it to know how many messages
+   * may have caused a crash. It is `null` if crashes cannot be counted.
+   */
   readonly inFlightMax: number | null;
   /** For each partition that started at a commit without a topic tag, that commit. Earlier releases and other clients write no tag. */
   readonly untagged: WeakMap<Partition, Position>;
@@ -46,8 +49,9 @@ export interface Lookup
 }
 
 /**
- * Starts a partition at `position`, with a new reading if the deduplicator stores offsets. Also ends the partition's ongoing error, which
- * concerned the old position. With `holdKeys`, `held` says which messages after `position` have already finished.
+ * Starts a partition at `position`. If the deduplicator stores offsets, this begins a new `Reading` (see `partition/reading.ts`). Also
+ * clears the partition's ongoing error, which concerned the old position. With `holdKeys`, `held` says which messages after `position` have
+ * already finished.
  */
 export function startAt(
   {
@@ -79,10 +83,11 @@ export function startAt(
 }
 
 /**
- * Returns the held keys in the group's commit, for a partition that starts at `offset`. If that is before the commit, as after a database
- * failover, the result marks no message as finished, but keeps the commit's transaction count. The deduplicator needs that count to
- * notice the loss and begin a new series of counts. An owner that continued the old series, and died before its own commit, could catch
- * up with the count and make the outdated commit look valid again.
+ * Returns the held keys in the group's commit, for a partition that starts at `offset`. If `offset` is before the commit, as after a
+ * database failover, the result marks no message as finished, but keeps the commit's `CommitCount` (how many transactions the database
+ * should contain). The deduplicator needs that count to notice the loss and restart its counting under a new `series`. Otherwise new
+ * transactions could raise the database's count to the committed one, and if this consumer then died before its own commit, the next owner
+ * would take the outdated commit for valid.
  */
 export function heldKeysAt({ offset }: Position, commit: GroupOffset | undefined): HeldKeys | null {
   const held = commit === undefined ? null : heldKeysIn(commit.metadata, commit.offset);

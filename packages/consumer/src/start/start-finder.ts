@@ -14,7 +14,8 @@ import { startUncommitted } from './uncommitted.ts';
 const graceMs = 5_000;
 const longestPauseMs = 5_000;
 /**
- * The timeout of the first lookup. It is short because a slow leader may be frozen and already replaced, and it doubles with each retry.
+ * The timeout of the first attempt to look up start offsets. It doubles with each retry. It is short because a partition leader that
+ * responds slowly may be frozen and already replaced.
  */
 const initialTimeoutMs = 5_000;
 const maxTimeoutMs = 30_000;
@@ -95,7 +96,8 @@ async function findStarts(lookup: Lookup, starting: readonly Partition[]): Promi
 
 async function startFresh(lookup: Lookup, fresh: readonly Partition[]): Promise<void> {
   const committed = await committedOffsets(lookup, fresh);
-  // A commit's topic tag can be checked only once metadata has shown the topic. Until then, its partition waits for a later round.
+  // A commit's topic tag (a digest of the topic ID) can be checked only once metadata has shown the topic. Until then, the partition is
+  // left for the next round of lookups.
   const known = fresh.filter(({ name, incarnation }) => incarnation !== undefined || !committed.get(name)?.topicTag);
   for (const partition of known) {
     const commit = committed.get(partition.name);

@@ -5,15 +5,17 @@
  *
  * After a failover to a lagging replica, the group's offset in Kafka is ahead of the effects in the database, so resuming there would
  * skip the lost messages. Always resuming at the stored offset would be wrong too: it would undo a seek or a group reset. So each commit
- * to Kafka says which offset the database had reached, and in which reading (see `partition/reading.ts`). A row that is behind that shows
- * a loss. `from-store.ts` applies these functions when a partition is assigned, and `store/store-watch.ts` while it runs.
+ * to Kafka says which offset the database had reached, and in which reading (a consumer's run through the partition from one start or
+ * seek to the next, see `partition/reading.ts`). If the database's offset row is behind what the commit says, effects were lost.
+ * `from-store.ts` applies these functions when a partition is assigned, and `store/store-watch.ts` while the partition runs.
  *
  * Where a partition resumes in each case:
  * - The consumer died before committing to Kafka: at the stored offset if the group's commit is of the same reading, else at the group's
  *   offset.
  * - The group's offsets expired or were deleted: at the stored offset. Reset the group to read the partition again.
  * - The database lost its last transactions: at the stored offset. Messages that were dead-lettered since then are tried again.
- * - The row vanishes under a running consumer: where that consumer started.
+ * - The row vanishes under a running consumer: where the row began if it was created in the last hour of consuming, else at that
+ *   consumer's last start or seek.
  * - The partition's leader changed since the group's commit: at the group's offset.
  * - The log was truncated below the stored offset, and the group has no offset: where the logs diverge.
  * - No row exists at assignment: where the row began if it was created in the last hour of consuming, else at the group's offset.
@@ -42,10 +44,12 @@ export function storedStart(
   groupId: string,
 ): number | null {
   const storedTo = Number(stored.nextOffset);
-  // A stored offset beyond the log end means that the log was truncated, so records before that offset may be new.
+  // A stored offset beyond the log end means that the log was truncated. New records may then have lower offsets than the stored one, and
+  // resuming at the stored offset would skip them.
   const isInLog = storedTo <= end.offset;
   if (committed === undefined) {
-    // The group may have no offset because its topic was deleted. Only a topic ID in the row shows that this is still the same topic.
+    // The group may have no offset because the topic was deleted and recreated. So the row is used only if it has a topic ID, which the
+    // caller has compared with the current one, and only if this group wrote it.
     const isOwn = stored.topicId !== null && isOfGroup(stored, groupId);
     // An offset beyond the log end is usable if the leader has changed, because the new leader then reports where its log diverges.
     return isOwn && (isInLog || hasNewLeader(leaderEpochOf(stored), end)) ? storedTo : null;
@@ -54,8 +58,9 @@ export function storedStart(
   if (reading === null) return offset;
   const lost = lostFrom(stored, reading, reading.storedTo, groupId);
   if (lost !== null) return Math.min(lost, offset);
-  // Resume at the higher offset if both are of one reading. The group's is higher if the last messages were dead-lettered or skipped,
-  // which involves no database transaction.
+  // If the stored offset and the group's commit have the same reading ID, one consumer wrote both without a seek in between, so resume at
+  // the higher one. The group's offset is higher if the last messages were dead-lettered or skipped, which involves no database
+  // transaction.
   return isInLog && isOfReading(stored, reading, groupId) ? Math.max(storedTo, offset) : offset;
 }
 
@@ -87,14 +92,15 @@ export function rewindOffset(
   if (stored === undefined) return Math.min(created?.offset ?? startOffset, position);
   const lost = lostFrom(stored, reading, expected, groupId);
   if (lost === null) return null;
-  // If only transactions of this reading are lost, rewind no further than its start, so that what a seek skipped stays skipped.
+  // If the only lost transactions are those since the partition's last start or seek, rewind no further than that point. Messages that the
+  // seek skipped then stay skipped.
   return Math.min(lost >= storedBefore ? Math.max(lost, startOffset) : lost, position);
 }
 
 /**
- * Whether a later owner of the partition wrote the row, which happens if this member was removed from the group and does not know it yet.
- * That owner lowers the offset if it processes a message that was skipped before. This is not a loss, since a failover only brings back
- * rows of earlier readings.
+ * Whether a later owner of the partition wrote the offset row, which happens if this member was removed from the group and does not know it
+ * yet. That owner lowers the stored offset if it processes a message that was skipped before. Such a lower offset is not a loss: a failover
+ * can only bring back older rows, and this row's ordinal (the sequence number of its `Reading`) shows that it is newer.
  */
 export function isOfLaterOwner(stored: EffectOffset | undefined, reading: CommittedReading, groupId: string): boolean {
   const ordinal = ordinalOf(reading.id);
@@ -102,8 +108,8 @@ export function isOfLaterOwner(stored: EffectOffset | undefined, reading: Commit
 }
 
 /**
- * Whether the database has lost an effect that it had when the group committed `offset`. A row that was written after that commit may be
- * lower without any loss, because of a seek or a log truncation.
+ * Whether the database has lost an effect that it had when the group committed `offset`. A lower offset in the database does not prove a
+ * loss by itself: the row may have been lowered after that commit, following a seek or a log truncation.
  */
 export function hasLost(stored: EffectOffset, reading: CommittedReading, offset: number, groupId: string): boolean {
   if (isOfLaterOwner(stored, reading, groupId)) return false;
@@ -112,9 +118,10 @@ export function hasLost(stored: EffectOffset, reading: CommittedReading, offset:
 }
 
 /**
- * Returns the start position for `offset`, with the leader epoch that lets the fetcher detect a log truncation below it. If the leader
- * has changed since the group's commit, the records after that commit may span several epochs, which one epoch cannot validate. The
- * partition then starts no later than the commit, and messages that were already handled are recognised as duplicates.
+ * Returns the start position for `offset`, with the leader epoch that lets the fetcher detect a log truncation below that offset. If the
+ * leader has changed since the group's commit, the records after that commit may belong to several leader epochs, and the commit's single
+ * epoch cannot validate them. The partition then starts no later than the commit, and messages that were already handled are recognised as
+ * duplicates.
  */
 export function verifiablePosition(
   offset: number,
@@ -123,7 +130,8 @@ export function verifiablePosition(
   end: Position,
 ): Position {
   if (committed === undefined || committed.leaderEpoch < 0) {
-    // The row's epoch does not apply if a seek or group reset committed the same offset, because that commit refers to the current log.
+    // A seek or a group reset commits an offset without a leader epoch, and means that offset in the current log. So the leader epoch in
+    // the database's offset row is not used for such a commit, even if the row has the same offset.
     const isStored = stored !== undefined && Number(stored.nextOffset) === offset && offset !== committed?.offset;
     return { offset, leaderEpoch: isStored ? leaderEpochOf(stored) : -1 };
   }

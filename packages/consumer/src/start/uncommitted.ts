@@ -6,7 +6,8 @@ import { committedOffsets, type GroupOffset, positionsAt } from '../partition/st
 import { byLeader, type Lookup, maySkip, resetPositionOf, startAt } from './start-at.ts';
 
 /**
- * Starts partitions that have no committed offset at `from`. Those that were added after the group started on the topic are read in full.
+ * Starts the partitions for which the group has no committed offset, at the position that the `from` option gives. Partitions that were
+ * added after the group started on the topic are read from their beginning instead.
  */
 export async function startUncommitted(lookup: Lookup, partitions: readonly Partition[]): Promise<void> {
   const { cluster, from } = lookup;

@@ -8,7 +8,7 @@ import { Condition } from '../time/condition.ts';
 const checkEveryMs = 5_000;
 /** How long closing waits for a running check, since the application may close its database right after the consumer. */
 const closeWaitMs = 1_000;
-/** The source of this watch's errors. The text is public: events report it as their `place`. */
+/** The name under which a shared namespace is reported as an ongoing error. The text is public: events report it as their `place`. */
 const namespaceSource = 'the deduplication namespace';
 
 interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'topics' | 'delays' | 'dedup'> {
@@ -20,7 +20,10 @@ interface Dependencies extends Pick<ResolvedOptions, 'groupId' | 'runtime' | 'to
 export class NamespaceWatch {
   readonly #deps: Dependencies;
   readonly #wakeUp: Condition;
-  /** The subscribed topics, and every topic that a pattern has ever assigned here. None is removed, as partitions move between members. */
+  /**
+   * The subscribed topics, and every topic that this consumer has ever been assigned through a pattern. None is removed, because a topic
+   * that is no longer assigned here may only have moved to another member of the group.
+   */
   readonly #topics: Set<string>;
   /** The deduplicator's check for other groups. It is `null` after `close`, and if the deduplicator has no such check. */
   #watch: DedupGroupWatch | null;

@@ -40,7 +40,7 @@ interface Dependencies
 /** Compares running partitions with the offsets in the deduplicator's database, and rewinds those whose effects a failover has lost. */
 export class StoreWatch {
   readonly #deps: Dependencies;
-  /** The check for other groups in the deduplicator's namespace, which runs and closes together with this watch. */
+  /** The check for other consumer groups in the deduplicator's namespace. It runs and closes together with this `StoreWatch`. */
   readonly namespace: NamespaceWatch;
   readonly #wakeUp: Condition;
   #isClosed = false;
@@ -78,8 +78,8 @@ export class StoreWatch {
   /** Compares the partitions with the database, and rewinds those that are ahead of it. Rejects if the database or the metadata can't be read. */
   async check(partitions: readonly Partition[]): Promise<void> {
     const { cluster, dedup, groupId, runtime } = this.#deps;
-    // The state is copied before the query. A transaction that commits during the query may be missing from its result, and would look
-    // lost.
+    // Each partition's expected state is copied before the query. Otherwise it could include a transaction that commits during the query.
+    // That transaction may be missing from the query's result, and would then look lost.
     const before = partitions.flatMap((partition) => {
       const { reading, concurrent } = partition.commits;
       concurrent?.count();
@@ -91,15 +91,16 @@ export class StoreWatch {
     await Promise.all(before.map(({ partition }) => partition.commits.checkpoint?.store()));
     const offsets = await dedup!.offsets!([...new Set(before.map(({ partition }) => partition.topic))]);
     const rows = Map.groupBy(offsets, nameOf);
-    // A row with another topic ID may mean that the topic was recreated unnoticed. Fresh metadata then ends the old partition.
+    // A row with another topic ID may mean that the topic was recreated unnoticed. If it was, refreshing the metadata replaces the
+    // `Partition` object, and the loop below skips the old one.
     if (before.some(({ partition }) => rows.get(partition.name)?.some((row) => !isSameTopic(row, partition))))
       await cluster.refreshAfterNow();
     for (const { partition, reading, handledTo, pass } of before) {
       if (pass.isCancelled) continue;
       const stored = rows.get(partition.name)?.find((row) => isSameTopic(row, partition));
       const behind = rewindOffset(stored, reading, handledTo, groupId);
-      // With `concurrency`, the stored offset does not cover messages that finished ahead of an unfinished one. A missing key shows their
-      // loss.
+      // With `concurrency`, the stored offset does not cover messages that finished ahead of an unfinished one. Their loss shows only when
+      // a checkpoint does not find their deduplication keys, and `lostFrom` is then the offset of the first such message.
       const lostKey = partition.commits.concurrent?.lostFrom ?? null;
       const offset = lostKey === null ? behind : Math.min(lostKey, behind ?? handledTo);
       if (offset !== null) rewind(this.#deps, partition, offset, stored);
@@ -108,7 +109,7 @@ export class StoreWatch {
   }
 }
 
-/** Forgets the row's creation and any decrease of its offset once they are too old for a failover to undo. */
+/** Forgets that the partition's offset row was created or its offset lowered, once that change is too old for a failover to undo. */
 function forgetReplicated(partition: Partition, nowMs: number): void {
   const reading = partition.commits.reading!;
   for (const change of ['created', 'movedBack'] as const) {
