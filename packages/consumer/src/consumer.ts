@@ -217,7 +217,8 @@ export class Consumer implements AsyncDisposable {
       skips,
     });
     options.hooks.started({ groupId, health: () => this.health() });
-    // A driver delivers messages itself, so the consumer cannot see progress within its batches, and does not watch for stalls.
+    // A driver, such as the KafkaJS-compatible consumer, delivers messages itself, so the consumer cannot see progress within the driver's
+    // batches, and does not watch for stalls.
     const watches = driver === undefined ? [() => this.#progress.run(), () => this.#storeWatch.run()] : [];
     const loops = [...this.#group.loops, ...watches];
     this.#running = Promise.all(loops.map((loop) => supervisor.keepRunning(loop)));
@@ -252,8 +253,9 @@ export class Consumer implements AsyncDisposable {
       if (this.#closing !== null) throw closedError();
       await this.#changes.wait();
     }
-    // Some start offsets are committed before this resolves. An uncommitted start at the log end would be lost in a crash. And with
-    // `transactions`, a later commit's transaction would collide with the caller's next one.
+    // Two kinds of start offset are committed before `ready` resolves. One that skips records, such as the log end with `from: 'latest'`,
+    // would otherwise be lost in a crash. And with `transactions`, the commit runs in a transaction, which later could collide with one
+    // that the caller begins on the same producer.
     const uncommitted = this.#assigned.list.filter(
       ({ commits: { committedTo, initialCount } }) =>
         committedTo < 0 && (initialCount !== null || this.#options.transactions),
@@ -323,8 +325,8 @@ export class Consumer implements AsyncDisposable {
     }
     for (let waitMs = 0; !(await within(waitMs, this.#closing, this.#options.runtime)); waitMs = callerCheckMs) {
       if (!this.#trace.isAwaitingCaller()) continue;
-      // A handler is awaiting this call, so waiting for the shutdown would deadlock. Commit before returning: it may go on to exit the
-      // process.
+      // A handler is awaiting this call, so waiting for the shutdown would deadlock. The offsets are committed before the call returns,
+      // because the handler may go on to exit the process.
       const committing = outsideCallers(() => this.#committer.commit(this.#assigned.list));
       await deadlines.drain.wait(committing, commitMaxMs);
       return;

@@ -144,8 +144,9 @@ export class GroupLoop {
   }
 
   /**
-   * Releases all partitions and waits until the driver is ready to join. There is no time limit, because a driver's handlers commit offsets
-   * themselves, and must not do that in a later generation.
+   * Releases all partitions and waits until the driver (an adapter that delivers messages itself, such as the KafkaJS-compatible consumer)
+   * is ready to join. There is no time limit, because a driver's handlers commit offsets themselves, and must not do that in a later
+   * generation.
    */
   async #awaitDriver(driver: Driver): Promise<void> {
     const { assigned } = this.#deps;
@@ -167,8 +168,8 @@ export class GroupLoop {
       const lateMs = runtime.monotonicMs() - dueMs;
       if (supervisor.isClosed) return;
       if (membership.current.state !== 'stable') {
-        // During a rebalance the coordinator does not respond until the other members have revoked their partitions, so the membership may
-        // go unconfirmed for `drainTimeoutMs` longer before the partitions stop.
+        // During a rebalance the coordinator does not respond until the other members have revoked their partitions, which may take
+        // `drainTimeoutMs`. So this member waits that long, plus the session timeout, before it stops starting messages.
         if (this.#isUnconfirmedFor(drainTimeoutMs + sessionTimeoutMs)) this.#hold();
         continue;
       }
@@ -189,8 +190,8 @@ export class GroupLoop {
         this.#handleGroupError(error);
         // If the member must rejoin, the heartbeat's error is not reported: the join reports its own.
         if (!this.#isRejoinDue) errors.failed(groupSource, error, graceMs);
-        // After a session timeout the partitions may have been reassigned. They stop, or both owners would handle every message until the
-        // coordinator responds.
+        // After a session timeout the partitions may have been reassigned. So this member stops starting messages: otherwise it and the new
+        // owner would both handle every message until the coordinator responds.
         if (this.#isUnconfirmedFor(sessionTimeoutMs)) this.#hold();
       }
     }

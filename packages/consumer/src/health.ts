@@ -118,7 +118,10 @@ export interface HealthFacts extends ProgressSample {
   readonly wallClockMs: number;
 }
 
-/** Partitions that wait for a shared resource count as stuck only if no partition has advanced, and so freed some, for this long. */
+/**
+ * A partition that waits for a shared resource, such as memory, counts as stuck only if no partition has advanced for this long. A
+ * partition that advances frees some of the resource.
+ */
 const starvedAfterMs = 60_000;
 /** The causes that mean a wait for a resource that all partitions share. */
 const sharedCauses: readonly StandstillCause[] = ['handler-limit', 'memory-budget', 'transaction-queue'];
@@ -133,14 +136,15 @@ function stateOf(partition: PartitionSample, nowMs: number): PartitionHealth['st
 
 /** Returns why no partition can handle a new message, or `undefined` if one can. */
 function whyAllBlocked({ partitions, errors, nowMs }: HealthFacts): string | undefined {
-  // A partition behind an open transaction does not count: the transaction ends by itself, and taking members out of service would not
-  // help.
+  // A partition behind an open transaction does not count as stopped: the transaction ends by itself, and taking members out of service
+  // would not help.
   const isStopped = (each: PartitionSample): boolean =>
     each.hasLastingError || (isBlocked(each, nowMs) && each.standstill?.cause !== 'open-transaction');
   const isStarved = ({ standstill }: PartitionSample): boolean =>
     standstill !== null && sharedCauses.includes(standstill.cause);
   const isMoving = partitions.some(({ movedAtMs }) => nowMs - movedAtMs < starvedAfterMs);
-  // Retry topics are left out, since new messages do not arrive in them. Their errors matter only if they starve the other partitions.
+  // Retry topics are left out, since new messages do not arrive in them. Their errors matter only if they starve the other partitions of a
+  // shared resource, such as memory.
   const forNew = partitions.filter(({ isOfRetryTopic }) => !isOfRetryTopic);
   if (forNew.length === 0 || !forNew.every((each) => isStopped(each) || (isStarved(each) && !isMoving))) return;
   const stopped = forNew.find(isStopped) ?? partitions.find(isStopped);

@@ -25,15 +25,16 @@ export function startHosted(options: object, runHandler: RunHandler, start?: Sta
 }
 
 /**
- * Starts a member of a classic group on a connected transport. The driver handles the records and commits, so the options for handlers and
- * commits have no effect.
+ * Starts a member of a classic group on a connected transport. `driver`, such as the KafkaJS-compatible consumer, delivers the records and
+ * commits their offsets itself, so the options for handlers and commits have no effect.
  */
 export function startDriven(
   options: Omit<ConsumerOptions, 'topics'>,
   topics: readonly string[],
   driver: Driver,
 ): Consumer {
-  // A driven consumer may have no topics, which `resolveOptions` refuses, so that gets a placeholder.
+  // A consumer with a driver may have no topics, but `resolveOptions` refuses an empty list. So it is given a placeholder topic, which is
+  // replaced below.
   const resolved = resolveOptions({ ...options, groupProtocol: 'classic', topics: ['none'], handle: () => {} });
   return new Consumer({ ...resolved, topics }, { commits: false, driver });
 }

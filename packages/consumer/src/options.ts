@@ -169,8 +169,10 @@ export interface ConsumerOptions<
    */
   readonly groupProtocol?: 'auto' | 'classic' | 'consumer' | undefined;
   /**
-   * The broker's assignor under KIP-848 (`group.remote.assignor`). `'range'` balances each topic; `'uniform'` balances only the totals.
-   * @defaultValue `'range'` with a retry topic or several topics, unless more than one has a single partition; otherwise the broker's default
+   * The broker's assignor under KIP-848 (`group.remote.assignor`). `'range'` spreads each topic's partitions evenly over the members;
+   * `'uniform'` only gives each member the same number of partitions in total.
+   * @defaultValue `'range'` with a retry topic or several topics, unless more than one has a single partition; otherwise the broker's
+   * default
    */
   readonly serverAssignor?: string | undefined;
   /**
@@ -420,8 +422,9 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
       ['topics', 'onFailure'],
     );
   }
-  // These two options keep the classic protocol by default. With KIP-848 the broker sets the session timeout, and the successor of a
-  // crashed static member has to wait for it to expire.
+  // If `sessionTimeoutMs` or `groupInstanceId` is set, the default protocol is the classic one, because KIP-848 changes their meaning. With
+  // KIP-848 the broker sets the session timeout, and the successor of a crashed static member has to wait for that member's session to
+  // expire.
   const reliesOnClassic = options.sessionTimeoutMs !== undefined || options.groupInstanceId !== undefined;
   const groupProtocol = options.groupProtocol === undefined && reliesOnClassic ? 'classic' : resolved.groupProtocol;
   const hooks = new HookCaller(resolved.hooks);

@@ -87,8 +87,8 @@ export class Subscription implements SubscribedTopics {
 
   /**
    * Returns the matched topics to which `from` applies. If the group already has commits, a topic without any was created after the group
-   * started, perhaps while no member was running, so it is left out. This must be decided before the consumer joins, since the members of a
-   * new group commit one topic after another.
+   * started, perhaps while no member was running, so it is left out. This must be decided before the consumer joins: the members of a new
+   * group commit one topic after another, so a later check would mistake the topics that have no commit yet for new ones.
    */
   async #initialOf(found: readonly string[]): Promise<readonly string[]> {
     const { coordinator, from, groupId } = this.#deps;

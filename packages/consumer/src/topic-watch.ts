@@ -60,8 +60,9 @@ export class TopicWatch {
   }
 
   /**
-   * Follows the metadata of the topics that this member has assigned as the group's leader. It is refreshed at once if a topic is missing,
-   * or has another partition count than in the assignment, which a static leader may have inherited from before its restart.
+   * Follows the metadata of the topics whose partitions this member, as the group's leader, has assigned to the members. The metadata is
+   * refreshed at once if a topic is missing, or if its partition count differs from the one that the assignment was made for. That can
+   * happen to a static leader, which may have inherited the assignment from before its restart.
    */
   watchGroupTopics(): void {
     const { cluster, membership } = this.#deps;
@@ -127,7 +128,7 @@ export class TopicWatch {
 
   /**
    * Compares each assigned partition with the current metadata. If its topic was recreated or the cluster is another one, the topic has a
-   * new *incarnation*, and the partition is replaced by one that belongs to that.
+   * new *incarnation*, and the `Partition` object is replaced by a new one for that incarnation.
    */
   #compare(): void {
     const { assigned, cluster, membership, rejoin } = this.#deps;
@@ -137,8 +138,8 @@ export class TopicWatch {
       const current = cluster.incarnationOf(partition.topic);
       partition.bindTo(current);
       if (partition.incarnation === current) continue;
-      // The replacement may have to be assigned again. KIP-848 assigns topic IDs, so the new topic may go to another member, and another
-      // cluster does not know this member at all.
+      // The new topic's partition may not start until the group has assigned it again, in two cases. KIP-848 assigns partitions by topic
+      // ID, so the recreated topic may go to another member. And a different cluster does not know this member at all.
       const needsAssignment =
         membership.current.groupProtocol === 'consumer' || partition.incarnation?.clusterId !== current?.clusterId;
       assigned.replace(partition, current!, needsAssignment);

@@ -8,15 +8,16 @@ import { isOutage } from './outage.ts';
 
 /** The length of the prefix that a schema registry's JSON serializer writes: a zero byte and a schema ID of four bytes. */
 const frameBytes = 5;
-// The decoders throw on invalid bytes, since a replacement character would pass for the sender's text. Each drops a byte order mark.
+// The text decoders throw on invalid bytes, since a replacement character would be mistaken for text that the producer wrote. Each decoder
+// drops a byte order mark.
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 const utf16le = new TextDecoder('utf-16le', { fatal: true });
 const utf16be = new TextDecoder('utf-16be', { fatal: true });
 
 /**
- * Lets a schema's decode function and the decoding step communicate about long numbers (see `long-numbers.ts`). The function sets `exact`
- * if the value has some, and the step can then set `rounded` and decode again. The key is the call's context object, because that reaches
- * the function even if the application wraps it in its own.
+ * Lets a schema's decode function and the decoding step communicate about long numbers (see `long-numbers.ts`). The decode function sets
+ * the mode to `exact` if the value has long numbers, and the step can then set it to `rounded` and decode again. The map's key is the
+ * call's context object, because that object reaches the decode function even if the application wraps the function in one of its own.
  */
 export const longNumberModes: WeakMap<DecodeContext, 'exact' | 'rounded'> = new WeakMap();
 

@@ -73,7 +73,10 @@ export function fieldNameOf({ path }: LongNumber): string {
   return path.map((name) => (typeof name === 'number' ? '*' : name)).join('.');
 }
 
-/** Validates JSON with each long number as text or a bigint if its field takes that, and otherwise rounded. */
+/**
+ * Validates the JSON `text` against the schema. Each long number is passed as a string or a bigint if its field takes that form, and is
+ * otherwise passed rounded.
+ */
 export function* withExactNumbers(text: string, numbers: readonly LongNumber[]): Probing<ProbeResult> {
   const fields = [...Map.groupBy(numbers, fieldNameOf).values()];
   if (fields.length > fieldsMax) fields.push(fields.splice(fieldsMax).flat());
@@ -103,7 +106,8 @@ export function* withExactNumbers(text: string, numbers: readonly LongNumber[]):
       const exact = yield inputWith(forms.with(index, form));
       if (exact.issues !== undefined) continue;
       // That the schema accepts the exact form is not enough. The field may be untyped, where handlers expect a number, or may replace text
-      // with a fallback value. A control run with a marker tells these cases apart from a field that takes the exact form.
+      // with a fallback value. So the value is validated once more, with `marker` in the field. The field really takes the exact form if it
+      // rejects the marker, or if the marker is not in the output and the exact digits are there more often than in this control run.
       const control = yield inputWith(forms.with(index, () => marker));
       const isTaken =
         control.issues !== undefined ||
@@ -116,7 +120,7 @@ export function* withExactNumbers(text: string, numbers: readonly LongNumber[]):
   return result;
 }
 
-/** Counts the values in a schema's output that contain the digits of the field's first number. */
+/** Counts the values in a schema's output that contain the digits of `first`, the first long number of the field that is being probed. */
 function mentions({ value }: ProbeResult, [first]: readonly LongNumber[]): number {
   return primitivesIn(value).filter((part) => String(part).includes(first!.digits)).length;
 }

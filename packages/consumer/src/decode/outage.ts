@@ -28,11 +28,12 @@ function isOutageItself(error: unknown): boolean {
   if (typeof status !== 'number') return false;
   if (status >= 500 || waitingStatuses.includes(status)) return true;
   // In Confluent's client, the registry's errors about a schema have an `errorCode` of five digits. The codes -1 and 404 come from a proxy
-  // or a wrong path instead.
+  // or a wrong URL path instead, so they count as an outage.
   const errorCode = fieldOf(error, 'errorCode');
   if (errorCode === -1 || (status === 404 && errorCode === 404)) return true;
-  // Any other status counts only if the error has a URL, because validators also use 400 and 422, while @kafkajs/confluent-schema-registry
-  // reports a network error as status 400. A 404 normally means an unknown schema ID, which is no outage, with two exceptions: that client
-  // quotes "status 404" if the response came from a proxy, and "HTTP 404" is the registry's response to a wrong path.
+  // Any other status counts as an outage only if the error has a URL. The status alone is ambiguous: validators use 400 and 422 for invalid
+  // values, while @kafkajs/confluent-schema-registry reports a network error as status 400. A 404 normally means an unknown schema ID,
+  // which is no outage, with two exceptions: that client quotes "status 404" if the response came from a proxy, and "HTTP 404" is the
+  // registry's response to a wrong path.
   return typeof fieldOf(error, 'url') === 'string' && (status !== 404 || /(status|HTTP) 404/.test(messageOf(error)));
 }

@@ -28,9 +28,9 @@ import {
 import { joinedReasons } from './reason.ts';
 
 /**
- * The prefixes of the headers that say where and why a message failed, in dead-letter topics and in retry topics. They differ because a
- * message that is consumed from a dead-letter topic can itself go to a retry topic. It must then name both origins, since its deduplication
- * key is scoped to the topic it was read from.
+ * The prefixes of the headers that say where and why a message failed, in dead-letter topics and in retry topics. The two prefixes differ
+ * because a message that is consumed from a dead-letter topic can itself go to a retry topic. Its headers must then name both the topic in
+ * which it first failed and the dead-letter topic, since its deduplication key is scoped to the topic that it was read from.
  */
 export const deadLetterPrefix = 'parked-';
 export const retryPrefix = 'delayed-';
@@ -100,7 +100,10 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
   ];
 }
 
-/** Whether a header is copied to a moved record. The positions and the addressee of a replay apply only to the record that has them. */
+/**
+ * Whether a header is copied to a moved record. Two are not, because they apply only to the record that has them: the list of earlier
+ * positions, and the group for which a replay is meant.
+ */
 const outlastsMove = ([name]: Headers[number]): boolean => name !== positionsHeader && name !== replayFor;
 
 /** Returns the message's headers that a move copies, without those that the move replaces. */
@@ -109,12 +112,16 @@ function headersToKeep(message: ConsumerMessage, isFromRetryTopic: boolean, isTo
   if (isFromRetryTopic || hasProvenance(message, retryPrefix)) kept = withoutProvenance(kept, retryPrefix);
   if (!isToRetryTopic && hasProvenance(message, deadLetterPrefix)) kept = withoutProvenance(kept, deadLetterPrefix);
   const has = (name: string): boolean => message.headers.get(name) !== undefined;
-  // Our replays add the positions header together with the replay count. A count without it was set by the sender, and is marked as such.
+  // A replay always adds the positions header together with the replay count (`returned-times`). So a count without that header was set by
+  // the message's original producer, and `notReturned` is added to say so.
   const isSendersCount = has(returnedTimes) && !has(positionsHeader) && !has(notReturned) && !isFromRetryTopic;
   return isSendersCount ? [...kept, [notReturned, null]] : kept;
 }
 
-/** Returns the partition in which a dead letter failed, or `null` if its headers name none or it has been copied back to that topic. */
+/**
+ * Returns the topic and partition in which a dead letter failed. Returns `null` if its headers name none, or if the dead letter has been
+ * copied back to the topic in which it failed.
+ */
 export function originOf(message: ConsumerMessage): TopicPartition | null {
   const origin = originIn(message, deadLetterPrefix);
   return origin?.topic === message.topic ? null : origin;
@@ -170,7 +177,7 @@ export interface ReplayRoute {
 /**
  * Returns the record that replays a dead letter: the original message, plus headers for its replay count, its group, and its first position
  * and timestamp. The record gets a new timestamp, because with the old one retention could remove it unread. If it goes to another topic
- * than its original one, it also gets the headers of a retry topic, which let it keep its deduplication key.
+ * than its original one, it also gets the `delayed-` headers that a move to a retry topic adds, which let it keep its deduplication key.
  */
 export function recordBack(
   message: ConsumerMessage,
@@ -213,7 +220,7 @@ export function recordBack(
   return { topic, partition, key, value, headers: withProvenance(headers, retryPrefix, provenance) };
 }
 
-/** Returns a copy of the message that is to be appended to its own partition. */
+/** Returns a record that appends a copy of the message to the partition that the message was read from. */
 export function recordAgain(message: ConsumerMessage, topicId: string | undefined): MovedRecord {
   const { topic, partition, key, value, headers } = message;
   const own = headers.filter(([name]) => name !== positionsHeader);

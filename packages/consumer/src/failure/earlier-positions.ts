@@ -6,31 +6,38 @@ import type { ConsumerMessage } from '../model/message.ts';
 // Writes the header that lists a moved message's earlier positions. A deduplication key may be made from a message's position, which
 // changes with every move, so the header lets a replayed message keep its key.
 //
-// Any producer can write the header. So a move appends the position at which the message was really read, and a forged entry is never taken
-// for its position in that topic. A digest of the value keeps another message that copies the headers from being taken for this one.
+// Any producer can write the header. So a move appends the position at which the message was really read, and a forged entry is never
+// mistaken for the message's position in that topic. The header of a replay also has a digest of the value, so that a different message
+// with copied headers is not mistaken for the replayed one.
 
 const maxEntries = 8;
 
 type Headers = (readonly [name: string, value: string])[];
 
-/** Returns the positions header for a message that is moved out of its topic: its earlier positions, followed by its position there. */
+/**
+ * Returns the header of earlier positions for a message that is moved out of its topic: the positions that the message already lists,
+ * followed by its position in the topic that it leaves.
+ */
 export function positionsAfter(message: ConsumerMessage, topicId: string | undefined): Headers {
   return headerOf(withOwnPosition(message, topicId), '');
 }
 
-/** Returns the positions header for a message that leaves a retry topic. Positions in retry topics are not listed, so no entry is added. */
+/**
+ * Returns the header of earlier positions for a message that leaves a retry topic. The header never lists positions in retry topics, so no
+ * entry is added.
+ */
 export function positionsKept(message: ConsumerMessage): Headers {
   return headerOf(read(message).entries, '');
 }
 
-/** Returns the positions header for a copy of the message that is appended to its own partition. */
+/** Returns the header of earlier positions for a copy of the message that is appended to the partition that the message was read from. */
 export function positionsAgain(message: ConsumerMessage, topicId: string | undefined): Headers {
   return headerOf(withOwnPosition(message, topicId), `;${digestOf(message)}`);
 }
 
 /**
- * Returns the positions header for a message that is replayed to `topic`. `deadLetteredFrom` is used as the only entry if the dead letter
- * lists no position in that topic, as when it was written without this header.
+ * Returns the header of earlier positions for a dead letter that is replayed to `topic`. If the dead letter lists no position in `topic`,
+ * as when it was written without this header, `deadLetteredFrom` becomes the only entry.
  */
 export function positionsBack(message: ConsumerMessage, topic: string, deadLetteredFrom: LogPosition | null): Headers {
   const { entries } = read(message);

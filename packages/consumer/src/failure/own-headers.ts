@@ -1,14 +1,15 @@
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 
-// Adds and removes the *provenance* headers, which say where and why a moved message failed. A sender may use any header name, even one of
-// ours. Its headers stay as they are and ours are appended, so the last header of each name is ours.
+// Adds and removes the *provenance* headers, which say where and why a moved message failed. The message's original producer may use any
+// header name, even one of these. Its headers stay as they are and the provenance headers are appended, so the last header of each name is
+// the one that sendonce wrote.
 
 export type Headers = MovedRecord['headers'];
 
 /**
- * The names of the provenance headers after their prefix. Every release writes all of them, unless the record would be too large.
- * `error-code` is not among them, since it is written only if the error has a code.
+ * The names of the provenance headers, without their prefix. Every release of sendonce writes all of them, unless the record would be too
+ * large. `error-code` is not among them, since it is written only if the error has a code.
  */
 const requiredFields = ['topic', 'partition', 'offset', 'timestamp', 'group', 'attempts', 'error'] as const;
 const fields = [...requiredFields, 'error-code'] as const;
@@ -17,12 +18,15 @@ export type Provenance = { readonly [Field in (typeof fields)[number]]?: string 
 
 /** The header that counts a message's replays. It is kept when the message is dead-lettered again. */
 export const returnedTimes = 'returned-times';
-/** The header which says that a message's `returned-times` header is the sender's own, not our count. The first replay removes it. */
+/**
+ * The header which says that a message's `returned-times` header was set by its original producer, and is not a count of replays. The first
+ * replay removes this header.
+ */
 export const notReturned = 'sendonce-not-returned';
 
 /**
- * Appends the provenance headers. If a field is missing and the sender has a header of that name, the field is written as `null`, so that
- * the sender's value is not taken for ours.
+ * Appends the provenance headers. If `provenance` lacks a field and the message already has a header of that name, a header with the value
+ * `null` is appended, so that the existing value is not mistaken for provenance.
  */
 export function withProvenance(own: Headers, prefix: string, provenance: Provenance): Headers {
   const added = fields.flatMap((field): Headers => {
@@ -32,13 +36,17 @@ export function withProvenance(own: Headers, prefix: string, provenance: Provena
   return [...own, ...added];
 }
 
-/** Removes the provenance headers with this prefix. The caller must know that there are some, or a sender's headers would be removed. */
+/**
+ * Removes the provenance headers with this prefix. The caller must know that the message has them: otherwise headers of the same names from
+ * the message's original producer would be removed.
+ */
 export function withoutProvenance(headers: Headers, prefix: string): Headers {
   return withoutLast(headers, ...fields.map((field) => `${prefix}${field}`));
 }
 
 /**
- * Returns whether a message has the complete provenance of an earlier move, and not just a sender's headers with some of the same names.
+ * Returns whether a message has the complete provenance of an earlier move, and not just headers from its original producer that have some
+ * of the same names.
  */
 export function hasProvenance({ headers }: ConsumerMessage, prefix: string): boolean {
   const isComplete = requiredFields.every((field) => headers.get(`${prefix}${field}`) !== undefined);

@@ -6,10 +6,13 @@ import { fieldOf } from '@sendonce/kafka-protocol/common';
 
 /** The errors of the consumer's own transactions whose commits have an unknown outcome. */
 const consumerCommitErrors = new WeakSet<object>();
-/** The most causes that are followed, which also ends a circular chain. */
+/** How many errors of a `cause` chain are examined at most. The limit also ends a circular chain. */
 const causesMax = 8;
 
-/** Call this with the error of a transaction that the consumer ran for the option `transactions`, if it failed after its work succeeded. */
+/**
+ * Remembers `error` if it says that a commit's outcome is unknown. Call this when a transaction that the consumer ran for the option
+ * `transactions` fails after its callback has succeeded, that is, while it commits.
+ */
 export function noteCommitFailure(error: unknown): void {
   if (fieldOf(error, 'outcome') === 'unknown') consumerCommitErrors.add(error as object);
 }

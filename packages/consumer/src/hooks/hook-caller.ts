@@ -12,7 +12,10 @@ export class HookCaller {
     this.#hooks = hooks;
   }
 
-  /** Whether a hook may want to follow attempts. This is known before the consumer starts, so the pipeline can otherwise omit that step. */
+  /**
+   * Whether a hook may want to follow attempts. This is known before the consumer starts, so if it is false, the pipeline is built without
+   * its `attemptHooks` step.
+   */
   get mayWatch(): boolean {
     return this.#hooks.onConsumerStarted !== undefined;
   }

@@ -16,7 +16,8 @@ import type { TransactionQueue } from './transaction-queue.ts';
 
 function copierOf({ decode, onFailure, dedup, transactions }: ResolvedOptions): typeof deepCopyOf {
   if (decode !== undefined) return decodedCopyOf;
-  // Copying the bytes halves the throughput of an empty handler, so they are not copied if nothing but the handler ever reads them.
+  // Copying the key, value and header bytes halves the throughput of an empty handler. So the handler gets a shallow copy if no decoder,
+  // failure policy, deduplicator or transaction reads those bytes too.
   return onFailure === retryForever && dedup === undefined && transactions === undefined ? shallowCopyOf : deepCopyOf;
 }
 

@@ -31,8 +31,8 @@ export function decoding(next: Step, options: ResolvedOptions): Step {
     // The partition may have been revoked while the values were decoded.
     delivery.context.signal.throwIfAborted();
     if (messages.length === 0) return;
-    // With `following`, the deduplicator begins the next message's transaction in advance. If the decoder waits for I/O, that transaction
-    // would stay open during the next decoding, so the hint is left out.
+    // Given `following`, the deduplicator begins the next message's transaction in advance. That transaction would stay open while the next
+    // message is decoded, so `following` is left out if the decoder waits for I/O.
     return await next({ ...delivery, messages, following: hasWaited ? undefined : delivery.following });
   };
 }
@@ -88,7 +88,8 @@ export async function decodeValue(message: DecodedMessage, { decode, dedup }: Re
     try {
       decoded = await decode!(deepCopyOf(message).value, context);
     } catch (error) {
-      // If the rounded value is invalid, no key can ever have been stored for it, so the deduplicator may use the exact value.
+      // Any error but an outage means that the rounded value is invalid. No key can ever have been stored for such a value, so the error is
+      // ignored and the deduplicator uses the exact value.
       if (isOutage(error)) throw error;
     }
   }

@@ -19,7 +19,10 @@ export class DedupCalls {
   readonly #options: ResolvedOptions;
   readonly #cluster: ClusterView;
   readonly #guard: OffsetGuard | null;
-  /** Whether the deduplicator gets `isCopied` and `next`. One written for an earlier release gets only the fields that it knows. */
+  /**
+   * Whether the deduplicator gets `isCopied` and `next`. A deduplicator that was written for an earlier release, recognized by its lack of
+   * `shareTransaction`, gets only the fields that it knows.
+   */
   readonly #takesHints: boolean;
 
   constructor(
@@ -49,8 +52,9 @@ export class DedupCalls {
     const options = this.#options;
     const { topic, partition, topicId, commits, fetching } = assigned;
     const { reading, checkpoint, concurrent } = commits;
-    // The reader ID has the leader epoch of the last message. If the stored offset stops at an earlier message, that later epoch of the
-    // same log still serves to detect a truncation.
+    // `reader`, the ID that is stored with the offset, contains the leader epoch of the last message. If an earlier message fails, the
+    // stored offset stops there, and the epoch may be later than that offset's own. It still serves to detect a truncation, since it
+    // belongs to the same log.
     const reader =
       reading === null
         ? undefined
@@ -62,8 +66,9 @@ export class DedupCalls {
     if (options.runHandler !== undefined && options.handle !== undefined) at.assignment = assigned;
     if (this.#takesHints) {
       at.isCopied = true;
-      // With `decode`, the deduplicator gets a copy of the next message. The original gets its decoded value only later, so the
-      // deduplicator must not recognize it then, and reuse what it read from the undecoded message.
+      // With `decode`, the deduplicator gets a copy of the next message. It keeps that object, and later compares its decoded value to
+      // decide whether what it computed in advance still applies. The original gets a decoded value in the meantime, so the deduplicator
+      // would wrongly conclude that it had already read that value.
       at.next = following && options.decode ? shallowCopyOf(following) : following;
     }
     return withOrigin(at, this.#options, this.#cluster);

@@ -68,12 +68,12 @@ function batchStep(next: Step, dedup: MessageDeduplicator<object, object>, calls
     if (refused === undefined) return;
     for (const message of messages.filter((_, index) => isDone(outcomes[index]!))) {
       finished.add(message);
-      // A deduplicator's stored offset stops at a rejected message, and advances past later ones only if they are submitted again. So if it
-      // stores offsets, finished messages stay in the batch.
+      // A deduplicator's stored offset stops at a rejected message, and advances past later ones only if they are submitted again. So if
+      // the deduplicator stores offsets, finished messages are not added to `done`, and later attempts submit them again.
       if (!dedup.commitsOffsets) done.add(message.offset);
     }
-    // If the handler failed in a call for a single message, the failure names that message. The call then counts as its first attempt, and
-    // bisecting the batch does not run the handler for it again.
+    // If the deduplicator's last handler call had only one message and failed, that message is known to be the failing one, and the thrown
+    // failure names it. That call then counts as the message's first attempt, so bisecting the batch does not run the handler for it again.
     const alone = lastCall.length === 1 ? copies.indexOf(lastCall[0]!) : -1;
     const known = alone >= 0 && isHandlerFailure(outcomes[alone]!) ? alone : outcomes.findIndex(mustWait);
     throw known < 0 ? errorOf(refused) : failureOf(outcomes[known] as Refused, messages[known]!);
@@ -88,8 +88,9 @@ async function runClaimed(next: Step, given: Delivery, messages: Delivery['messa
   const delivery = { ...given, messages, fetched: given.messages[0] };
   const { partition, context } = delivery;
   const { signal: claimSignal } = claim as { readonly signal?: AbortSignal };
-  // The partition may have been revoked while the call waited for a connection, a lease or earlier messages, and then the handler is not
-  // started. A leased batch is the exception: the deduplicator would report its failure as effects that may be repeated.
+  // The partition may have been revoked while the deduplicator waited for a connection, a lease or earlier messages, and then the handler
+  // is not started. A batch under a lease (its claim has a signal) starts all the same: if it failed here, the deduplicator would wrongly
+  // report that the handler's effects may be repeated.
   if (claimSignal === undefined || messages.length === 1) context.signal.throwIfAborted();
   partition.handling.enter('handler');
   try {

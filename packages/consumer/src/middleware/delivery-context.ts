@@ -16,8 +16,8 @@ export class DeliveryContext implements MessageContext {
   }
 
   /**
-   * Only a handler that commits offsets in its own transaction needs `group`, so reading it records that transactions commit this
-   * partition.
+   * The member's identity. Only a handler that commits offsets in its own Kafka transaction needs it, so this getter also records that the
+   * partition's offsets are committed in transactions.
    */
   get group(): GroupMetadata {
     if (this.#partition.handling.worker?.strategy.isInOrder === false) {

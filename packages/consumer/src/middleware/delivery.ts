@@ -9,7 +9,10 @@ export interface Delivery {
   readonly partition: Partition;
   /** The messages in log order; never empty. For `handle` there is exactly one. */
   readonly messages: readonly ConsumerMessage[];
-  /** The original object of the first message. It is set once `messages` have been replaced by the deduplicator's copies. */
+  /**
+   * The first message's object as it was read from the partition. It is set once the deduplication step has replaced `messages` with
+   * copies.
+   */
   readonly fetched?: ConsumerMessage | undefined;
   readonly context: MessageContext;
   /** The offsets of the current batch whose effects are complete even if this attempt fails. Later attempts leave them out. */
@@ -17,8 +20,9 @@ export interface Delivery {
   /** The fetched message that is expected to be delivered right after this one. */
   readonly following: ConsumerMessage | undefined;
   /**
-   * Set in a shared transaction, where the deduplication step calls it instead of the deduplicator's `process`. Such a delivery already has
-   * a slot of `maxConcurrentHandlers` and a decoded value, so the steps for those do nothing.
+   * Set if the message runs in a transaction that it shares with others (`messagesPerTransaction`). The deduplication step then calls this
+   * function instead of the deduplicator's `process`. Such a delivery already has a slot of `maxConcurrentHandlers` and a decoded value, so
+   * the steps that provide those do nothing.
    */
   readonly runShared:
     | ((handler: (message: ConsumerMessage, claim: object) => unknown) => Promise<DedupOutcome>)
@@ -40,7 +44,8 @@ export function markAsOutage(error: object, leastWaitMs: number): void {
 export class AttemptFailure {
   readonly #error: unknown;
   /**
-   * The message that failed, or `null` if that is not certain. Bisection does not attempt a part of the batch that contains this message.
+   * The message that failed, or `null` if that is not certain. When a failed batch is bisected, a half that contains this message is known
+   * to fail, so it is split further without being run.
    */
   readonly message: ConsumerMessage | null;
   /** Whether a service is unavailable. The message then waits, which does not count as an attempt or reach the failure policy. */
@@ -52,7 +57,7 @@ export class AttemptFailure {
   isStoreFailure = false;
   /** How many earlier attempts of the message have ended in a crash. */
   crashes = 0;
-  /** What the `onAttempt` hook returned for the attempt. The failure policy runs inside its `runPolicy`. */
+  /** What the `onAttempt` hook returned for the attempt. The failure policy runs inside that object's `runPolicy`. */
   watch: AttemptWatch | undefined;
 
   constructor(error: unknown, message: ConsumerMessage | null = null, isOutage = false) {

@@ -19,8 +19,9 @@ export class HandlerTrace {
   });
 
   /**
-   * Returns whether a handler is awaiting the caller, who must have awaited something before, so that V8 builds an async stack trace. The
-   * trace ends at a callback and at a promise that is awaited twice, so a handler beyond those is not found.
+   * Returns whether a handler is awaiting the function that calls this method. That function must already have passed an `await`, so that
+   * V8 builds an async stack trace. The trace ends at a callback and at a promise that is awaited twice, so a handler beyond those is not
+   * found.
    */
   isAwaitingCaller(): boolean {
     const { prepareStackTrace, stackTraceLimit } = Error;

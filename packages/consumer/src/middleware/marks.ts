@@ -35,15 +35,16 @@ function marksInStore(next: Step, observer: Observer): Step {
   return async (delivery) => {
     const { messages, context, done } = delivery;
     const { markDone: markInStore = unsupported } = context as Partial<BatchMarks>;
-    // Only a lease store adds `fences` to the context. It has no transaction, so a failure does not roll back the handler's effects.
+    // Only a lease store, such as Redis, adds `fences` to the context. Such a store has no transaction, so a failure does not roll back the
+    // handler's effects.
     const isLeased = 'fences' in context;
     let hasMarked = false;
     let isRunning = true;
     const markDone: BatchMarks['markDone'] = (message) => {
       const stored = markInStore(message);
       hasMarked = true;
-      // The mark is also kept in `done`, so that the offset is committed: the next owner may not see the store's mark, as with a store in
-      // memory.
+      // The message is also added to `done`, so that its offset is committed. Writing to the store is not enough, because the partition's
+      // next owner may not see that store, as when it is in memory.
       if (isLeased && isRunning) done.add(message.offset);
       return stored;
     };

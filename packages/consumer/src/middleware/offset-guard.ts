@@ -7,9 +7,9 @@ import type { StoreWatch } from '../store/store-watch.ts';
 
 /**
  * Wraps the calls of a deduplicator that stores offsets in its database. A failover of that database may lose transactions whose offsets
- * Kafka has already committed. The guard records in the partition's `reading` which offset the database should have, and has `StoreWatch`
- * compare that with the database, and rewind the partition, where the deduplicator's own check is not enough. See "Stored offsets" in
- * docs/internals/mechanisms.md.
+ * Kafka has already committed. The guard records which offset the database should have, in `partition.commits.reading`. Where the
+ * deduplicator's own check is not enough, the guard has `StoreWatch` compare that offset with the database, and rewind the partition if
+ * transactions were lost. See "Stored offsets" in docs/internals/mechanisms.md.
  */
 export class OffsetGuard {
   /** Whether the deduplicator itself fails a message if the stored offset is behind the expected one. */
@@ -41,8 +41,8 @@ export class OffsetGuard {
       return outcomes;
     }
     // The deduplicator's own check only notices a stored offset that is too low. After a seek or truncation has moved the stored offset
-    // back, a failover may restore the older, higher one. So until that offset is passed again, the stored row is compared before each
-    // call.
+    // back, a failover may restore the older, higher one. So until the partition has passed that higher offset again, the consumer checks
+    // the database's offset row itself before each call.
     if (!this.#isCheckedByDedup || (reading.movedBack !== null && reading.storedTo <= reading.movedBack.to)) {
       try {
         await this.#watch.check([partition]);
@@ -52,7 +52,8 @@ export class OffsetGuard {
       }
     }
     const outcomes = await process();
-    // If a seek happened during the call, the partition has a new `reading`. The call wrote the same database row, so it is recorded there.
+    // If a seek happened during the call, the partition has a new `reading` (the state of its run since the last start or seek). The call
+    // still wrote the partition's one offset row, so what it stored is recorded in the new reading.
     const current = partition.topicId === topicId ? partition.commits.reading : null;
     if (current === null) return outcomes;
     const range = storedRange(messages, outcomes);
@@ -60,7 +61,8 @@ export class OffsetGuard {
     if (current !== reading) {
       current.storedBefore = current.storedTo;
     } else if (outcomes.some(isStoreOutage)) {
-      // The store failed, but the transaction may have committed all the same, and moved the stored offset back to these messages.
+      // The store failed, but the transaction may have committed all the same, and so may have moved the stored offset back to these
+      // messages. The lower of the two possible offsets is therefore expected from now on.
       const first = Number(messages[0]!.offset);
       if (first < current.storedTo) recordMoveBack(current, first, current.storedTo, this.#runtime);
       current.storedTo = Math.min(current.storedTo, first);
@@ -69,8 +71,8 @@ export class OffsetGuard {
   }
 
   /**
-   * Compares the partition with the database after a failed message. A handler may fail because a failover has lost an earlier message's
-   * effect. The partition is then rewound, and the message is not dead-lettered.
+   * After a failed message, checks whether the database still has the partition's expected offset. The handler may have failed because a
+   * failover has lost an earlier message's effect. In that case the check rewinds the partition, and the message is not dead-lettered.
    */
   async #checkIfFailed(partition: Partition, outcomes: readonly DedupOutcome[]): Promise<void> {
     if (!outcomes.every(isDone) && !outcomes.some(isStoreOutage)) await this.#watch.check([partition]).catch(() => {});

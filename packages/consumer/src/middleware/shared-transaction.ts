@@ -102,7 +102,8 @@ export class TransactionSharing {
     const decoded: ConsumerMessage[] = [];
     for (const message of delivery.messages) {
       try {
-        // The value is already decoded if the message was prepared for an earlier shared transaction, which ended before its turn.
+        // The value is already decoded if the message was prepared for an earlier shared transaction, which ended before this message could
+        // run.
         if (!('decodedValue' in message)) await decodeValue(message, this.#options);
       } catch {
         break;
@@ -113,7 +114,10 @@ export class TransactionSharing {
     return decoded;
   }
 
-  /** Returns a test for whether another message may join: not after a seek, revocation or pause, nor after `longestSharingMs` from now. */
+  /**
+   * Returns a test for whether another message may join the shared transaction: not after a seek, revocation or pause, nor after
+   * `longestSharingMs` from now.
+   */
   #whileWanted({ partition }: Delivery): () => boolean {
     const { runtime } = this.#options;
     const { pass } = partition;

@@ -59,7 +59,7 @@ export interface PatternMatches {
  */
 export function ownDeadLetterCheck(next: Step, options: ResolvedOptions, subscription: PatternMatches): Step {
   const { patterns, onFailure, groupId } = options;
-  // The check relies on dead-letter headers, which any producer can write. It is made only if the policy declares no dead-letter topic.
+  // The check relies on dead-letter headers, which any producer can forge. So it is made only if the policy declares no dead-letter topic.
   if (patterns.length === 0 || onFailure === retryForever || onFailure.deadLetterTopic !== undefined) return next;
   const isOwn = ({ topic, headers }: ConsumerMessage): boolean =>
     headers.length > 0 &&

@@ -30,7 +30,8 @@ export function transactions(
 ): Step {
   if (transactionQueue === undefined) return next;
   /**
-   * The handlers that are still running after their transactions were aborted, by the first message of their call. A retry waits for them.
+   * The handlers that are still running after their transactions were aborted, keyed by the first message that each was called with. A
+   * retry of that message waits for the earlier handler.
    */
   const outliving = new WeakMap<ConsumerMessage, Promise<void>>();
   return async (delivery) => {
@@ -47,8 +48,8 @@ export function transactions(
         if (run.failure !== null) throw run.failure.error;
       });
     } catch (error) {
-      // A handler that ignores the abort may keep running while the failure policy decides, since it can no longer write to Kafka or
-      // commit.
+      // A handler that ignores the abort gets `abortGraceMs` to end, and is then left running while the failure policy decides. That is
+      // safe, since it can no longer write to Kafka or commit.
       if (run !== undefined && !(await within(abortGraceMs, ended!, options.runtime))) outliving.set(first, ended!);
       const isOutage = !isUnknownCommitOfConsumer(error) && (run === undefined || !isCausedByMessage(run));
       throw isOutage ? AttemptFailure.outage(error, first) : error;
@@ -108,8 +109,8 @@ function isCausedByMessage({ tx, failure, isLate }: HandlerRun): boolean {
   if (failure !== null && !isLate) return true;
   const reason: unknown = tx.signal.reason;
   const lostBy = fieldOf(reason, 'code');
-  // A handler that outlasted its transaction was slow, unless it was only awaiting its sends. Those fail with `TRANSACTION_ABORTED` when
-  // the transaction times out.
+  // A handler that outlasted its transaction counts as slow, so a timeout is blamed on its message. The exception is a handler that was
+  // only awaiting its sends, which fail with `TRANSACTION_ABORTED` when the transaction times out.
   const wasSlow = isLate && fieldOf(failure?.error, 'code') !== 'TRANSACTION_ABORTED';
   const errorName = fieldOf(fieldOf(reason, 'cause'), 'errorName');
   const isRefused = recordCodes.includes(lostBy) || (lostBy === 'REFUSED' && recordErrorNames.includes(errorName));

@@ -34,25 +34,31 @@ export interface ReadPosition extends TopicPartition {
   readonly topicId: string | undefined;
   /** Set in a retry topic: the header that names a message's original topic, to which its deduplication key is scoped. */
   readonly originalTopic: { readonly header: string } | undefined;
-  /** Set in a retry topic: returns a message's original position, from the headers that every release writes. */
+  /** Set in a retry topic: returns a message's original position, from the retry headers that every release of sendonce writes. */
   originalPosition?(message: ConsumerMessage): LogPosition | null;
-  /** If the deduplicator stores offsets: an ID of this consumer's pass through the partition, to be stored with each offset. */
+  /**
+   * Set if the deduplicator stores offsets: an ID to store with each offset. It identifies this consumer's run through the partition since
+   * its last start or seek.
+   */
   readonly reader: string | undefined;
   /**
-   * If the deduplicator stores offsets: the offset that it is known to have stored. A lower one means that its database has lost
-   * transactions; see `checksOffsets`.
+   * Set if the deduplicator stores offsets: the offset that its database is known to have stored for the partition. If the database has a
+   * lower offset, it has lost transactions; see `checksOffsets`.
    */
   readonly expectedOffset?: bigint | undefined;
   /**
-   * The message that is likely to be submitted next, not yet decoded. It must not be modified. Only a deduplicator that declares
-   * `shareTransaction` gets this field.
+   * The message that is likely to be submitted next, not yet decoded, so that its key can be claimed in advance. It must not be modified.
+   * Only a deduplicator that declares `shareTransaction` gets this field.
    */
   readonly next?: ConsumerMessage | undefined;
-  /** Says that each handler call gets its own copy of the message. Only a deduplicator that declares `shareTransaction` gets this field. */
+  /**
+   * Tells the deduplicator that each handler call gets its own copy of the message, so the deduplicator need not restore the message before
+   * it runs the handler again. Only a deduplicator that declares `shareTransaction` gets this field.
+   */
   readonly isCopied?: true | undefined;
   /**
-   * An object that changes with each assignment of the partition. It is set only for a handler of the sendonce client that can make
-   * external calls.
+   * An object whose identity changes each time the partition is assigned. It is set only for a `handle` function that the sendonce client
+   * runs, and lets the deduplicator record that handler's external calls.
    */
   readonly assignment?: object | undefined;
   /** The partition's checkpoint, if the deduplicator declares `createCheckpoint`. */
@@ -62,8 +68,8 @@ export interface ReadPosition extends TopicPartition {
 }
 
 /**
- * Stores the offset of a partition whose messages are handled concurrently. It remembers the keys that their transactions have committed or
- * found as duplicates, to check that the database still has them.
+ * Stores the offset of a partition whose messages are handled concurrently. It remembers the deduplication keys that the messages'
+ * transactions have committed or found as duplicates. Before it stores the offset, it checks that the database still has those keys.
  */
 export interface ConcurrentDedupCheckpoint {
   /**
@@ -79,30 +85,36 @@ export interface ConcurrentDedupCheckpoint {
   /** Tells the checkpoint that the partition is read again from `offset`. */
   restart(offset: bigint): void;
   /**
-   * Called with `holdKeys`. From then on, checkpoints store a count of the partition's transactions in the database, and forget their keys.
-   * Resolves with whether the database has reached `previous`, the previous owner's count. Rejects unless `mayReplace` accepts the stored
-   * offset.
+   * Called if the consumer has `holdKeys`. From then on, `store` also writes a count of the partition's transactions to the database, and
+   * forgets the remembered keys that the count covers. Resolves with whether the database's count has reached `previous`, the count of the
+   * partition's previous owner. Rejects unless `mayReplace` accepts the stored offset.
    */
   startCounting?(
     partition: Pick<EffectOffset, 'topic' | 'partition' | 'topicId'>,
     previous: CommitCount | null,
     mayReplace: (stored: EffectOffset | null) => boolean,
   ): Promise<boolean>;
-  /** The count of all transactions so far, which the next `store` writes. It is set after `startCounting`. */
+  /** The count of all the partition's transactions so far, which the next `store` writes. It is set after `startCounting`. */
   readonly commitCount?: CommitCount | null;
 }
 
-/** How many of a partition's transactions a deduplicator's database contains. Counts with different `series` cannot be compared. */
+/**
+ * How many of a partition's transactions a deduplicator's database contains. After the database has lost transactions, counting starts in a
+ * new `series`, and counts of different series cannot be compared.
+ */
 export interface CommitCount {
   readonly series: number;
   readonly count: number;
 }
 
-/** Remembers the offset that a partition's transactions have reached but not stored themselves, so that it can be stored once for many. */
+/**
+ * Lets a partition's transactions skip the update of its stored offset. The checkpoint remembers the offset that they have reached, and
+ * stores it later in one write for all of them.
+ */
 export interface DedupCheckpoint {
   /**
-   * Stores the offset, unless the database has lost one of the transactions that reached it. The consumer calls this before each commit to
-   * Kafka, and before it compares its position with the deduplicator's `offsets`.
+   * Stores the remembered offset, unless the database has lost one of the transactions that the offset covers. The consumer calls this
+   * before each commit to Kafka, and before it compares the partition's position with the deduplicator's `offsets`.
    */
   store(): Promise<void>;
   /** Tells the checkpoint that a message was skipped or moved to another topic. The next transaction must then store its own offset. */
@@ -131,8 +143,8 @@ export interface DedupGroupWatch {
 }
 
 /**
- * Why handlers should not share transactions: a handler used the `pool`, changed `settings`, made an external `call` or was `blocked`, or
- * the transaction ended in a `deadlock`.
+ * Why messages should not share a database transaction: a handler used the connection `pool`, changed session `settings`, made an external
+ * `call` or was `blocked` (ran for five seconds), or the transaction ended in a `deadlock`.
  */
 export type SharingHazard = 'pool' | 'settings' | 'blocked' | 'deadlock' | 'call';
 
@@ -141,8 +153,8 @@ export interface SharedDedupTransaction<Claim> {
   /** How many of the leading messages can run: all before the first one whose key conflicts or cannot be read. */
   readonly count: number;
   /**
-   * Why handlers should not share this transaction. Once it is set, no further message should run. It is final when the transaction has
-   * ended.
+   * Why messages should not share this transaction, if a reason has been found. Once this field is set, no further message should run. Its
+   * value is final when the transaction has ended.
    */
   readonly hazard?: SharingHazard | null;
   /** Runs `handler` for the next message, unless that is a duplicate. Resolves when the handler has returned, failed or blocked. */
@@ -154,8 +166,8 @@ export interface SharedDedupCall {
   /** Whether the handler's run has failed, so that the transaction will roll back. */
   readonly hasFailed: boolean;
   /**
-   * Returns the message's outcome. Call it once, after the shared transaction has ended. If that did not commit, the message is processed
-   * in a transaction of its own, as by `process`, or fails if `at` is `null`.
+   * Returns the message's outcome. Call it once, after the shared transaction has ended. If that transaction did not commit, the message is
+   * processed in a transaction of its own, as by `process`. With `at` set to `null`, it fails instead of being processed again.
    */
   finish(at: ReadPosition | null): Promise<DedupOutcome>;
 }

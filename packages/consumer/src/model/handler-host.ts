@@ -2,16 +2,22 @@ import type { RunningItems } from '@sendonce/kafka-protocol/common';
 import type { ReadPosition } from './deduplicator.ts';
 import type { ConsumerMessage } from './message.ts';
 
-/** What the consumer gives the client's runner for one attempt. This type is not public. */
+/** What the consumer passes, for one attempt, to the sendonce client's {@link RunHandler} function. This type is not public. */
 export interface HandlerHost {
   /** The messages as they were fetched, whatever the handler does to its copies. */
   readonly messages: readonly ConsumerMessage[];
-  /** An identity for the first message. It is the same object in all runs of that message's handler, until a seek or revocation. */
+  /**
+   * An object that identifies the first of `messages`, to be compared by reference. It is the same in every handler call for that message,
+   * until a seek or revocation.
+   */
   readonly fetched: object;
   /** The attempt's number, as the failure policy counts it. A rerun after a transaction conflict or an outage keeps the number. */
   readonly attempt: number;
   readonly position: ReadPosition;
-  /** Aborts when the consumer has stopped waiting for the partition's handlers. External calls observe this signal, not `context.signal`. */
+  /**
+   * Aborts when the consumer has stopped waiting for the partition's handlers. The handler's recorded external calls observe this signal,
+   * not `context.signal`.
+   */
   readonly abandoned: AbortSignal;
   /** The longest delay of the retry topics, or 0 without any. */
   readonly longestDelayMs: number;

@@ -9,7 +9,10 @@ export interface GroupMetadata {
   readonly memberId: string;
   readonly generationId: number;
   readonly groupInstanceId: string | null;
-  /** The metadata to commit with the offsets of the handler's partition, as `tx.consumed` does. It is absent with `from: 'earliest'`. */
+  /**
+   * The metadata string to commit with the offsets of the handler's partition. `tx.consumed` includes it in its commit. It is absent with
+   * `from: 'earliest'`.
+   */
   readonly offsetMetadata?: string | undefined;
 }
 

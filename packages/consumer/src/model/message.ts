@@ -140,8 +140,8 @@ export function copyWithDecodedValue(message: DecodedMessage): DecodedMessage {
 }
 
 /**
- * Returns a copy of the message that shares no bytes with the original. Fields that a deduplicator's key function has added or decoded for
- * the handler are kept.
+ * Returns a copy of the message that shares no bytes with the original. A deduplicator's key function may have added fields to the message
+ * or replaced its value with a decoded one, and the copy keeps those changes for the handler.
  */
 export function deepCopyOf(message: ConsumerMessage): ConsumerMessage {
   return deepCopyWith(message, copied(message.value));

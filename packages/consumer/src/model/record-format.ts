@@ -5,7 +5,7 @@ import type { DecodeContext, ValueSchema } from './decoder.ts';
 export interface RecordFormat {
   /** The topic's rules. The consumer reads only `tombstones`, and passes all of them to the deduplicator with each message. */
   readonly rules: { readonly tombstones: 'skip' | 'handle' | undefined; readonly [field: string]: unknown };
-  /** Returns how to parse and validate one record's value. If the result has no `parse`, the value is parsed as JSON. */
+  /** Returns the functions that parse and validate one record's value. If `parse` is absent, the value is parsed as JSON. */
   readerFor(
     bytes: Buffer | null,
     context: DecodeContext,

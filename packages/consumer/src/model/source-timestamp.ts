@@ -1,8 +1,9 @@
 import { createHash } from 'node:crypto';
 
-// Finds the timestamp that an event was first published with. A replay is a new record with a new timestamp, so it carries the first one in
-// a header, which every release keeps when it moves the event. Other clients also copy the header to new events, where it would be wrong.
-// So it contains a digest of the topic, key and value, and is ignored if that does not match.
+// Finds the timestamp that an event was first published with. A replay is a new record with a new timestamp, so it carries the first
+// timestamp in a header, which every release of sendonce keeps when it moves the event. Other Kafka clients may also copy the header to new
+// events, for which the timestamp would be wrong. So the header contains a digest of the topic, key and value, and is ignored if the digest
+// does not match.
 
 /** The header with a replayed event's first timestamp. Its value has the form `DIGEST:MILLISECONDS`. */
 export const timestampHeader = 'sendonce-timestamp';

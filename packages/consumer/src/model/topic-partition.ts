@@ -22,8 +22,8 @@ export function groupByTopic<T extends TopicPartition>(partitions: Iterable<T>):
 }
 
 /**
- * Drops duplicate and out-of-range partitions from a list sent by a broker or another member. An
- * entry costs four bytes on the wire, but hundreds in memory.
+ * Drops duplicate and out-of-range partitions from a list sent by a broker or another member. An entry costs four bytes on the wire but
+ * hundreds in memory, so an unchecked list could exhaust the memory.
  */
 export function sanitizedPartitions(received: readonly ByTopic<number>[]): TopicPartition[] {
   const byTopic = new Map<string, Set<number>>();

@@ -21,13 +21,14 @@ export interface OffsetTransaction {
 /** The part of a transactional producer, or a pool of them, that the consumer uses. */
 export interface TransactionRunner<Transaction extends OffsetTransaction = OffsetTransaction> {
   /**
-   * Runs `work` in a transaction and commits it. Rejects with an error whose `outcome` is `unknown` if the commit got no response. A single
-   * producer is passed `background` for a transaction that only commits offsets.
+   * Runs `work` in a transaction and commits it. Rejects with an error whose `outcome` is `unknown` if the commit got no response. The
+   * consumer sets `background` for a single producer's transaction that only commits offsets. The application's own transactions then wait
+   * for that one instead of being rejected.
    */
   transaction(work: (tx: Transaction) => Promise<void>, options?: { readonly background?: boolean }): Promise<unknown>;
   /**
-   * The consumer only checks whether this member exists. A single producer, which runs one transaction at a time, has it. A pool, which
-   * runs several, does not.
+   * Tells a single producer from a pool; the consumer never calls it. A single producer, which runs one transaction at a time, has `begin`.
+   * A pool, which runs several, does not.
    */
   readonly begin?: unknown;
 }

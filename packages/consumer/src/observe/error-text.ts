@@ -5,7 +5,10 @@ const causeMax = 200;
 /** If an error has more causes than this, only the outermost ones and the innermost are shown. */
 const causesMax = 3;
 
-/** Returns an error's message and those of its causes as one short line. A handler's error may quote a whole record. */
+/**
+ * Returns an error's message and those of its causes as one short line. The texts are shortened, since a handler's error may quote a whole
+ * record.
+ */
 export function textOf(error: unknown): string {
   const message = messageOf(error);
   // An AggregateError often has no message of its own.
@@ -13,7 +16,10 @@ export function textOf(error: unknown): string {
   return withCauses(reasonOf(message, reasonMax), error);
 }
 
-/** Appends the causes that `text` does not quote yet. A cause without a message is left out: it may be a row, or a request with credentials. */
+/**
+ * Appends the causes that `text` does not quote yet. A cause without a message is left out, not printed: it may be a database row, or a
+ * request with credentials.
+ */
 export function withCauses(text: string, error: unknown): string {
   const parts = [text];
   for (const cause of causesOf(error)) {

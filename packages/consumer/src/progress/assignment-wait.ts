@@ -30,7 +30,7 @@ export class AssignmentWait {
   #standstill: StandstillSample | null = null;
   /** The coordinator's latest description of the group, or `null` if none has arrived since this member was last seen joining. */
   #description: Description | null = null;
-  /** Since when the group is not known to have finished rebalancing, or `null` if it is known to have. */
+  /** The time since which the group may have been rebalancing, or `null` if the rebalance is known to have finished. */
   #rebalanceSinceMs: number | null = null;
   #isDescribing = false;
 
@@ -45,8 +45,8 @@ export class AssignmentWait {
     this.#rebalanceSinceMs = this.#isSettled ? null : (this.#rebalanceSinceMs ?? nowMs);
     const before = this.#standstill;
     const explanation = this.#explain(assigned);
-    // A wait for other members is dated from the start of the rebalance, however late a description reveals it, and however many epochs and
-    // partial assignments have passed since.
+    // A wait for other members is dated from the start of the rebalance, however late the coordinator's description of the group reveals
+    // the wait, and however many member epochs and partial assignments have passed since.
     const beganMs = (explanation === awaitingOthers ? this.#rebalanceSinceMs : null) ?? nowMs;
     const causeSinceMs =
       before !== null && before.cause === explanation?.cause ? Math.min(before.causeSinceMs, beganMs) : beganMs;
@@ -74,8 +74,9 @@ export class AssignmentWait {
   }
 
   /**
-   * Requests the group's description, in each epoch until the rebalance has finished. With the consumer protocol (KIP-848), only the
-   * description shows that a rebalance waits for another member; heartbeats do not. Never rejects.
+   * Requests the group's description (ConsumerGroupDescribe), unless one has already shown that the rebalance of the current member epoch
+   * has finished. With the consumer protocol (KIP-848), only the description shows that a rebalance waits for another member; heartbeats do
+   * not. Never rejects.
    */
   async describe(): Promise<void> {
     const { groupProtocol, generation, memberId, state } = this.#membership.current;

@@ -10,8 +10,8 @@ import type { PartitionProgress } from './partition-progress.ts';
 /** How often end offsets are looked up. For 2,000 idle partitions, this costs 2.4 kB/s of requests and 4.4 kB/s of responses. */
 const lookUpEveryMs = 10_000;
 /**
- * The lookups use their own connection, so that a timeout does not also fail a seek or a start offset lookup. Versions 2 and 3 are the
- * smallest ListOffsets requests that have an isolation level.
+ * End offset lookups use their own connection, so that a timeout does not also fail a seek or a start offset lookup. Versions 2 and 3 are
+ * the smallest ListOffsets requests that have an isolation level.
  */
 const requestOptions = { timeoutMs: 9_000, connection: 'ends', versions: { min: 2, max: 3 } };
 
@@ -42,7 +42,8 @@ export class EndOffsets {
   }
 
   /**
-   * Looks up the end offsets that are due, and calls `onFound` for each partition that gets new ones. After a failure the old ones expire.
+   * Looks up the end offsets that are due, and calls `onFound` for each partition that gets new ones. If a lookup fails, the partition
+   * keeps its old end offsets until they expire.
    */
   lookUp(partitions: readonly Tracked[], onFound: OnFound): void {
     const { cluster, runtime, supervisor } = this.#deps;
@@ -56,8 +57,8 @@ export class EndOffsets {
     this.#busyBrokers.add(brokerId);
     const before = led.map(({ progress }) => progress.ends);
     const watermarks = await this.#request(brokerId, led, 'read_uncommitted');
-    // The last stable offset needs a second request. That is skipped if the previous one equals the high watermark, since it cannot have
-    // moved.
+    // The last stable offset needs a second request. That request is skipped if the previously known last stable offset equals the new high
+    // watermark, since the offset then cannot have moved.
     const unsettled = led.filter((each, index) => {
       const highWatermark = watermarks.get(nameOf(each));
       return (

@@ -71,7 +71,8 @@ export class PartitionProgress {
   /** Takes a sample, and returns the partition's standstill, if it has one. */
   sample(facts: PartitionFacts, nowMs: number): StandstillSample | null {
     const { position, lag, behindTransaction } = facts;
-    // It is no progress if the partition finds its first position, or loses its position and then finds the same or an earlier one.
+    // Any change of position counts as progress, with two exceptions: finding the first position, and finding the same or an earlier
+    // position after the position was unknown for a while.
     const hasMoved = this.#isPositionLost ? position > this.#position : position !== this.#position;
     this.#isPositionLost = position < 0;
     if (position >= 0 && this.#position >= 0 && hasMoved) {
@@ -83,7 +84,8 @@ export class PartitionProgress {
       this.#noteFine(Math.max(this.#fineAtMs, this.endsAtMs));
       return null;
     }
-    // If the end offset has expired, now or between two samples, records may have arrived at any time since its last confirmation.
+    // If the known end offset has expired, now or between two samples, records may have arrived at any time since it was last confirmed.
+    // The standstill is then dated from when the partition last advanced or was caught up.
     const wasEndUnknown = lag === null || nowMs - this.#fineAtMs > endsExpireMs;
     this.#sinceMs ??= wasEndUnknown && position >= 0 ? this.#fineAtMs : nowMs;
     const explanation = this.#explain(facts, nowMs);
@@ -93,12 +95,12 @@ export class PartitionProgress {
   }
 
   #explain(facts: PartitionFacts, nowMs: number): Explanation {
-    // The broker may hold a fetch back to reach `fetchMinBytes`. After another cause, such as a pause, that may take two waits: one for the
-    // fetch that the partition missed, and one for its own.
+    // The broker may hold a fetch back for `fetchMaxWaitMs` to reach `fetchMinBytes`. A partition that was held up by something else, such
+    // as a pause, may have to wait twice that long: for the fetch that was sent without it, and then for its own.
     const heldUntilMs = Math.max(this.#sinceMs! + this.#fetchWaitMs, this.#otherCauseAtMs + 2 * this.#fetchWaitMs);
     let explanation = explain(facts, this.#fetchWaitMs > 0 && nowMs < heldUntilMs);
-    // If the last known end offsets show an open transaction, that explains the standstill even if they have expired: nothing hinders
-    // fetching, so a fetch would have shown the transaction's end.
+    // If no cause was found and the last known end offsets show an open transaction, that transaction is taken as the cause, even if those
+    // offsets have expired. Nothing hinders fetching here, so a fetch would have shown it if the transaction had ended.
     const known = lagOf(this.ends, facts.position);
     if (explanation.cause === 'unknown' && known.lag === 0 && known.behindTransaction > 0)
       explanation = explain({ ...facts, ...known }, false);

@@ -26,7 +26,10 @@ const checkEveryMs = 5_000;
 interface Dependencies {
   readonly runtime: Runtime;
   readonly errors: OngoingErrors;
-  /** The stalls that are being reported. They are kept apart from `errors`, where a success of the same source would end them. */
+  /**
+   * The stalls that are being reported. They are kept apart from `errors`, because there any success of the same source, such as the
+   * partition, would end a stall that still lasts.
+   */
   readonly stalls: OngoingErrors;
   readonly partitions: ReadonlyMap<string, Partition>;
   readonly supervisor: Supervisor;
@@ -34,7 +37,10 @@ interface Dependencies {
   readonly endOffsets: EndOffsets;
   readonly assignmentWait: AssignmentWait;
   readonly skips: Skips;
-  /** Commits the reasons why partitions are blocked. It is `null` if offsets are committed in transactions. */
+  /**
+   * Schedules an offset commit, whose metadata tells `sendonce status` why a partition is blocked. It is `null` if offsets are committed in
+   * transactions.
+   */
   readonly committer: { schedule(): void } | null;
 }
 
@@ -194,13 +200,17 @@ export class ProgressWatch {
   }
 }
 
-/** Returns whether the partition's commit shows a failing message, which an operator may have given up with `sendonce skip`. */
+/**
+ * Returns whether the partition's commit metadata lists a failing message. If so, an operator may have given that message up with
+ * `sendonce skip`, so the partition's skips have to be reloaded.
+ */
 function hasFailingMessage({ commits, handling }: Partition): boolean {
   return commits.blockage?.cause === 'error' || (handling.lanes?.waitingCount ?? 0) > 0;
 }
 
 /**
- * The causes for which no blockage is committed. Kafka itself is slow then, and a further commit would hold up the heartbeats behind it.
+ * The causes of a standstill that are not written to the commit metadata for `sendonce status`. With these causes Kafka itself is slow, and
+ * an extra commit would hold up the heartbeats behind it.
  */
 const slowKafkaCauses = new Set<StandstillCause>(['membership', 'commit', 'throttled', 'slow-link', 'no-response']);
 

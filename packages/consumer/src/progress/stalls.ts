@@ -19,7 +19,7 @@ export interface PartitionSample extends TopicPartition, PartitionFacts {
 /** The consumer's progress at one moment. */
 export interface ProgressSample {
   readonly nowMs: number;
-  /** The consumer's wait for an assignment, or `null` if it has partitions and waits for no more. */
+  /** Why and since when the consumer waits for an assignment, or `null` if it has partitions and waits for no more. */
   readonly standstill: StandstillSample | null;
   readonly partitions: readonly PartitionSample[];
 }
@@ -36,7 +36,10 @@ interface Rule {
   /** How long the cause may last before the standstill is reported as a stall. */
   readonly afterMs: number;
   readonly code: string;
-  /** The error source for a cause that partitions share, which is then reported once for all of them. By default it is the partition. */
+  /**
+   * The name under which the stall is reported, if all partitions share its cause, so that it is reported only once. Without this field,
+   * each partition's stall is reported under the partition's own name.
+   */
   readonly source?: string;
 }
 
@@ -72,7 +75,8 @@ function partitionRule({ standstill, lag }: PartitionSample, nowMs: number): Rul
 /** Returns whether the partition has a lasting error or stall of its own, as opposed to a wait for something that partitions share. */
 export function isBlocked(partition: PartitionSample, nowMs: number): boolean {
   const { hasLastingError, standstill } = partition;
-  // Errors that keep ending and returning never outlast their grace period, so the duration of the standstill counts too.
+  // An error that keeps ending and recurring never outlasts its grace period. So the partition also counts as blocked if errors have kept
+  // it from advancing for `stuck.afterMs`.
   if (hasLastingError || (standstill?.cause === 'error' && nowMs - standstill.causeSinceMs >= stuck.afterMs))
     return true;
   const rule = partitionRule(partition, nowMs);

@@ -70,7 +70,10 @@ export interface PartitionFacts extends FetchFacts {
   readonly isPaused: boolean;
   /** Whether the partition is stopped until the coordinator confirms that this consumer still owns it. */
   readonly isHeld: boolean;
-  /** The ongoing error of the partition's messages, if any. The next two fields are those of its fetches and of the start offset lookup. */
+  /**
+   * The ongoing error of the partition's messages, if any. `fetchError` and `startError` are the ongoing errors of its fetches and of the
+   * start offset lookup.
+   */
   readonly messageError: string | undefined;
   readonly fetchError: string | undefined;
   readonly startError: string | undefined;
@@ -84,8 +87,8 @@ export interface PartitionFacts extends FetchFacts {
   readonly producerError: string | undefined;
   readonly isWaitingForSlot: boolean;
   /**
-   * Whether a handler call from the partition's previous assignment to this consumer is still running. The facts about the store, the
-   * transaction and the handler slot then describe that call.
+   * Whether this consumer owned the partition before, and a handler call from that time is still running. `isWaitingForStore`,
+   * `transactionPhase` and `isWaitingForSlot` then describe that call.
    */
   readonly isWaitingForPredecessor: boolean;
   readonly isWaitingForCommit: boolean;

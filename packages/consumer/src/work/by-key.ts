@@ -13,7 +13,7 @@ interface InFlightMessage {
   /** The message, or `null` once its handling has ended, so that its memory is freed. */
   message: ConsumerMessage | null;
   readonly key: string | null;
-  /** The pass through the partition in which the message was read. A seek or revocation cancels the pass. */
+  /** The pass (one uninterrupted run through the partition) in which the message was read. A seek or revocation cancels the pass. */
   readonly pass: Pass;
   /** The offset that may be committed once this message and all earlier ones are done. */
   nextOffset: number;
@@ -66,7 +66,7 @@ export class ByKey implements DeliveryStrategy {
     const { partition, options, advanceTo } = this.#deps;
     const { pass } = partition;
     if (this.#open.length > 0 && this.#open[0]!.pass !== pass) await this.end();
-    // A seek may have moved the partition back, so the offset from before it no longer applies.
+    // A seek may have moved the partition back, so `#startedTo` is reset whenever no message is in flight.
     if (this.#open.length === 0) this.#startedTo = -1;
     for (const message of messages) {
       // A message that keeps failing must not let the others run ahead without bound.
@@ -127,7 +127,8 @@ export class ByKey implements DeliveryStrategy {
     const { key, pass } = inFlight;
     const message = inFlight.message!;
     const { partition, pipeline, firstAttempt, slicer, failureHandler, onInternalError } = this.#deps;
-    // The pause and the time slice are checked again after each wait, because the waiting messages of all partitions wake at once.
+    // The pause and the time slice are checked again after each wait. The waiting messages of all partitions wake at once, so those that
+    // run first may use up the new time slice, or pause the partition.
     for (;;) {
       if (partition.isPaused && !pass.isCancelled) await partition.wait();
       else if (slicer.isOver()) await slicer.next();

@@ -58,8 +58,8 @@ export class FailureHandler {
 
   /**
    * Retries a failed message until it has an outcome, and then resolves with true. Resolves with false if a seek or revocation made the
-   * outcome irrelevant, or if a commit's outcome is unknown. `thrown` is what the first attempt threw, and `pass` is the pass in which the
-   * message was read.
+   * outcome irrelevant, or if a commit's outcome is unknown. `thrown` is what the first attempt threw, and `pass` is the run through the
+   * partition in which the message was read; a seek or revocation cancels it.
    */
   async settle(message: ConsumerMessage, thrown: unknown, pass: Pass, keyWait?: KeyWait): Promise<boolean> {
     const failure = AttemptFailure.of(thrown);
@@ -67,7 +67,8 @@ export class FailureHandler {
     if (this.#isInterrupted(pass, failure.error)) return false;
     if (keyWait === undefined) this.#blocking.add(message.offset);
     const isSettled = await this.#settle(message, failure, pass, keyWait);
-    // After a seek the error is reported as resolved. After a revocation it is not, since the next owner gets the same message.
+    // If a seek has interrupted the retries, the message's error is reported as resolved. After a revocation it is not, since the next
+    // owner gets the same message.
     this.#unblock(message, isSettled || this.#partition.isActive);
     return isSettled;
   }
@@ -117,7 +118,8 @@ export class FailureHandler {
       const isSkipped = skips.has(this.#partition, message);
       if (isSkipped) failure = new AttemptFailure(skippedError(failure.error));
       const { error, isOutage } = failure;
-      // The attempt number in events includes waits for an outage. The handler and the policy get it without them: `attempt - waits`.
+      // The attempt number in events also counts the retries during an outage, of which there were `waits`. The handler and the policy get
+      // the number without those: `attempt - waits`.
       const attempt = this.#partition.triesBefore + failures;
       if (this.isOutcomeUnknown(error)) {
         // The transaction may have committed, so a retry could duplicate the effect. Restarting from the group's committed offset delivers
@@ -138,8 +140,8 @@ export class FailureHandler {
       if (result === null) return false;
       const valid = readAction(result.returned);
       const decided = valid ?? { outcome: 'retry' };
-      // A message given up with `sendonce skip` goes to the policy, which may dead-letter it. If the policy asks for a retry, it is
-      // dropped.
+      // A message that an operator gave up with `sendonce skip` goes to the policy, which may dead-letter it. If the policy asks for a
+      // retry, the message is dropped instead.
       const action = isSkipped && decided.outcome === 'retry' ? ({ outcome: 'skipped' } as const) : decided;
       if (action.outcome !== 'retry') {
         // A message that was moved during a revocation still advances the offset, so that the next owner does not move it again.
@@ -175,7 +177,8 @@ export class FailureHandler {
         if (!(await keyWait(waitMs, new SendonceError(text, { code, cause: error })))) return false;
       }
       if (skips.has(this.#partition, message)) {
-        // An operator skipped the message during the backoff. The handler has not run again, so the next round must not count a failure.
+        // An operator skipped the message during the backoff. The handler has not run again, so the loop's next iteration must not count
+        // another failure.
         failures--;
         continue;
       }
@@ -190,8 +193,8 @@ export class FailureHandler {
   }
 
   /**
-   * Returns whether a seek or revocation has cancelled the pass. If a transaction's outcome is unknown during a revocation, this also
-   * discards the partition's position: committing it would rewind the group if the transaction has succeeded.
+   * Returns whether a seek or revocation has cancelled `pass`. If a transaction's outcome is unknown during a revocation, this also
+   * discards the partition's position: if the transaction has committed a later offset, committing the old position would rewind the group.
    */
   #isInterrupted(pass: Pass, error: unknown): boolean {
     if (!pass.isCancelled) return false;
@@ -240,7 +243,8 @@ export class FailureHandler {
 
   #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
     if (offset !== undefined) this.#blocking.add(offset);
-    // If several messages fail at once, only the oldest is reported. It holds back the commit, so only skipping it advances the offset.
+    // If several messages fail at once, only the oldest is reported. That message holds back the committed offset, so it is the one that an
+    // operator has to skip for the offset to advance.
     if (offset !== undefined && [...this.#blocking].some((each) => each < offset)) return;
     this.#deps.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
   }

@@ -110,8 +110,8 @@ export class HoldingKeys implements DeliveryStrategy {
       const lane = lanes.add(message);
       if (lane !== null) this.#runLane(state, lane).catch(onInternalError);
     }
-    // Yield to the event loop. Messages that had finished under the previous owner, or that join a held lane, are added without any wait,
-    // and there may be millions of them.
+    // Yield to the event loop. The loop above never waits for a message that had finished under the partition's previous owner, or whose
+    // key is waiting for a retry, and there may be millions of those.
     if (slicer.isOver()) await slicer.next();
     if (pass.isCancelled) return;
     // Transaction markers or compaction may leave a gap after the last message, so the read position moves on to `nextOffset`.
@@ -130,13 +130,15 @@ export class HoldingKeys implements DeliveryStrategy {
   }
 
   /**
-   * Waits for the lanes of the previous pass to end, and sets up the state for `pass`. Resolves with `null` if that is cancelled meanwhile.
+   * Waits for the lanes (the per-key queues) of the previous pass to end, and sets up the state for `pass`, the new run through the
+   * partition. Resolves with `null` if `pass` is cancelled meanwhile.
    */
   async #begin(pass: Pass): Promise<PassState | null> {
     const { partition, options, skips, onInternalError } = this.#deps;
     const lanes = partition.handling.lanes!;
     await this.end();
-    // The operator's skips are loaded first. A skipped message that is read again must not run, since later messages of its key may have.
+    // The list of messages that an operator has given up with `sendonce skip` is loaded before any message runs. Such a message must not
+    // run when it is read again, since later messages of its key may already have run.
     if (!lanes.isConfirmed) await Promise.all([this.#confirm(lanes, pass), skips.refresh([partition])]);
     if (pass.isCancelled) return null;
     const slots = new ConcurrencySlots(options.concurrency, options.runtime, () => lanes.waitingCount < maxWaitingKeys);
@@ -145,7 +147,10 @@ export class HoldingKeys implements DeliveryStrategy {
     return this.#state;
   }
 
-  /** Asks the deduplicator's database whether it still has the messages that the previous owner finished. Retries until it responds. */
+  /**
+   * Asks the deduplicator's database whether it still has the transactions of the messages that the partition's previous owner finished,
+   * which a failover may have lost. Retries until the database responds.
+   */
   async #confirm(lanes: KeyLanes, pass: Pass): Promise<void> {
     const { partition, failureHandler } = this.#deps;
     const { concurrent } = partition.commits;
@@ -171,7 +176,7 @@ export class HoldingKeys implements DeliveryStrategy {
     this.#fullError = null;
   }
 
-  /** Runs a lane's messages one after another, until the lane is empty or a seek or revocation ends the pass. */
+  /** Runs the messages of a lane (one key's queue) one after another, until the lane is empty or a seek or revocation interrupts it. */
   async #runLane(state: PassState, lane: Lane): Promise<void> {
     const { partition, pipeline, firstAttempt, failureHandler, skips, options } = this.#deps;
     const { pass, lanes, slots } = state;
@@ -182,8 +187,8 @@ export class HoldingKeys implements DeliveryStrategy {
     };
     const acquire = async (): Promise<boolean> => {
       const kind = lane.code === null ? 'first' : 'retry';
-      // The lane queues for its next slot before it releases this one. Otherwise a retry would find no first attempt waiting, and take the
-      // slot.
+      // The lane (one key's queue of messages) requests its next slot before it releases its current one. Otherwise another key's retry
+      // would find no first attempt waiting, and take the freed slot.
       const acquiring = slots.acquire(kind);
       release(false);
       if (await acquiring) slot = { kind, sinceMs: options.runtime.monotonicMs() };
@@ -219,7 +224,8 @@ export class HoldingKeys implements DeliveryStrategy {
 
   async #mayStart(pass: Pass): Promise<boolean> {
     const { partition, slicer } = this.#deps;
-    // The pause and the time slice are checked again after each wait, because the waiting lanes of all partitions wake at once.
+    // The pause and the time slice are checked again after each wait. The waiting keys of all partitions wake at once, so those that run
+    // first may use up the new time slice, or pause the partition.
     for (;;) {
       if (partition.isPaused && !pass.isCancelled) await partition.wait();
       else if (slicer.isOver()) await slicer.next();
@@ -235,8 +241,8 @@ export class HoldingKeys implements DeliveryStrategy {
   }
 
   /**
-   * Logs the error of one held key. `keyErrors` reports only one key a minute, but an operator needs the error of each. This is called at a
-   * message's second failure, since one that the first retry resolves is not worth a line.
+   * Logs the error of one key that waits for a retry. `keyErrors` reports only one key a minute, but an operator needs the error of each.
+   * This is called at a message's second failure, since a failure that the first retry resolves is not worth a line.
    */
   #logHeld(lane: Lane, error: SendonceError): void {
     const { topic, partition, offset } = lane.messages[0]!;
@@ -286,7 +292,7 @@ export class HoldingKeys implements DeliveryStrategy {
 
   /**
    * Describes the limit on waiting keys that is reached, or returns `null`. The limit on bytes applies to the whole consumer, but does not
-   * stop a partition that holds less than an equal share of them.
+   * stop a partition that holds less than an equal share of that limit.
    */
   #reachedCap({ waitingCount, heldBytes }: KeyLanes): string | null {
     const { partitions, options } = this.#deps;

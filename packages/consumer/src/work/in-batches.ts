@@ -25,7 +25,7 @@ export class InBatches implements DeliveryStrategy {
   readonly needed: number;
   readonly isInOrder = true;
   readonly #deps: Dependencies;
-  /** The batch that is being handled, and the pass through the partition in which it was read. */
+  /** The batch that is being handled, and the pass (one uninterrupted run through the partition) in which it was read. */
   #current: { readonly messages: readonly ConsumerMessage[]; readonly pass: Pass } | null = null;
 
   constructor(deps: Dependencies) {

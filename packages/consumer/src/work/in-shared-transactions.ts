@@ -68,8 +68,8 @@ export class InSharedTransactions implements DeliveryStrategy {
         this.#pending = shared.attempts;
         isSharing = shared.isCommitted;
       }
-      // Only an uncommitted message waits for a pause or stops at a revocation. One whose shared transaction has committed is finished at
-      // once.
+      // A pause or revocation holds up only a message that has yet to run in a transaction of its own. A message whose shared transaction
+      // has committed is finished at once.
       if (!isSharing && !(await this.#mayStart(pass))) return false;
       try {
         await (this.#pending.shift()?.finish(true) ?? pipeline.runOne(message, firstAttempt, messages[index + 1]));

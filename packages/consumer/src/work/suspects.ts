@@ -55,8 +55,8 @@ class Gate {
 }
 
 /**
- * The gates by runtime. A process normally has one runtime, so its consumers share a gate: a message of one group that kills the process
- * also kills the handlers of the other groups.
+ * One gate for each `Runtime` object. A process normally has one runtime, so all its consumers share a gate. They must, because a message
+ * of one group that kills the process also kills the handlers of the other groups.
  */
 const gates = new WeakMap<Runtime, Gate>();
 
@@ -64,7 +64,10 @@ interface Dependencies {
   readonly committer: Committer;
   readonly skips: Skips;
   readonly runtime: Runtime;
-  /** The runtime from the options, which identifies the process. `runtime` cannot, since it is this consumer's own wrapper around it. */
+  /**
+   * The runtime from the options, which the consumers of a process share, so it serves as the key of their gate. `runtime` would not do,
+   * since it is this consumer's own wrapper around the shared one.
+   */
   readonly sharedRuntime: Runtime;
 }
 
@@ -124,7 +127,8 @@ export function withSuspectsAlone(
     const count = crashes.crashesOf(offset);
     try {
       if (!crashes.takeFailure(offset)) return await runAlone(delivery, crashes, offset);
-      // Load the operator's skips now: the retry may kill the process before the periodic check finds that the message was skipped.
+      // An operator may have given the message up with `sendonce skip`, so the skips are loaded now. Otherwise the retry could kill the
+      // process before the periodic check loads them.
       await skips.refresh([partition]);
       throw crashed(count);
     } catch (thrown) {

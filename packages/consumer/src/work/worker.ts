@@ -12,7 +12,10 @@ import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { DeliveryStrategy } from './delivery-strategy.ts';
 import type { FailureHandler } from './failure-handler.ts';
 
-/** The backoff after a failed commit of the start offset, and the longest wait for the commit that counts a start. */
+/**
+ * The backoff after a failed commit of the start offset. It also limits the wait for the commit that records this owner's start, by which
+ * crashes are counted (see `partition/crashes.ts`).
+ */
 const commitBackoffMs = 1_000;
 
 const oneMessage = { wanted: 1, needed: 1 };
@@ -62,7 +65,10 @@ interface Dependencies {
  */
 export class Worker implements PartitionWorker {
   readonly #deps: Dependencies;
-  /** The pass through the partition to which `#current` and `#unreadable` belong. Both are discarded after a seek or revocation. */
+  /**
+   * The pass (the run through the partition until a seek or revocation) in which `#current` and `#unreadable` were set. Both are discarded
+   * when a new pass begins.
+   */
   #pass: Pass | null = null;
   #current: CurrentBatch | null = null;
   /** A decoding error that is deferred until the messages before it are handled. */
@@ -111,13 +117,15 @@ export class Worker implements PartitionWorker {
       let batch = this.#next;
       if (batch === undefined) return;
       const error = this.#current === null ? await this.#prepare(batch) : null;
-      // With transactions, the start position is committed before the first message, since that is impossible once a transaction is open.
-      // If the first transaction failed with nothing committed, the next owner would start at a later log end, and skip messages.
+      // With Kafka transactions, the start position is committed before the first message runs, since it cannot be committed once a
+      // transaction is open. Without this commit, a failed first transaction would leave the group with no offset. With `from: 'latest'`,
+      // the next owner would then start at a later log end, and skip messages.
       if (commits.isInTransactions && commits.committedTo < 0 && !(await this.#commitStart(pass))) {
         if (!pass.isCancelled) await partition.wait(commitBackoffMs);
         continue;
       }
-      // The start is committed before the first message runs. Otherwise a crash that this message causes would not be counted.
+      // A commit records that this owner has started on the partition, before its first message runs. Crashes are counted by such starts
+      // (see `partition/crashes.ts`), so a crash that the first message causes would otherwise go uncounted.
       if (commits.crashes?.noteDelivery()) await this.#deps.committer.commitStarts(commitBackoffMs);
       while (commits.holdsMessages && !pass.isCancelled) await partition.wait();
       // The partition may have been paused, moved or revoked during the waits above.
@@ -156,8 +164,8 @@ export class Worker implements PartitionWorker {
   }
 
   /**
-   * Commits the partition's start position, and resolves with whether that succeeded. The wait ends when the pass is cancelled, because a
-   * revocation would otherwise wait for this commit as for a running handler.
+   * Commits the partition's start position, and resolves with whether that succeeded. The wait ends early at a seek or revocation, because
+   * a revocation would otherwise wait for this commit as for a running handler.
    */
   async #commitStart(pass: Pass): Promise<boolean> {
     const { committer, partition } = this.#deps;
@@ -183,7 +191,8 @@ export class Worker implements PartitionWorker {
     this.#current = null;
     this.#unreadable = null;
     partition.fetching.refetch(readTo);
-    // Pinned memory is released when the position passes it. After a seek no read message is unfinished, so nothing would release it.
+    // `pin` charges the memory of unfinished messages to the budget until the partition has handled up to `readTo`. If it is already there,
+    // as after a seek, nothing would release the charge, so none is made.
     if (readTo > passedTo) buffer.pin(readTo, pinnedBytes);
     partition.fetching.suspend();
     partition.wake();
@@ -226,7 +235,8 @@ export class Worker implements PartitionWorker {
     let memoryBytes = 0;
     let tightBytes = 0;
     while (messages.length < wanted && memoryBytes < this.#deps.reader.maxDecompressedBytes) {
-      // Decoded messages cannot be evicted, so while the memory budget is nearly full they must fit in the partition's share of it.
+      // Decoded messages cannot be evicted. So while the memory budget is nearly full, decoding stops once there are enough messages for
+      // one handler call and they take more than half of the partition's share of the budget.
       if (messages.length >= needed && tightBytes > budget.shareBytes / 2) break;
       const batch = this.#current?.batch ?? partition.next;
       if (batch === undefined) break;
@@ -263,8 +273,8 @@ export class Worker implements PartitionWorker {
     }
     partition.handling.read(nextOffset);
     messages = messagesFor(this.#deps.groupId, messages);
-    // A message is a view of its batch, and a handler may hold it for long. While memory is short it is copied, so that the batch can be
-    // evicted.
+    // A message is a view of its batch, and a handler may hold it for long. While memory is short the messages are copied, so that the
+    // batch can be evicted.
     const copies = budget.isTight ? detached(messages) : null;
     if (copies !== null) partition.buffer.pin(nextOffset, sizeOf(copies));
     return { messages: copies ?? messages, nextOffset, memoryBytes };
@@ -284,7 +294,7 @@ class StallTimer {
   #sinceMs = 0;
   #hasExpired = false;
 
-  /** Returns true each time the position has stayed the same for another period of the limit. */
+  /** Returns true if the position has not changed for `#limitMs`, and again each time that it stays unchanged for that long once more. */
   expires(position: number, nowMs: number): boolean {
     if (position !== this.#position) {
       if (this.#hasExpired) this.#limitMs = Math.min(longestStallMs, 2 * this.#limitMs);
