@@ -57,8 +57,8 @@ export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> ex
   idle(options?: IdleOptions): Promise<void>;
   health(): ClientHealth;
   /**
-   * Stops the consumers, waits for running transactions, publishes a small backlog and closes the producer. The pool stays open. Rejects only
-   * for invalid options.
+   * Stops the consumers, waits for running transactions, lets the relay publish the outbox's remaining rows for up to five seconds, and
+   * closes the producer. The Postgres pool stays open. Rejects only for invalid options.
    */
   close(options?: ClientCloseOptions): Promise<void>;
   /** Returns a new Kafka transport with the client's settings, for a producer or consumer that you create and close yourself. */

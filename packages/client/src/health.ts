@@ -29,7 +29,10 @@ function hasCrashed({ state, reason, incidents }: ConsumerHealth): boolean {
   return state === 'closed' && incidents.some((incident) => incident.reason === reason);
 }
 
-/** Returns a consumer's problems. A reason does not say where it applies, so each is prefixed with its partition or other source, if any. */
+/**
+ * Returns a consumer's problems. A problem's text does not say where it occurs, so it is prefixed with the name of its source, such as a
+ * partition. General sources, such as "the group", are not named.
+ */
 function reasonsOf({ reason, blocked, partitions }: ConsumerHealth): string[] {
   const located = blocked.map(({ name, reason: each }) => (name.startsWith('the ') ? each : `${name}: ${each}`));
   if (reason === null || blocked.some((each) => each.reason === reason)) return [...new Set(located)];
@@ -38,8 +41,8 @@ function reasonsOf({ reason, blocked, partitions }: ConsumerHealth): string[] {
 }
 
 /**
- * Describes each partition whose held keys wait for a retry. The keys are not named, since reasons are logged and keys may be personal
- * data.
+ * Describes each partition in which record keys are held back (option `holdKeys`) because a failed message waits for its retry. The keys
+ * are not named, since these texts are logged and keys may be personal data.
  */
 function waitingKeysOf({ partitions }: ConsumerHealth): string[] {
   return partitions.flatMap(({ topic, partition, waitingKeys = [] }) => {

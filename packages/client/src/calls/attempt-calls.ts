@@ -47,11 +47,14 @@ const optionReaders = {
 };
 const firstRecordBackoffMs = 50;
 const longestRecordBackoffMs = 2_000;
-/** How long `#afterWrites` holds a result back. An open cursor counts as a running write, and may itself be waiting for the result. */
+/**
+ * The longest time for which `#afterWrites` keeps a call's result from the handler. A limit is needed because an open cursor counts as a
+ * running write, and the code that reads the cursor may itself be waiting for that result.
+ */
 const longestHoldMs = 5_000;
 /**
- * How long an event waits for an unavailable provider whose earlier request is in doubt, unless the call sets `maxWaitMs`. The wait is
- * limited because a handler that catches a provider's outage means to go on during it.
+ * How long an event waits for an unavailable provider when an earlier request to it may have had an effect, unless the call sets
+ * `maxWaitMs`. After that, the handler gets the provider's error: a handler that catches such errors wants to go on during an outage.
  */
 const doubtWaitMs = 30_000;
 /** SQLSTATE classes for invalid data, a violated constraint and an exceeded limit. */
@@ -73,7 +76,10 @@ export class AttemptCalls {
   /** What is known of the event's calls, or `null` until their records have been read. */
   #history: CallHistory | null;
   #order: ReplayOrder | undefined;
-  /** The run's first fault. A handler that catches it must neither commit nor fall back as if the provider had refused. */
+  /**
+   * The first fault in this run of the handler: a failure of `call` itself, such as a misuse, and not of the call's function. It fails the
+   * run and all further calls, since a handler that catches it must neither commit nor fall back as if the provider had refused.
+   */
   #fault: Thrown | null = null;
   #hasReturned = false;
   #isClosed = false;
@@ -98,8 +104,9 @@ export class AttemptCalls {
   call(name: unknown, work: unknown, options: unknown = {}): Promise<unknown> {
     if (this.#isClosed) return Promise.reject(afterEnd());
     const deliver = (result: unknown): unknown => {
-      // If the handler awaited the call but has returned already, the call has lost a race, as against a timer, and is unsettled. A call
-      // that the handler never awaited is not: the handler only wanted it to be made.
+      // If the handler awaited the call but has returned already, the call has lost a race, for example against a timer. The handler never
+      // saw the result, so the call is reported as unsettled. A call that was never awaited is not reported: the handler only wanted it
+      // made.
       if (this.#hasReturned && isAwaited()) this.#history!.markUndelivered(name as string);
       return result;
     };
@@ -115,8 +122,8 @@ export class AttemptCalls {
   async end(ofHandler: Thrown | null): Promise<void> {
     let failure = ofHandler;
     this.#hasReturned = failure === null;
-    // Parallel branches of a failed handler keep running. Their further calls are refused, since starting one would store the failure that
-    // the handler has just thrown as if it had been caught.
+    // Parallel branches of a failed handler keep running, and their further calls are refused. Starting a call stores the earlier calls'
+    // failures for replay, so the next run would replay the failure that the handler has just thrown, instead of retrying that call.
     this.#isClosed = failure !== null;
     for (const check of this.#checks) {
       await check().catch((error: unknown) => {
@@ -131,8 +138,9 @@ export class AttemptCalls {
   }
 
   /**
-   * Passes the handler's error to the history. Returns an error that makes the event wait without using an attempt, if `thrown` contains a
-   * retriable failure of a call whose `maxWaitMs` is not used up. Otherwise returns `null`.
+   * Tells the history that the handler has thrown `thrown`. If `thrown` contains a retriable failure of a call whose `maxWaitMs` is not
+   * used up, returns an error that makes the event wait for the provider without counting towards the retry limit. Otherwise returns
+   * `null`.
    */
   #outageBehind(thrown: unknown): Error | null {
     const rethrown = this.#history!.rethrow(thrown);
@@ -220,8 +228,9 @@ export class AttemptCalls {
   }
 
   /**
-   * Holds a result back until the writes that the handler began during the call have ended. By then, a handler that has stopped waiting for
-   * the call, as after a race against a timer, has returned, and the call is reported as unsettled.
+   * Keeps a call's result from the handler until the writes that the handler began during the call have ended. The handler may have stopped
+   * waiting for the call, for example after a race against a timer. The delay lets such a handler return first, so that `deliver` sees that
+   * the result went unused, and the call is reported as unsettled.
    */
   async #afterWrites(records: CallRecords): Promise<void> {
     const { runtime } = this.#group.settings;
@@ -240,7 +249,10 @@ export class AttemptCalls {
     return this.#order.turnOf(outcome.step).then(() => outcome);
   }
 
-  /** Sends the call's request and records it. An error of the call's function is returned as the outcome; only a fault rejects. */
+  /**
+   * Sends the call's request and records it. An error of the call's function is returned as the outcome, unless `#mustWithhold` applies.
+   * Any other failure, such as a record that cannot be stored, rejects.
+   */
   async #make(call: OneCall): Promise<Outcome> {
     const { name } = call;
     const { abandoned, longestDelayMs } = this.#host;
@@ -337,7 +349,8 @@ export class AttemptCalls {
     const { abandoned, longestDelayMs } = this.#host;
     const states = this.#history?.allStates();
     if (this.#history !== null) this.#group.noteRun(this.#host, this.#history);
-    // Nothing is written once the partition is given up, since a change of the records would make its next owner rerun the handler.
+    // Nothing is written once the consumer has given up the partition. The partition's next owner may have read the records already, and
+    // would have to rerun its handler if they changed.
     if (states?.size && !abandoned.aborted)
       await records.write(states, longestDelayMs + this.#retryAfterMs).catch(() => {});
   }
@@ -351,7 +364,10 @@ export class AttemptCalls {
     return this.#claim?.callKey(name) ?? this.#group.unclaimedKey(this.#host, name);
   }
 
-  /** Keeps the run's first fault, and returns it. A fault that the handler has not caused makes the event wait, as an outage does. */
+  /**
+   * Notes a fault (a failure of `call` itself, not an outcome for the handler), and returns the first fault of this run. Unless the handler
+   * has caused the fault, the event waits and is retried as during an outage.
+   */
   #noteFault(name: string, error: unknown): unknown {
     const isOfHandler = error instanceof UnprocessableError || handlerFaultCodes.test(String(fieldOf(error, 'code')));
     this.#fault ??= { error: isOfHandler ? error : this.#waiting(name, error) };

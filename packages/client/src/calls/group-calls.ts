@@ -19,15 +19,16 @@ const maxRememberedWaits = 10_000;
 const maxLateResults = 1_000;
 
 /**
- * The state that all calls of one consumer share. It logs their warnings, carries caught failures from one run of a handler to the next,
- * and supplies keys, start times and late results where there is no claim or no Postgres.
+ * The state that all calls of one consumer share. It logs their warnings, and carries caught failures from one run of a handler to the
+ * next. Without a deduplicator it also derives the calls' idempotency keys, and without Postgres it keeps in memory when each call was
+ * first tried, and the results that arrived after a timeout.
  */
 export class GroupCalls {
   readonly settings: CallSettings;
   readonly #firstTries = new Map<string, number>();
   /**
-   * Results that arrived after their timeout, by idempotency key, for a consumer without Postgres. The next run takes its result from here,
-   * or a function that always outlasts its timeout would be repeated for ever.
+   * Results that arrived after their timeout, by idempotency key, for a consumer without Postgres. The handler's next run takes its result
+   * from here. Otherwise a function that always outlasts its timeout would be repeated for ever.
    */
   readonly #lateResults = new Map<string, string | null>();
   /** For each message, the last run of its handler, if that run caught failures and did not commit. */
@@ -39,7 +40,7 @@ export class GroupCalls {
     this.settings = settings;
   }
 
-  /** Derives a call's idempotency key from the message, for a handler that runs without a deduplicator's claim. */
+  /** Derives a call's idempotency key from the message, for a handler whose message no deduplicator has claimed. */
   unclaimedKey({ messages, position }: HandlerHost, name: string): string {
     this.#readKey ??= callKeyReader(this.settings.groupId);
     try {

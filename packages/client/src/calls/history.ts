@@ -9,6 +9,10 @@ import { decodeError, encodeError } from './recorded-error.ts';
 // rolls its writes back, but not its external calls, such as a card charge. A rerun must not make such a call take effect twice, and must
 // not take another branch than the run that has already acted.
 //
+// Terms. A "run" is one execution of the handler. An "attempt" is a try that counts towards the consumer's retry limit. A run that follows a
+// transaction conflict or an outage is not counted, so one attempt can have several runs. An event's "business key" is its idempotency key,
+// which stays the same when the event is sent again.
+//
 // Why the plain ways fail. A record in the handler's own transaction would be rolled back with it, so call records are committed
 // separately. Recording only results is not enough either. Suppose that provider A fails, the handler catches that and charges through
 // provider B, and the process crashes. A has no result, so the rerun would try A again, and if A has recovered the customer pays twice. And
@@ -19,25 +23,29 @@ import { decodeError, encodeError } from './recorded-error.ts';
 // 1. Before the request (`start`), the call is stored as "in doubt": it may have had an effect that no result shows.
 // 2. If the function returns, its result is stored before the handler gets it (`succeed`). The first stored result is final.
 // 3. If the function throws, the failure is at first only noted in memory (`fail`). It is stored just before the request of the next call
-//    with another name: the handler has then caught the failure, and may be making that call because of it. The failed call stays in doubt
-//    unless its error is a refusal, which shows that the provider has not acted, as status 402 does.
+//    with another name: the handler has then caught the failure, and may be making that call because of it. The failed call stays in doubt,
+//    unless each of its requests so far has ended in a "refusal": an error that shows that the provider has not acted, such as status 402.
 // 4. The handler's commit deletes the records, except "unsettled" ones, which stay and are reported: calls that are still in doubt, and
-//    results that the committing run did not receive. A run that does not commit stores the state of all its calls instead (`allStates`).
+//    results that the committing run did not receive. A run that does not commit deletes no record, and updates them instead (`allStates`),
+//    leaving out the failures that are only in memory. If the event conflicts with another payload (see below), it stores nothing.
 //
 // What a rerun gets when it makes a call (`replay`).
 // - A stored result: that result. The function does not run.
 // - A stored failure: a copy of the error, without a request, so the handler takes the same branch. If the handler then calls the same name
 //   again, it gets the call's next stored failure, then its result, and a request is sent only when nothing stored is left.
-// - A failure that was caught, with no other call after it, is not stored. A rerun within the same attempt (after a conflict or an outage,
-//   which the failure policy does not count) gets it from memory. A new attempt, or another consumer, sends the request again.
-// - A failure that the handler rethrows, even a stored one, is dropped, so the next run sends the request again. There are two exceptions
-//   (`rethrow`). If an earlier run caught it and went on to a call that succeeded or was interrupted, and this run has not reached that
-//   call, the run fails with `CALL_MISUSED`. And if a later call is in doubt after a retriable error, that call is retried first.
+// - A caught failure is not stored if no request under another name has followed it. A rerun within the same attempt gets that failure from
+//   memory. A new attempt, or another consumer, sends the request again.
+// - A failure that the handler rethrows, even a stored one, is dropped, so the next run sends the request again (`rethrow`). There are two
+//   exceptions, both for a handler that falls back from provider A to provider B:
+//   a. An earlier run caught A's failure and called B, which succeeded or was interrupted. This run rethrows A's failure without reaching B.
+//      A retry of A could charge a second time, so A's failure stays stored, and the run fails with `CALL_MISUSED`.
+//   b. B is in doubt after a retriable error, such as a timeout. A's failure then stays stored, so that the next run retries B and not A.
 // - An unknown outcome with no failure to replay, as after a crash during the request: the request is sent again with the same idempotency
 //   key, by which the provider can recognise it. Only a result ends the doubt, since a refusal says nothing about the earlier request.
-// - A changed request: what the function sends is neither stored nor compared, so the same name gets the same outcome. Only the event's
-//   payload is compared. If a call for the same business key and another payload has succeeded or was interrupted (see `Doubt`), every call
-//   of this run fails with `CONFLICT`. Otherwise the other payload's failures are not replayed, and a doubt that they left is reported.
+// - A changed request: what the function sends is neither stored nor compared, so the same name gets the same outcome.
+// - A changed payload: the records belong to an event with the same business key but another payload. If one of that event's calls has
+//   succeeded or was interrupted (see `Doubt`), every call of this run fails with `CONFLICT`. If its calls have only failed, this run goes
+//   on: those failures are not replayed, and any doubt that they left is reported at the commit.
 //
 // In which order. Replayed outcomes reach the handler one at a time in the order of their steps, which is the order in which they first
 // arrived, so a race between calls keeps its winner. A new request waits until they have been delivered (replay-order.ts).
@@ -49,7 +57,7 @@ interface Failure {
   readonly error: unknown;
   /** The error in its stored form, which is made at once because the handler may change the error object. */
   readonly recorded: unknown;
-  /** Whether the failure is part of the call's stored state, because the handler has made another call since. Later runs then replay it. */
+  /** Whether the failure is part of the call's stored state, because a request under another name has followed it. Later runs replay it. */
   isStored: boolean;
   /** Whether the next run must send the request again, even if it is a rerun within the same attempt. `rethrow` decides this. */
   needsRetry: boolean;
@@ -61,8 +69,9 @@ interface Failure {
  * - `unclear`: one failed with an error that shows neither a refusal nor an interruption.
  * - `interrupted`: one was cut off by a crash, a timeout or a broken connection, or its error says that it had an effect.
  *
- * Both kinds of doubt are reported if the handler commits. Only `interrupted` also fails a run that has another payload or takes another
- * branch, because programs written for earlier releases go on after an error that is `unclear`.
+ * Both kinds of doubt are reported if the handler commits. `interrupted` also fails a later run that has another payload, or that leaves
+ * the branch that led to the call. `unclear` does not, for backward compatibility: applications that were written for earlier releases of
+ * sendonce expect to go on after such an error.
  */
 type Doubt = 'none' | 'unclear' | 'interrupted';
 
@@ -70,21 +79,27 @@ type Doubt = 'none' | 'unclear' | 'interrupted';
 interface Entry {
   readonly name: string;
   readonly startedAtMs: number;
-  /** The step at which the call's latest request started, or 0 if a later run need not reach the call. */
+  /**
+   * The step (the position among the starts and ends of the event's calls) at which this call's latest request started. `rethrow` uses it
+   * to find the calls that followed a failure, and resets it to 0 when the next run need not reach this call.
+   */
   startStep: number;
-  /** The step at which the handler first got the result. */
+  /** The step (the position among the starts and ends of the event's calls) at which the handler first got this call's result. */
   endStep: number | undefined;
   /** The result as JSON, `null` if the function returned nothing, or `undefined` until the call has succeeded. */
   result: string | null | undefined;
-  /** The doubt left by requests that have ended, or that an earlier run started. `isRunning` covers this run's current request. */
+  /** Whether a request without a result may have had an effect. The request that this run has in flight is not counted: see `isRunning`. */
   doubt: Doubt;
-  /** Whether a request for the same business key and another payload may have had an effect. No result for this payload settles that. */
+  /**
+   * Whether this call was made earlier for an event with the same business key and another payload, and may have had an effect then. A
+   * result for the current payload does not remove that doubt.
+   */
   hadOtherPayload: boolean;
   isRunning: boolean;
   failures: Failure[];
   /** How many of the call's outcomes the handler has received in this run. The failures come first, and then the result. */
   delivered: number;
-  /** Whether the call's state has changed since it was last handed out to be stored. */
+  /** Whether the call's state has changed since `start` or `allStates` last returned it for storing. */
   isChanged: boolean;
 }
 
@@ -102,7 +117,10 @@ export class CallHistory {
   /** The calls that succeeded or were interrupted for an event with the same business key and another payload. */
   readonly #ofOtherPayload: UnsettledCall[] = [];
   readonly #found: FoundCalls;
-  /** The names of the calls that this attempt has already repeated once because another consumer was making them too. */
+  /**
+   * The calls whose request this attempt has sent again, instead of replaying a caught failure, because another consumer had started the
+   * same call meanwhile. That is done only once for each name.
+   */
   readonly #contested: Set<string>;
   #step = 0;
 
@@ -117,7 +135,8 @@ export class CallHistory {
       } else if (result !== undefined || doubtOf(state!) === 'interrupted') {
         this.#ofOtherPayload.push({ name, hasResult: result !== undefined });
       } else if (state!.isInDoubt) {
-        // The call only failed for the other payload, so the corrected event may go on. The doubt is kept, to be reported at the commit.
+        // For the other payload, this call only failed with an unclear error, which does not block the event with the new payload. That
+        // request may still have had an effect, so the doubt is kept, and reported at the commit.
         this.#add(name, {
           startedAtMs: state!.startedAtMs,
           isInDoubt: true,
@@ -135,8 +154,8 @@ export class CallHistory {
   }
 
   /**
-   * Copies the failures that the previous run caught but did not store. A rerun after a conflict or an outage uses no attempt, so if it
-   * sent those requests again, nothing would limit their number.
+   * Copies the failures that the previous run caught but did not store, so that this run replays them. A rerun after a conflict or an
+   * outage does not count towards the retry limit, so if it sent those requests again, nothing would limit their number.
    */
   #takeOverFailures(earlier: Entry): void {
     const entry = this.#entries.get(earlier.name);
@@ -144,8 +163,9 @@ export class CallHistory {
     const caught = earlier.failures.filter(({ needsRetry }) => !needsRetry);
     // Stored failures that the previous run did not have come from another consumer, and take precedence.
     if (entry.failures.some(({ step }, index) => step !== caught[index]?.step)) return;
-    // Another consumer has started this call since. Its request may be succeeding, which one more request reveals, so the failure is not
-    // replayed. This happens only once: each request makes the other consumer rerun, so the two would otherwise never stop.
+    // Another consumer has started this call since the previous run, and may be succeeding. So the failure is not replayed, and we send one
+    // more request to find out. We do that only once: starting a request changes the event's records, which makes the other consumer's next
+    // write fail and its handler rerun, so the two consumers could restart each other for ever.
     if (entry.startStep > earlier.startStep && !this.#contested.has(entry.name)) {
       this.#contested.add(entry.name);
       return;
@@ -193,8 +213,9 @@ export class CallHistory {
   }
 
   /**
-   * Returns the time of the call's first request if `error` looks more harmless than the doubt that an earlier run has left, as a refusal
-   * after a crash does. The handler sees only `error`, and cannot know of that doubt. Otherwise returns `null`.
+   * Detects an `error` that would hide from the handler that an earlier run's request may have had an effect. For example, that run crashed
+   * during its request, and now the provider refuses the repeated one. Returns the time of the call's first request in such a case, and
+   * otherwise `null`. If the error is retriable, the caller then withholds it from the handler for a limited time, and retries.
    */
   hidesDoubtSince(name: string, error: unknown): number | null {
     const { state, isOfOtherPayload } = this.#found.get(name) ?? {};
@@ -230,7 +251,8 @@ export class CallHistory {
 
   /**
    * Called when the handler has thrown `error`. Returns the call failures that `error` is or contains, as a cause or in an aggregate, and
-   * drops them, so that the next run sends those requests again. A failure stays if a later call, its fallback, has to be retried first.
+   * drops them, so that the next run sends those requests again. A failure stays if the handler fell back to a later call that has to be
+   * retried first.
    * @throws {SendonceError} `CALL_MISUSED` if an earlier run caught such a failure and went on to a call that succeeded or was interrupted,
    * and this run has not reached that call. Retrying the failed call could then cause a second effect.
    */
@@ -257,11 +279,12 @@ export class CallHistory {
     for (const { entry, failure } of rethrown) {
       if (failure.step < (doubtful?.failure.step ?? 0)) continue;
       for (const later of entry.failures) later.isStored &&= later.step < failure.step;
-      // The retried call may succeed, so the next run need not reach the calls that followed its failure, such as a compensation.
+      // The next run retries this call. If that succeeds, the handler rightly skips the calls that followed the failure, such as a
+      // compensation. Resetting their `startStep` keeps the check above from taking that for `CALL_MISUSED`.
       for (const later of entries) if (later.startStep > failure.step) later.startStep = 0;
     }
-    // While the event waits for one provider, another may recover. So of the failures that are not stored, the next run replays only those
-    // that are not retriable and whose call was not rethrown.
+    // Decides which failures that are only in memory the next run retries instead of replaying them: those of a call whose failure was
+    // rethrown, and all retriable ones, since their provider may recover while the event waits for another provider.
     for (const { entry, failure } of rethrown.length > 0 ? failures : []) {
       failure.needsRetry =
         !failure.isStored && (retriableIn(failure.error) !== null || rethrown.some((each) => each.entry === entry));
@@ -291,8 +314,8 @@ export class CallHistory {
 
   #add(name: string, state: Partial<CallState>, result?: string | null): Entry {
     const { startedAtMs = 0, startStep = 0, endStep, hadOtherPayload = false } = state;
-    // A stored result is final. If the call's last request has a stored failure too, the result arrived late or came from another consumer,
-    // and replaces that failure.
+    // A stored result is final. If the call's last request has a stored failure too, the result arrived late or came from another consumer.
+    // That failure is then dropped, so that the handler gets the result instead.
     const lastStep = result === undefined ? Number.POSITIVE_INFINITY : Math.max(startStep, endStep ?? 0);
     const failures = (state.failures ?? [])
       .filter(({ step }) => step <= lastStep)

@@ -55,7 +55,8 @@ export function decodeError(recorded: unknown): unknown {
   const { class: id, fields, cause, errors } = recorded as RecordedError;
   const error = new Error(String(fields.message ?? ''), cause === undefined ? {} : { cause: decodeError(cause) });
   Object.setPrototypeOf(error, classes.get(id)?.deref() ?? Error.prototype);
-  // The getters of the error's class would throw without their private state, so each is shadowed by an own field.
+  // The restored error has its class's prototype but not its private fields, so the class's getters would throw. Each getter is therefore
+  // shadowed by an own field.
   const hidden = inheritedMembersOf(error).filter((name) => !Object.hasOwn(error, name));
   const own = {
     ...Object.fromEntries(hidden.map((name) => [name, undefined])),

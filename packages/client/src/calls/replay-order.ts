@@ -9,7 +9,7 @@ export class ReplayOrder {
     this.#runtime = runtime;
   }
 
-  /** Resolves when no outcome with an earlier step is waiting any more. */
+  /** Resolves when the outcome at position `step` in the recorded order may be delivered, that is, when no earlier one is waiting. */
   turnOf(step: number): Promise<void> {
     return new Promise((resolve) => {
       if (this.#waiting.push({ step, resolve }) === 1) void this.#release();

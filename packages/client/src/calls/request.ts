@@ -53,8 +53,8 @@ export async function send(
 }
 
 /**
- * Creates the argument of a call's function. This is not done inside `send`, because V8 keeps a getter, and all the variables of its scope,
- * in memory until a full garbage collection.
+ * Creates the argument of a call's function. V8 keeps a getter, and all the variables of its scope, in memory until a full garbage
+ * collection. So the `signal` getter is created here, and not in `send`, whose scope holds much more.
  */
 function contextOf(idempotencyKey: string, controller: AbortController): CallContext {
   return {
@@ -84,8 +84,8 @@ export function after(delayMs: number, abandoned: AbortSignal, runtime: Runtime,
 const listenersBySignal = new WeakMap<AbortSignal, RunningItems<() => void>>();
 
 /**
- * Returns the listeners to run when `abandoned` aborts. A partition's calls share one real listener on that signal: with one for each call,
- * every removed listener would keep the next one from being garbage-collected.
+ * Returns the callbacks to run when `abandoned` aborts. A partition's calls share one event listener on that signal to save memory: if each
+ * call added its own, every removed listener would keep the next one from being garbage-collected.
  */
 function listenersOf(abandoned: AbortSignal): RunningItems<() => void> {
   if (!listenersBySignal.has(abandoned)) {

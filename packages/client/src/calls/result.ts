@@ -31,7 +31,8 @@ export function decodeResult(json: string | null): unknown {
  * and cause, and scalars that are not enumerable.
  */
 function withHiddenMembers(): (this: unknown, name: string, value: unknown) => unknown {
-  // Each object is copied only once, so that `JSON.stringify` still recognises a cycle.
+  // An object with hidden members is replaced by a copy that has them. The copy is reused if the object occurs again, since
+  // `JSON.stringify` recognises a cycle by identity.
   let copies: Map<object, object> | undefined;
   return function (name, given) {
     const value: unknown = refuseLossy.call(this, name, given);

@@ -123,19 +123,19 @@ function deduplicatorFor(
     ...{
       [clientSettings]: {
         topics: topicRulesOf(decode),
-        // A repeated business key under another record key is refused only with a dead-letter topic. Without one, a sender that resends
-        // under random record keys would block its partition.
+        // A message that repeats an idempotency key under another Kafka record key is refused as a conflict only if there is a dead-letter
+        // topic. Without one, a producer that resends events under random record keys would block the partition.
         refusesSharedKeys: deadLetterTopic !== undefined,
         refusesKeylessTombstones: dedup.onMissingKey === undefined,
-        // While the guard refuses, the database's keys and offsets belong to a deployment on another Kafka cluster, and a handler that
-        // publishes would fail into the dead-letter topic. So messages wait instead.
+        // The cluster guard refuses this client while a deployment on another Kafka cluster uses the same outbox. The database's keys and
+        // offsets are then that deployment's, and a handler that publishes would fail and be dead-lettered. So messages wait instead.
         storeRefusal: store === ownStore ? refusal : undefined,
       },
     },
     store,
     namespace: dedup.namespace ?? groupId,
     onMissingKey: dedup.onMissingKey ?? 'use-position',
-    // Stored offsets reveal effects that a database failover has lost, so that their messages are read again.
+    // Offsets that are stored with the effects show when a database failover has lost effects. Their messages are then read again.
     commitOffsets:
       dedup.commitOffsets ??
       (store.kind === 'transaction' && ((Number(concurrency) === 1 && !holdKeys) || 'checkpointKeys' in store)),

@@ -10,7 +10,9 @@ interface Given {
   readonly unknownTypes?: unknown;
 }
 
-/** For each `decode` that `withDefinedTopics` has built, the topic definitions and the decoder that it chooses from. */
+/**
+ * Maps each `decode` function that `withDefinedTopics` has built to what it delegates to: the topic definitions and the user's `decode`.
+ */
 const decodersBehind = new WeakMap<object, readonly unknown[]>();
 
 /** Returns the deduplication and tombstone rules of every topic definition that this `decode` option uses. */

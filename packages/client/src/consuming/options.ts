@@ -42,7 +42,8 @@ export interface ConsumeOptions<
       ) => unknown)
     | undefined;
   /**
-   * Where a message goes after its last attempt, or at once if it is invalid. With `holdKeys` there is no last attempt. The topic must exist.
+   * Where a message goes after its last attempt, or at once if it is invalid. With `holdKeys`, the number of attempts is unlimited, so only
+   * invalid messages go there. The topic must exist.
    * @defaultValue none: a failing message is retried for ever, and blocks its partition
    */
   readonly deadLetterTopic?: string | undefined;

@@ -59,8 +59,9 @@ function retentionsOf(sources: readonly TopicFacts[], leastMs: number): TopicSet
 }
 
 /**
- * Returns the least retention of a retry topic. That is a week, but no longer than deduplication keys are kept, or reading the topic again
- * would repeat effects. In any case it is the delay plus a margin, so that no message expires before it is due.
+ * Returns the minimum retention of a retry topic whose delay is `afterMs`. It is a week, or the retention of the deduplication keys if that
+ * is shorter, since reading a message again after its key has expired would repeat its effect. But it is always at least the delay plus a
+ * margin, so that no message expires before it is due.
  */
 export function leastRetentionMs(afterMs: number, keyRetentionMs: number = weekMs): number {
   return Math.ceil(Math.max(Math.min(weekMs, keyRetentionMs), afterMs + Math.min(afterMs, weekMs)));

@@ -97,7 +97,10 @@ export async function openDatabases(
   };
 }
 
-/** Rewrites the error for a lost COMMIT response. The store's text advises processing the message again, which is safe only with a key. */
+/**
+ * Rewrites the error for a lost COMMIT response. The store's error advises processing the message again, which is safe only because a
+ * message is deduplicated. A `sendonce.transaction` is not, so repeating it could have a second effect.
+ */
 function rethrowUnknownCommit(cause: unknown): never {
   if ((cause as { readonly commit?: unknown } | null)?.commit !== 'unknown') throw cause;
   throw new SendonceError(

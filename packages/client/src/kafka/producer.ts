@@ -11,7 +11,8 @@ import { isOutage } from './outage.ts';
 const firstAttemptMs = 3_000;
 
 /**
- * Starts the client's producer. With an outbox, events can be accepted while Kafka is down, so it rejects only for what waiting cannot fix.
+ * Starts the client's producer. A client with an outbox can accept events while Kafka is down, so in that case this function rejects only
+ * for errors that waiting cannot fix.
  */
 export async function startProducer(
   settings: Settings,
@@ -33,8 +34,8 @@ export async function startProducer(
         hooks,
         transport,
       }).catch((error: unknown) => {
-        // The producer's error advises setting waitForBrokersMs. With an outbox the relay retries anyway, so only the error's cause is
-        // thrown.
+        // The producer's error advises setting waitForBrokersMs. That advice is useless with an outbox, whose relay retries anyway, so the
+        // error's cause is thrown instead.
         throw postgres !== undefined && isOutage(error) && isOutage(error.cause) ? error.cause : error;
       });
     },
@@ -49,7 +50,7 @@ export async function startProducer(
     await new TimeLimit(firstAttemptMs).wait(starting);
   }
   const cluster: ClusterSource = {
-    // Calling `health()` also makes the pool try again to create its producer. Without a relay, nothing else would.
+    // Calling `health()` also makes the producer pool try again to create its producer. In a client without a relay, nothing else would.
     id: () => (pool.health().state === 'ready' ? (transport!.clusterId ?? null) : undefined),
     refresh: async () => transport?.metadata([]),
   };

@@ -6,8 +6,8 @@ export interface CallContext {
    */
   readonly idempotencyKey: string;
   /**
-   * Aborts when the call times out, or when the consumer stops waiting for its handlers. It does not abort as soon as a rebalance or
-   * `close()` begins.
+   * Aborts when the call times out, or when the consumer stops waiting for its handlers. The mere start of a rebalance or of `close()` does
+   * not abort it.
    */
   readonly signal: AbortSignal;
 }

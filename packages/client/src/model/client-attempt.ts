@@ -26,13 +26,19 @@ export interface ClientAttempt extends AttemptOwner {
   nestedContexts: WeakMap<NestedScope, Publishing> | null;
 }
 
-/** The client's part of the attempt, or `null` if the attempt belongs to a deduplicator that is used without a client. */
+/**
+ * Returns the client's data for an attempt (one run of a handler or of a transaction's function), or `null` if the attempt belongs to a
+ * deduplicator that is used without a client.
+ */
 export function clientPartOf(attempt: Attempt | null): ClientAttempt | null {
   // Only the client calls `setOwner`.
   return (attempt?.owner ?? null) as ClientAttempt | null;
 }
 
-/** The messages of the nearest running handler around the caller. With `sourceTopic`, only a handler of that topic counts. */
+/**
+ * Returns the messages of the innermost running handler in the caller's async context. With `sourceTopic`, only a handler of that topic
+ * counts.
+ */
 export function handledMessages(sourceTopic?: string): HandledMessages | null {
   const matches = (attempt: Attempt): boolean => {
     const handled = clientPartOf(attempt)?.handled;

@@ -16,7 +16,8 @@ import { type WireFormat, wireFormatOf } from './wire-format.ts';
 
 /** An event to publish: a Kafka record whose value may also be an object. */
 export interface OutgoingEvent extends Omit<OutboxRecord, 'value' | 'at'> {
-  // `publish` accepts more than these types allow. Widening them would break programs that implement `Publish` in their tests.
+  // At run time `publish` accepts more than these types allow, such as a string for `at`. The types stay narrow, since widening them would
+  // break applications that implement the type `Publish` in their tests.
   /** The time at which the event is published. */
   readonly at?: Exclude<OutboxRecord['at'], string>;
   /** Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
@@ -57,7 +58,8 @@ export function recordsOf(events: OutgoingEvents, handled: HandledHeaders | unde
     if (typeof idempotencyKey !== 'string' || idempotencyKey.trim() === '')
       fail('idempotencyKey', 'text that is not blank', idempotencyKey);
     const headers = headerPairs(record.headers).filter(([name]) => name.toLowerCase() !== 'idempotency-key');
-    // The key is marked as fixed. Otherwise, if it equals the handled message's key, the outbox would remove it as a copied header.
+    // `withFixedKey` marks the idempotency key as chosen on purpose. Otherwise, if it equals the key of the message being handled, the
+    // outbox would take its header for one that was copied from that message, and remove it.
     return withFixedKey({ ...withIdempotencyKey({ ...record, headers }, () => idempotencyKey), ...delay });
   });
 }
@@ -88,7 +90,7 @@ function inFormat(
   return { ...record, headers };
 }
 
-/** Libraries such as the CloudEvents SDK leave unset headers `undefined`. */
+/** Removes the headers whose value is `undefined`, which is how libraries such as the CloudEvents SDK represent unset ones. */
 export function definedHeaders(headers: RecordHeaders): RecordHeaders {
   if (Array.isArray(headers)) return headers.filter((pair) => pair?.length !== 2 || pair[1] !== undefined);
   if (!isPlainObject(headers)) return headers;

@@ -16,7 +16,7 @@ export function mergedHooks<Hooks extends object>(...sets: readonly (Hooks | und
       merged[name] = (...args) => {
         const first = earlier?.(...args);
         const own = hook.apply(set, args);
-        // The caller handles the rejection only of the promise that is returned, so any other would be unhandled.
+        // The merged hook returns only one of the hooks' results, so the caller cannot handle the rejection of another hook's promise.
         if (own instanceof Promise) own.catch(() => {});
         return first ?? own;
       };

@@ -27,7 +27,8 @@ export function jsonCopyOf(value: unknown): unknown {
 
 /** A replacer that throws for the values that `JSON.stringify` would silently write as `{}` or `null`, such as a `Map` or `NaN`. */
 export function refuseLossy(this: unknown, name: string, value: unknown): unknown {
-  // The `toJSON` of an invalid date, also of a date library's, has already turned it into `null`, so the original is read from its parent.
+  // An invalid date, native or from a date library, reaches the replacer as `null`, since its `toJSON` has already run. So the original
+  // value is read from the parent object, `this`.
   if (value === null && Number.isNaN(Object(this)[name]?.valueOf?.())) refuse(name, 'is an invalid date');
   const kind = lossyKindOf(value);
   return kind === undefined ? value : refuse(name, `is ${kind}, which JSON cannot hold`);

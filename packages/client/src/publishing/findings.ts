@@ -51,7 +51,10 @@ const warnings: Readonly<Record<Finding['kind'], { code: string; problem: string
   },
 };
 
-/** Limits the number of distinct warnings. They are told apart by table names, of which an application may generate any number. */
+/**
+ * The most warnings that are logged. Each cause is logged only once, but a cause may include a table name, and an application may generate
+ * any number of those.
+ */
 const maxWarnings = 100;
 const maxProblemsShown = 5;
 

@@ -56,14 +56,15 @@ export class Publisher {
     return this.#attempt?.isRunning === true;
   }
 
-  /** The nearest attempt around the caller that belongs to this client. */
+  /** The innermost attempt (one run of a handler or of a transaction's function) of this client in the caller's async context. */
   get #attempt(): Attempt | null {
     return Attempt.find((attempt) => clientPartOf(attempt)?.clientTag === this.#clientTag);
   }
 
   async transaction<T>(work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#postgres === null) throw needsPostgres('transaction');
-    // Code that outlives a failed attempt still joins its transaction, which refuses it. The retry does that work again.
+    // Code that is still running after its handler or transaction has failed joins the failed transaction, and so is refused instead of
+    // committing by itself. The retry does that work again.
     const outer = this.#joinable((attempt) => attempt.isRunning || attempt.hasFailed);
     if (outer === null) return this.#ownTransaction(this.#postgres, work);
     return nestedTransaction(outer, (nested) =>
@@ -78,7 +79,8 @@ export class Publisher {
 
   #ownTransaction<T>(postgres: OpenPostgres, work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#attempt !== null) reportEscape('sendonce.transaction, publish or cancel in a row listener');
-    // Publishing after a failed attempt is reported rather than refused: a hook or timer may not handle a rejection, which ends the process.
+    // If the caller's handler or transaction has already failed, the events get a transaction of their own, and this is only reported. The
+    // caller may be a hook or timer that handles no rejection, so refusing could end the process.
     const failed = this.#joinable(({ hasFailed }) => hasFailed);
     failed?.report({ kind: 'escaped', what: 'sendonce.publish or cancel after it had failed', site: () => null });
     return postgres.transaction((client) => {
@@ -87,7 +89,10 @@ export class Publisher {
     });
   }
 
-  /** Returns this client's attempt if the caller is inside its transaction and it matches, and otherwise `null`. */
+  /**
+   * Returns the caller's attempt (the run of a handler or transaction function) if it belongs to this client, the caller's statements
+   * belong in its Postgres transaction, and `matches` accepts it. Otherwise returns `null`.
+   */
   #joinable(matches: (attempt: Attempt) => boolean): Attempt | null {
     const attempt = this.#attempt;
     if (!attempt?.session || Attempt.scope().side !== 'inside' || !matches(attempt)) return null;
@@ -100,7 +105,8 @@ export class Publisher {
 
   /** Returns the transaction that the options name, or else the handler's `client`, or else the transaction that the caller is in. */
   #transactionOf(options: CancelOptions, client: OutboxClient | undefined): OutboxClient | undefined {
-    // `transaction: undefined` is a mistake, and must not silently commit by itself. The outbox refuses the empty object with a clear error.
+    // An explicit `transaction: undefined` is a mistake, and the events must not silently commit by themselves. So an empty object is
+    // passed instead, which the outbox refuses with a clear error.
     if ('transaction' in options) return options.transaction ?? ({} as OutboxClient);
     if (client !== undefined || this.#joinable(({ isRunning }) => isRunning) === null) return client;
     return Attempt.joinableClient() as OutboxClient;
@@ -134,13 +140,14 @@ export class Publisher {
   }
 
   /**
-   * Validates and encodes events. Meanwhile they are not yet part of the transaction, so a rollback to a savepoint would not undo them.
-   * If such a rollback happens, the events are refused.
+   * Validates and encodes events. During that wait the events are not yet in the outbox, so a rollback to a savepoint would not undo them.
+   * If such a rollback happens, the events are therefore refused.
    */
   async #validated(events: OutgoingEvents, transaction: OutboxClient | undefined): Promise<OutgoingEvents> {
     const sender = sessionOf(transaction)?.sender;
     const session = this.#attempt?.session;
-    // An ORM hides which of the attempt's connections it uses, so a rollback on any of them counts.
+    // `sender` is the logical connection behind `transaction`. An ORM's transaction object hides its connection, so then a rollback on any
+    // of the handler's connections counts.
     const counter = sender ?? session;
     const before = counter?.rollbacks;
     const valid = await this.#encodedInOrder(events);
@@ -148,7 +155,8 @@ export class Publisher {
     const message =
       'A savepoint was rolled back while the events were validated, so they were not published. Await publish first, and run transactions that may fail one after the other.';
     const error = new SendonceError(message, { code: 'TRANSACTION_MISUSED' });
-    // The rollback may have been that of a parallel inner transaction. Then the whole attempt fails, so that it cannot commit without these events.
+    // If the connection is unknown and inner transactions have run in parallel, the rollback may have been another one's, while the one
+    // that published these events goes on. So the whole outer transaction is failed, to keep it from committing without the events.
     throw sender === undefined && session?.hasOverlapped ? session.fail(error) : error;
   }
 
@@ -165,7 +173,10 @@ export class Publisher {
     return encoding;
   }
 
-  /** Returns the error with which a failed handler's attempt ends. A codec's outage takes precedence, since service code may have replaced that error. */
+  /**
+   * Returns the error to report for a handler that has thrown `thrown`. If one of its `publish` calls failed because a codec was
+   * unavailable, that error is returned instead, since application code may have caught it and thrown another.
+   */
   failureOf(attempt: Attempt, thrown: unknown): unknown {
     return this.#codecOutages.get(attempt) ?? thrown;
   }
@@ -179,7 +190,7 @@ export class Publisher {
     return this.#ownTransaction(this.#postgres, ({ client: own }) => outbox.cancel(own, idempotencyKey));
   }
 
-  /** Runs a handler or a transaction's function as this client's attempt, with `publish` and `cancel` added to its context. */
+  /** Runs a handler or a transaction's function with `publish` and `cancel` added to its context, and marks `attempt` as this client's. */
   async runAttempt<Context extends object, T>(
     attempt: Attempt,
     handled: HandledMessages | null,
@@ -203,8 +214,9 @@ export class Publisher {
         return work(own);
       });
     } finally {
-      // A timer that inherits the async context must not retain the messages. After a transaction, `publish` and `cancel` stay, and reject:
-      // late work that found no context would publish by itself.
+      // A timer that inherits the async context keeps `part` alive, so the messages and the handler's context are released here. If there
+      // was a transaction, `publish` and `cancel` are kept, and reject from now on. Otherwise late code would get `null` from
+      // `currentContext()`, and publish outside any transaction.
       const { publish, cancel } = part.context!;
       part.context = attempt.session && { publish, cancel };
       part.handled = null;

@@ -4,7 +4,10 @@ import type { IdempotencyKeyReader } from '@sendonce/producer-core';
 import { handledMessages } from '../model/client-attempt.ts';
 import type { Log } from '../model/log.ts';
 
-/** Returns a function that warns, once for each topic, if a delayed event has the key of the message being handled, and so will be skipped. */
+/**
+ * Returns a function that warns, once for each topic, if a handler schedules a delayed event for the topic that it is handling, with the
+ * idempotency key of the message being handled. Consumers would skip that event as a duplicate.
+ */
 export function rescheduledKeyWarning(
   log: Log,
   readKey: IdempotencyKeyReader | undefined,

@@ -82,8 +82,8 @@ export interface ClientOptions<
    */
   readonly rerunHandlers?: boolean | undefined;
   /**
-   * How long `consume` and `ensureTopics` wait for unreachable brokers before they reject; without `postgres`, also `createClient`.
-   * @defaultValue with `postgres` they resolve, and finish when Kafka returns; otherwise 30 s
+   * How long `consume` and `ensureTopics` wait for unreachable brokers before they reject. Without `postgres`, `createClient` waits too.
+   * @defaultValue 30 s without `postgres`. With `postgres`, the calls resolve during an outage, and finish their work when Kafka returns.
    */
   readonly waitForBrokersMs?: number | undefined;
   /**

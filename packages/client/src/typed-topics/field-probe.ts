@@ -59,9 +59,10 @@ export class FieldProbe {
   }
 
   /**
-   * Returns those of `paths` that only seemed to be declared. A schema may check or copy every field before it strips some, as
-   * `z.json().pipe(…)` does, and so reject nonsense in a field that it does not declare. A field counts as stripped if the schema treats it
-   * like a field of an unknown name: it rejects nonsense in both, and neither affects the output.
+   * Returns those of `paths` that the schema seemed to declare, but strips in a later stage. A schema may check or copy every field before
+   * it strips some, as `z.json().pipe(…)` does, and so reject the probe's nonsense value in a field that it does not declare. A field
+   * counts as stripped if the schema treats it like a field with an unknown name: it rejects nonsense in both, and neither affects the
+   * output.
    */
   *strippedLate(paths: readonly FieldPath[]): Probing<FieldPath[]> {
     let stripped: FieldPath[] = [];
@@ -122,8 +123,8 @@ export class FieldProbe {
     const { value, issues } = yield input;
     const output = issues === undefined ? partsOf(value) : null;
     const signs = new Set<unknown>(output?.values() ?? Array.from(issues ?? [], ({ path }) => pathId(path)));
-    // A schema that renames a field before it validates reports the issue under another path. So if the paths are one field of a list's
-    // items, and there are as many issues as paths, each field that was read counts as rejected.
+    // A schema that renames a field before it validates reports the issue under the new name, which matches none of `paths`. So if `paths`
+    // are the same field in each item of a list, and there are as many issues as paths, each field that the schema read counts as rejected.
     const isEachRejected = output === null && signs.size === paths.length && byName(paths).length === 1;
     const isNoticed = (path: FieldPath, index: number): boolean =>
       [pathId(path), markers[index]].some((sign) => signs.has(sign)) || (isEachRejected && read.has(path));

@@ -14,8 +14,9 @@ export interface Original {
 const maxDepth = 4;
 
 /**
- * Adds to `copied` the values of inherited getters that the schema declares. Copying leaves them out, so they would be lost or replaced by
- * a default. Other getters stay unread unless the schema is strict, since a getter of an ORM's entity may query the database.
+ * Adds to `copied` the values of the original's inherited getters that the schema declares. Copying leaves getters out, so their values
+ * would be lost or replaced by a default. Undeclared getters are not called, since a getter of an ORM's entity may query the database. A
+ * strict schema is the exception: only a getter's real value shows whether such a schema declares it.
  */
 export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnType: boolean): Probing<Fields> {
   let fields = copied;
@@ -52,7 +53,10 @@ export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnTy
 
 type Owner = [getter: FieldPath, owner: Fields];
 
-/** Finds the inherited members that `copied` lacks, each with the object that has it. An object with `toJSON` chooses its own fields. */
+/**
+ * Finds the inherited members of `original`, at any depth, that `copied` lacks. Returns the path of each, with the object to read it from.
+ * An object with `toJSON` is skipped, since it chooses its own fields.
+ */
 function ownersIn(original: unknown, copied: unknown, path: FieldPath): Owner[] {
   if (Array.isArray(original) && Array.isArray(copied))
     return copied.flatMap((each, index) => ownersIn(original[index], each, [...path, index]));

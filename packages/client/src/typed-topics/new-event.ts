@@ -41,7 +41,8 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
     const sentValue = location.valueOf(type, sent.fields);
     if (isJson && sent.keyed !== sent.fields) {
       const [json, basis] = [sentValue, location.valueOf(type, sent.keyed)].map((each) => JSON.stringify(each));
-      // If the application changes the value after `event()`, it is another event, and its key is derived from the value itself.
+      // The outbox derives the idempotency key from `basis`, which lacks the schema's defaults. If the application changes the value after
+      // `event()`, `basis` is outdated, so the getter returns `undefined` and the key is derived from the value itself.
       Object.defineProperty(sentValue, keyBasis, { get: () => (jsonOf(sentValue) === json ? basis : undefined) });
     }
     return andThen(location.eventOf(schema, type, sent.output), (received) => ({
@@ -57,7 +58,10 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
   ) as OutgoingEvent;
 }
 
-/** Warns once for each event type. A topic definition belongs to no client and so has no logger, which makes this a process warning. */
+/**
+ * Warns, once for each event type, that each consumer will compute another value for `field`. A topic definition belongs to no client and
+ * so has no logger, which makes this a process warning.
+ */
 function warnOfVarying({ name, warnedTypes }: Topic, type: string, field: string): void {
   if (warnedTypes.has(type)) return;
   warnedTypes.add(type);

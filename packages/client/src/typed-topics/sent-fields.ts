@@ -43,7 +43,8 @@ type Invalid = (problem: string) => Error;
 export function* sentFields(copied: Fields, original: Original, invalid: Invalid, format: Format): Probing<SentFields> {
   const sent = yield* declaredFields(copied, invalid, format);
   const given = yield* withGetters(copied, original, format.hasOwnType);
-  // `keyed` leaves the getters out, because the idempotency keys that consumers have already stored were derived without them.
+  // `keyed`, the basis of a derived idempotency key, leaves the getters out, because the keys that consumers have already stored were
+  // derived without them.
   return given === copied ? sent : { ...(yield* declaredFields(given, invalid, format)), keyed: sent.keyed };
 }
 
@@ -71,7 +72,8 @@ function* declaredFields(given: Fields, invalid: Invalid, format: Format): Probi
     level = level.filter((path) => !gone.has(path)).flatMap((path) => fieldsIn(valueAt(given, path), path));
   }
   const fields = yield* withDefaults(declared, output, format);
-  // `keyed` is chosen by a coarser rule than the fields to send. The rule must not change, since stored idempotency keys depend on it.
+  // `keyed`, the basis of a derived idempotency key, has the given fields whose names are also in the output, or all given fields if that
+  // selection would change the output. This coarse rule must not change, since stored idempotency keys depend on it.
   const kept = shared(given, output) as Fields;
   const keyed = isDeepStrictEqual(kept, declared) || (yield* probe.isUnchanged(yield* outputFor(kept))) ? kept : given;
   if (isDeepStrictEqual(output, fields)) return { fields, keyed, output, varying: null };
@@ -108,7 +110,8 @@ function addedFields(input: unknown, output: unknown, path: FieldPath): FieldPat
   if (Array.isArray(input) && Array.isArray(output))
     return input.flatMap((each, index) => addedFields(each, output[index], [...path, index]));
   if (!isPlainObject(input) || !isFields(output)) return [];
-  // A renamed field is not a default, although a schema that turns user_id into userId may accept both names.
+  // A schema that renames user_id to userId may accept both names, so userId would look like a default. An output field is therefore
+  // skipped if its name differs from that of a vanished input field only in case, `_` or `-`.
   const folded = (name: string): string => name.replace(/[_-]/g, '').toLowerCase();
   const renamed = new Set(
     Object.keys(input)
@@ -130,8 +133,8 @@ function asJson(value: unknown): unknown {
 }
 
 /**
- * Returns the `pathId` of an output field that holds the current time and is not sent. Comparing two outputs misses such a field, since two
- * validations within a millisecond agree on the time, but a consumer will compute another.
+ * Returns the `pathId` of an output field that holds the current time although no sent field does, so that each consumer will compute
+ * another time. Comparing two outputs misses such a field, since two validations within a millisecond agree on the time.
  */
 function currentTimeField(output: Parts, fields: Fields, startMs: number): string | undefined {
   const endMs = Date.now();

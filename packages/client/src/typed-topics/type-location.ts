@@ -38,7 +38,10 @@ const nowhere: TypeLocation = {
 /** Maps each output of a schema to the input that it came from, for `withTypeUnlessOwn`. */
 const inputs = new WeakMap<object, Fields>();
 
-/** The base for topics that keep the event type in a header or another field, so that a field `type` may belong to the payload. */
+/**
+ * What the locations share that keep the event type in a header, or in a field other than `type`. With these, a field named `type` may be
+ * part of the payload.
+ */
 const elsewhere: TypeLocation = {
   ...nowhere,
   validate: (schema, type, input) =>
@@ -97,15 +100,16 @@ function withField(value: unknown, [name, ...below]: readonly string[], text: st
   return Object.defineProperties<object>(Array.isArray(value) ? [] : {}, fields) as Fields;
 }
 
-/** The boolean is wrapped because `andThen` takes only objects. */
+/** The result of `testSchema`. The boolean is wrapped in an object because `andThen` takes only objects. */
 type TestResult = { readonly isTrue: boolean } | Promise<{ readonly isTrue: boolean }>;
 
 /** For each schema, whether it looks for a field named `type` in its input. */
 const declarations = new WeakMap<EventSchema, TestResult>();
 
 /**
- * Adds the event type to a schema's output as `type`, unless the payload has a `type` of its own. If the schema declares an optional `type`
- * and the payload omits it, the field stays absent, unless the schema would have renamed it.
+ * Adds the event type to a schema's output as `type`, unless that name belongs to the payload. The name belongs to the payload if the
+ * output has a `type`, or if the schema declares an optional `type` that this event omits. If the schema renames the payload's `type`, the
+ * name is free, and the event type is added.
  */
 function withTypeUnlessOwn(schema: EventSchema, type: string, output: object): object | Promise<object> {
   if ('type' in output) return output;

@@ -94,8 +94,8 @@ export async function resolve(args: Arguments, context: CommandContext): Promise
     compression,
     maxRequestSize,
     bufferMemory: 2 * maxRequestSize,
-    // The producer's warning that it was fenced is dropped. The run reports that itself, and the producer's advice to change the
-    // transactional ID would lead to a second replay group.
+    // The producer's warning that it was fenced is dropped, since the replay or discard reports that itself. The warning also advises
+    // another transactional ID, but here that ID is the name of the group that tracks the progress, which must stay the same.
     logger: { ...logger, warn: (line: string) => void (line.includes('has fenced') || context.report(line)) },
   });
   let reportedAtMs = Number.NEGATIVE_INFINITY;

@@ -10,8 +10,8 @@ import type { CallLookup } from './surroundings.ts';
 export type Format = (messages: readonly ConsumerMessage[], calls: Awaited<ReturnType<CallLookup>>) => string[];
 
 /**
- * Returns the state that `list --all` shows for a dead letter. It is `resolved` if the run that replayed or discarded it kept no record,
- * and `unknown` if the records cannot be read.
+ * Returns the state that `list --all` shows for a dead letter. It is `resolved` if the dead letter was replayed or discarded without a
+ * record in the resolutions topic, and `unknown` if that topic cannot be read.
  */
 export type StateOf = (letter: ConsumerMessage) => 'open' | 'resolved' | Resolution['action'];
 

@@ -93,7 +93,8 @@ export class ReadingToEnd {
     if (nowMs - this.#activeAtMs < idleMs) return false;
     this.#activeAtMs = nowMs;
     try {
-      // This consumer has no partitions, because other members own them or the topics were deleted. So the group's commits decide.
+      // A consumer has no partitions if other members own them all, or the topics were deleted. It is then finished when the group's
+      // committed offsets have reached the end offsets.
       if (health.partitions.length === 0)
         return (await this.#consumer.committed()).every((each) => (each.committed ?? 0) >= this.#endOf(each));
       // A log that was truncated or recreated may never reach its former end, so each end is lowered to the current one.

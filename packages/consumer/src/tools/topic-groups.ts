@@ -73,7 +73,8 @@ export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Prom
     throw new SendonceError(`Broker ${id} returned ${protocolErrorName(body.errorCode)}.`, { code: 'OFFSETS_UNKNOWN' });
   });
   const ids = (await Promise.all(listing)).flat();
-  // A group whose offsets only store another group's skip requests reads no topic, and is left out.
+  // A group named `GROUP.sendonce-skips` reads no topic, and is left out. Its commits only store which messages an operator has told GROUP
+  // to skip.
   const queue = ids.filter((id) => !id.endsWith(skipGroupOf(''))).values();
   const topics = new Map<string, Set<string>>();
   const work = async (): Promise<void> => {

@@ -22,8 +22,10 @@ const endsOf = (ranges: readonly OffsetRange[]): Map<string, number> =>
   new Map(ranges.map((each) => [nameOf(each), each.to]));
 
 /**
- * Replays or discards dead letters when the resolutions topic cannot be used. Only the replay group's offsets then say what is resolved, so
- * a dead letter that is to stay open is copied to the end of its partition. The pass joins the group, which keeps other such runs out.
+ * Replays or discards dead letters when the resolutions topic, which records single dead letters as resolved, cannot be used. Only a
+ * consumer group's offsets then track the progress, and everything before an offset counts as resolved. So a dead letter that is not
+ * selected is copied to the end of its partition, where the next replay finds it. This class joins that group, so that two such replays
+ * cannot work on one partition at once.
  */
 export class CopyingPass {
   readonly #run: Run;
@@ -32,10 +34,16 @@ export class CopyingPass {
   readonly #ends: Map<string, number>;
   /** Whether a log was truncated or recreated since `#ends` was last lowered, and so may never reach its former end. */
   #mayEndSooner = false;
-  /** The last batch in the queue. Partitions are handled concurrently, but the producer can have only one transaction at a time. */
+  /**
+   * Resolves when the latest batch has been handled; each batch waits for the one before. Partitions are handled concurrently, but the
+   * producer can have only one transaction at a time.
+   */
   #last: Promise<unknown> = Promise.resolve();
 
-  /** With empty `ranges`, the pass only joins the replay group, which keeps the group's offsets from expiring. */
+  /**
+   * With empty `ranges`, nothing is replayed or copied: `end` only joins the group that tracks the progress, so that its offsets do not
+   * expire.
+   */
   constructor(run: Run, resolutions: Resolutions, ranges: readonly OffsetRange[]) {
     this.#run = run;
     this.#resolutions = resolutions;
@@ -94,7 +102,8 @@ export class CopyingPass {
     const run = this.#run;
     if (this.#mayEndSooner) await run.unlessStopped(this.#lowerEnds());
     const first = messages[0]!;
-    // If the group's offsets have expired, the consumer starts too early. A resolutions topic that this user may read still has them.
+    // If the group's offsets have expired, the consumer starts at dead letters that are already resolved. The resolutions topic, if this
+    // user may read it, still has the last committed offset, so the messages before that offset are skipped.
     const from = this.#resolutions.progress[first.partition]?.committed ?? 0;
     const to = this.#ends.get(nameOf(first)) ?? 0;
     const letters = messages.filter((each) => each.offset >= from && each.offset < to && !this.#resolutions.of(each));
@@ -111,7 +120,9 @@ export class CopyingPass {
     const { letter, route } = choice;
     if (isSelected(choice)) return route ? [recordBack(letter, route)] : [];
     const { topic, partition, key, value, headers } = letter;
-    // If the copy was too large, it is sent without the added header, so that a dead letter that stays does not block the others.
+    // A dead letter that is not selected is copied to the end of its partition, with its position added to the `sendonce-positions` header.
+    // If Kafka has rejected that copy as too large, the original headers are sent instead. Otherwise the copy would keep failing, and the
+    // dead letters behind it could never be replayed.
     if (this.#run.isTooLarge(letter)) return [{ topic, partition, key, value, headers }];
     return [recordAgain(letter, this.#resolutions.topicId)];
   }

@@ -60,8 +60,8 @@ export class DeadLetterTopic {
   }
 
   /**
-   * The group metadata with which a transaction commits the replay group's offsets without joining it. Joining a new group takes three
-   * seconds.
+   * The group metadata with which a transaction commits the replay group's offsets without joining the group. Joining is avoided because it
+   * takes three seconds for a new group.
    */
   get group(): GroupMetadata {
     const topicTag = this.letters.cluster.incarnationOf(this.letters.topic)?.tag ?? null;
@@ -83,8 +83,8 @@ export class DeadLetterTopic {
       this.#logReadTo = 0;
     }
     const resolutions = this.#resolutions;
-    // Another run may commit meanwhile, so the order matters: the group's offsets, then the resolutions, then the end offsets. That way no
-    // offset is newer than the resolutions, and no resolution is newer than the end offsets.
+    // Another replay or discard may commit meanwhile, so the order of the reads matters: the group's offsets, then the resolutions, then
+    // the end offsets. That way no committed offset is newer than the resolutions, and no resolution is newer than the end offsets.
     const lookup = { coordinator: this.#coordinator, groupId: this.#groupId, cluster };
     const committed = await this.letters
       .retried(() => committedOffsets(lookup, partitions, { isStable }))

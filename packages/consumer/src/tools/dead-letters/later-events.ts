@@ -18,11 +18,14 @@ import type { Resolutions } from './resolutions.ts';
 export interface KeyEffects {
   /** The number of dead letters that would be handled after a later event of the same key. */
   late: number;
-  /** The number of dead letters whose replay may make another event the last record of their key, or bring back a key that has no record. */
+  /**
+   * The number of dead letters whose replay may change their key's current value, if the topic is compacted: the key's last record would
+   * then hold another event than it does now, or the key has no record now.
+   */
   replacing: number;
   /** The number of dead letters for which the later records could not all be read. */
   unchecked: number;
-  /** Why some dead letters are `unchecked`, or `null` if none is. */
+  /** Why the later records of the `unchecked` dead letters could not be read, or `null` if `unchecked` is 0. */
   reason: string | null;
 }
 
@@ -36,8 +39,8 @@ interface KeyHistory {
   /** The key's replays, in the order in which they would be sent. */
   readonly replays: Replay[];
   /**
-   * For each group in which one of the replays failed, the first offset of the key's latest event that the group handles. It starts at the
-   * first offset of the group's earliest replay.
+   * For each group in which one of these dead letters failed: the latest event of this key that the group handles before the replay, given
+   * as the offset at which that event was first published. Until a later event is found, it is the group's earliest event in `replays`.
    */
   readonly latestHandled: Map<string | null, number>;
   /** The offset at which the event in the key's last record was first published, or `null` if no record of the key was found. */
@@ -52,7 +55,10 @@ interface PartitionHistory extends TopicPartition {
 /** The most offsets that one review reads in total, so that it ends in reasonable time however long the topics are. */
 const maxOffsetsRead = 2_000_000;
 
-/** Returns an event's first offset, or -1 if its topic has been recreated since, because it then precedes every event in the new topic. */
+/**
+ * Returns the offset at which an event was first published. If its topic has been recreated since, returns -1, because the event then
+ * precedes every event in the new topic.
+ */
 const offsetIn = (topicId: string | undefined, first: LogPosition): number =>
   first.topicId !== undefined && topicId !== undefined && first.topicId !== topicId ? -1 : Number(first.offset);
 
@@ -165,7 +171,8 @@ function count(
 ): void {
   const latestBefore = new Map(latestHandled);
   for (const { offset, failedIn } of replays) {
-    // The replays before this one count too: an event that failed twice can follow a later one in the dead-letter topic.
+    // An earlier replay of the same key can make this replay late too, since the dead-letter topic is not always in the events' order: an
+    // event that failed twice can follow a later event there.
     const latest = Math.max(offset, latestBefore.get(failedIn)!);
     latestBefore.set(failedIn, latest);
     if (latest > offset) effects.late++;

@@ -51,7 +51,8 @@ export class RecordingPass {
       await this.#take(page);
       if (this.#isRecreated) return;
     }
-    // Even if nothing was selected, the progress is recorded, so that what an earlier release resolved stays known when its offsets expire.
+    // Earlier releases keep their progress only in the group's offsets, which expire. So the progress is written to the resolutions topic
+    // even if nothing was selected.
     if (!this.#hasSelected && this.#resolutions.progress.some(({ committed }) => committed > 0))
       await this.#resolve([]);
   }
@@ -76,8 +77,8 @@ export class RecordingPass {
   }
 
   /**
-   * Resolves these dead letters in one transaction. If that fails, it tries each half, so that those before a rejected one are still
-   * resolved.
+   * Replays or discards these dead letters in one transaction. If the transaction fails, each half is tried separately, so that the dead
+   * letters before one that Kafka rejects are still resolved.
    */
   async #resolve(selected: readonly Choice[]): Promise<void> {
     const run = this.#run;

@@ -22,7 +22,10 @@ export interface Destination {
   readonly group: string | null;
 }
 
-/** What became of a dead letter. `unknown`: a run that kept no record has replayed it, discarded it, or copied it to the topic's end. */
+/**
+ * What became of a dead letter. `unknown` means that a command which did not use the resolutions topic has moved past it, and so has
+ * replayed it, discarded it, or copied it to the topic's end.
+ */
 export type Resolution =
   | { readonly action: 'replayed' | 'discarded'; readonly atMs: number; readonly to: Destination | null }
   | { readonly action: 'unknown'; readonly atMs: null; readonly to: null };
@@ -48,7 +51,7 @@ export interface PartitionProgress {
   readonly committed: number;
   /** The offset before which every dead letter is resolved. */
   readonly openFrom: number;
-  /** The offset ranges that were resolved by runs that kept no records, and only moved the replay group's offset. */
+  /** The offset ranges that were resolved only by moving the replay group's offset, without a record in the resolutions topic. */
   readonly passed: readonly (readonly [from: number, to: number])[];
 }
 
@@ -147,8 +150,8 @@ export class Resolutions {
   /** Recomputes the progress from the dead-letter topic's current offset ranges and the replay group's committed offsets, by partition. */
   update(ranges: readonly OffsetRange[], offsets: ReadonlyMap<number, number>): void {
     this.#ranges = ranges;
-    // Without a topic ID, the stored progress may belong to a deleted topic of the same name. Kafka deletes a topic's committed offsets
-    // with it, so the progress is trusted only while the group has offsets.
+    // Without a topic ID, the stored progress may belong to a deleted topic of the same name. Deleting a topic also deletes the offsets
+    // that groups have committed in it, so the progress is then trusted only if the group has offsets.
     const stored = this.topicId === undefined && offsets.size === 0 ? [] : [...this.#stored];
     this.#progress = ranges.map(({ partition, from, to }) => {
       // An offset past the log's end comes from a log that was since truncated or deleted, so it counts as 0.

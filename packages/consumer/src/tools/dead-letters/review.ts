@@ -18,8 +18,8 @@ export interface ReviewOptions extends KafkaAccess {
   /** Whether to replay even if the review finds that the replay would be lost or would destroy data. */
   readonly force: boolean;
   /**
-   * Whether to allow a replay to a stopped group's retry topic in which the group has no offsets. A program may do that before it deploys
-   * the group with that topic. On the command line it is more likely a mistake.
+   * Whether to allow a replay to a stopped group's retry topic in which the group has no offsets. An application may replay from code
+   * before it deploys the group with that retry topic. On the command line, such a replay is more likely a mistake.
    */
   readonly acceptsUnusedRetryTopic?: boolean;
   /** Called and awaited once for each combination of group and destination topic, at its first dead letter. */
@@ -79,7 +79,8 @@ export class Review {
 
   async #risksOfRoutes(): Promise<Risk[]> {
     const risks: Risk[] = [];
-    // A replay that names no group is not checked, since it also reaches any group that reads the topic later.
+    // A route is checked for whether its group will read the replay. A replay that names no group needs no such check, since it is for
+    // every group, including those that read the topic only later.
     for (const {
       group,
       target: { topic },
@@ -106,8 +107,8 @@ export class Review {
   }
 
   /**
-   * Returns a running group that has offsets in either topic, or `null`. This is only a hint, so a group that cannot be listed or described
-   * counts as stopped.
+   * Returns a running group that has offsets in `topic` or `origin`, or `null`. The result only hints that a stopped group was renamed, so
+   * errors are ignored: a group that cannot be listed or described counts as stopped.
    */
   async #runningReader(topic: string, origin: string): Promise<string | null> {
     const groups = await topicsByGroup(this.#options, topic).catch(() => []);

@@ -16,7 +16,7 @@ export interface TargetGroup {
   readonly hasOffsets: boolean;
   /** Whether the replay is allowed even if the group is stopped and has no offsets in that topic (see `acceptsUnusedRetryTopic`). */
   readonly isAccepted: boolean;
-  /** If the group is stopped, another group that is reading the replay's topic or the original one, and so may have replaced it. */
+  /** If the target group is stopped: a running group that reads the replay's topic or the original one, and so may be its successor. */
   readonly runningReader: string | null;
 }
 

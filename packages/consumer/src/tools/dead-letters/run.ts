@@ -39,8 +39,8 @@ export interface RunOptions extends KafkaAccess, Selection, ReviewOptions, Pick<
 type Send = (records: readonly MovedRecord[]) => Promise<unknown[]>;
 
 /**
- * How often a dead letter is tried after errors that are not marked retriable. Some are still transient, as when another run joins the
- * group.
+ * How many times a dead letter is tried after errors that are not marked retriable. Some of those errors are still transient, as when
+ * another replay joins the same consumer group.
  */
 const attempts = 3;
 
@@ -66,8 +66,8 @@ export class Run {
     const { groupId, logger, runtime } = options;
     this.observer = new Observer({ groupId, logger, runtime, hooks: { onEvent: () => {} } });
     const onRetry = retryReporter((line) => this.observer.warn(line, 'SENDONCE_REPLAY_WAITING'));
-    // Fetches count as progress only until the dead letters are chosen. After that, every retry of a failing transaction fetches from the
-    // resolutions topic, and would keep the command's timeout from ever expiring.
+    // `onFetched` restarts the command's timeout, so it is called only until the dead letters are chosen. After that, every retry of a
+    // failing transaction fetches from the resolutions topic, which would keep the timeout from ever expiring.
     const onFetched = (): void => (this.#hasChosen ? undefined : options.onFetched?.());
     this.options = { ...options, onRetry, onFetched, signal: this.#abort.signal };
     this.topic = new DeadLetterTopic(this.options, options.topic, groupId);
@@ -126,8 +126,8 @@ export class Run {
   }
 
   /**
-   * Shrinks a replay that Kafka has rejected as too large. After one rejection it omits the header with the event's first timestamp. After
-   * two, a replay to the original topic also omits its group's name.
+   * Shrinks a replay that Kafka has rejected as too large. After one rejection, the record omits the header with the event's first
+   * timestamp. After two, a replay to the original topic also omits the name of the group that it is for, so every group receives it.
    */
   fitted(choice: Choice): Choice {
     const { letter, route } = choice;
@@ -197,8 +197,8 @@ export function retryReporter(report: (line: string) => void): (error: unknown) 
 }
 
 /**
- * Replaces the producer's error for being fenced. That error advises using another transactional ID, which in the command would also select
- * another replay group.
+ * Replaces the producer's error for being fenced, which advises using another transactional ID. On the command line that ID is also the
+ * name of the group whose offsets track the progress, so it must stay the same.
  */
 function takenOver({ outcome, transactionalId, cause }: TransactionError): TransactionError {
   return new TransactionError(

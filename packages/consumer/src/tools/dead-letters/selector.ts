@@ -95,7 +95,10 @@ export class Selector {
     return this.#topics.get(topic);
   }
 
-  /** Whether any message in the topic names an origin. If none does, the topic was named by mistake, and nothing in it is discarded. */
+  /**
+   * Whether any message in the topic has headers that name its original position. If none has, the topic is not a dead-letter topic and was
+   * probably named by mistake, so nothing in it is discarded.
+   */
   async #hasDeadLetters(): Promise<boolean> {
     const search = async (): Promise<boolean> => {
       for await (const page of this.#reader.pages(await this.#reader.ranges()))
