@@ -23,7 +23,7 @@ import { batched } from './batched.ts';
 import { CommitCounter, countRowOf, reaches } from './commit-counter.ts';
 import { KeyOrder } from './key-order.ts';
 
-/** What one partition needs read and written in a checkpoint's transaction, which several partitions can share. */
+/** One partition's reads and writes for a checkpoint. The requests of several partitions can share a database transaction. */
 interface Request {
   /** The topics whose stored offsets `decide` needs. */
   readonly topics: readonly string[];

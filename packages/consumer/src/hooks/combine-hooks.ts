@@ -4,7 +4,7 @@ import type { ConsumerHooks, ConsumerWatch } from './hooks.ts';
 
 /**
  * Combines several sets of hooks, which are called in the given order: `hooks: combineConsumerHooks(telemetry.consumerHooks, own)`. Each
- * hook is called even if another throws. The `run` of a later set runs inside that of an earlier one.
+ * hook is called even if another throws. Where several sets wrap an attempt with `AttemptWatch.run`, the earliest is outermost.
  */
 export function combineConsumerHooks(...all: readonly ConsumerHooks[]): ConsumerHooks {
   return {

@@ -17,7 +17,8 @@ export interface Crashes {
   /** How many owners in a row, including the current one, started at this offset and neither advanced nor gave it up in an orderly way. */
   readonly starts: number;
   /**
-   * For each message offset, how often a process ended while that message ran alone. An attempt that is still running counts as a crash.
+   * For each message offset, how often a process ended while that message ran alone. An attempt is counted before it starts, since
+   * a crash leaves no time to count it.
    */
   readonly byOffset: ReadonlyMap<number, number>;
 }

@@ -3,7 +3,7 @@ import { MovableDeadline } from './movable-deadline.ts';
 
 /** The time that the final commit and leaving the group normally need at most, including retries. */
 const finishMs = 2_000;
-/** The fraction of a short timeout that is reserved for the final commit and for leaving the group. */
+/** The largest fraction of the timeout that is reserved for the final commit and for leaving the group. */
 const finishShare = 0.2;
 
 /** Divides the timeout of the consumer's `close()` among its steps. Time that one step does not use is available to the next. */

@@ -133,7 +133,10 @@ export async function resolveDeadLetters(options: RunOptions): Promise<ReturnedC
   }
 }
 
-/** Resolves the dead letters with a `RecordingPass`, or with a `CopyingPass` if the resolutions topic cannot be used. */
+/**
+ * Replays or discards the selected dead letters. A `RecordingPass` notes each one in the resolutions topic, so that later runs skip it. If that
+ * topic cannot be used, a `CopyingPass` commits past all dead letters instead, and copies the unselected ones to the end of their topic.
+ */
 async function recordOrCopy(run: Run): Promise<void> {
   const warn = (what: string): void => run.observer.warn(what, 'SENDONCE_RESOLUTIONS_NOT_KEPT');
   const resolutions = await run.unlessStopped(run.topic.resolutions({ isStable: true }));

@@ -29,7 +29,7 @@ const commitMaxMs = 2_000;
 class Gate {
   /** How many suspects are running or waiting to run. */
   suspects = 0;
-  /** Whether a suspect is running. */
+  /** Whether a suspect (a message that may have crashed an earlier process) is running. No other message may start meanwhile. */
   isTaken = false;
   readonly #waiting = new Set<Partition>();
 

@@ -30,7 +30,7 @@ export interface RunOptions extends KafkaAccess, Selection, ReviewOptions, Pick<
   readonly producer: ReturningProducer;
   readonly groupId: string;
   readonly onProgress: (counts: ReturnedCounts) => void;
-  /** Called if it is uncertain which dead letters are resolved. The reason is logged as well. */
+  /** Called if it is uncertain which dead letters have already been replayed or discarded. The reason is logged as well. */
   readonly onUncertain?: (() => void) | undefined;
   /** Receives each risk of a replay that goes ahead. Without this callback, the risks are logged. */
   readonly onRisk?: ((risk: string) => void) | undefined;

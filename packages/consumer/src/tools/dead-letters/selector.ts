@@ -57,7 +57,7 @@ export class Selector {
     this.#reader = new TopicReader(access, selection.topic);
   }
 
-  /** @throws {ConfigError} if the topic `to` does not exist, or no group is known to read it. */
+  /** @throws {ConfigError} if the topic `to` does not exist, or if it is given for a dead letter without a group and `forGroup` is not. */
   async choose(letters: readonly ConsumerMessage[]): Promise<Choice[]> {
     this.#topics.clear();
     const choices: Choice[] = [];
