@@ -1,7 +1,9 @@
 /** Each pattern's first group is kept: a URL's user name, a parameter's name, an authentication scheme. */
 const credentials = [
-  /(:\/\/[^\s:/@]{0,200}:)[^\s/]{1,500}(?=@)/g,
-  /((?:password|passwd|pwd|secret|token|api[_-]?key|signature)(?:=|"\s?:\s?))(?:"[^"]{0,500}"|'[^']{0,500}'|[^\s&;,]+)/gi,
+  // A base64 password may have a slash that nobody encoded. Digits before the slash are taken for a port, and what follows for a path.
+  /(:\/\/[^\s:/@[]{0,200}:)(?:[^\s/]{1,500}|(?!\d{1,5}\/)[^\s@]{1,500})(?=@)/g,
+  // A value that is already masked is left alone, so that masking twice does not remove the character after it.
+  /((?:password|passwd|pwd|secret|token|api[_-]?key|signature)(?:=|"\s?:\s?))(?!\*{3})(?:"[^"]{0,500}"|'[^']{0,500}'|[^\s&;,]+)/gi,
   /(\bBearer )[\w.~+/=-]{16,}/g,
 ];
 

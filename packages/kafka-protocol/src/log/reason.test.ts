@@ -5,6 +5,10 @@ import { reasonOf } from './reason.ts';
 test.each([
   ['cannot reach postgres://app:hunter2@db:5432/shop', 'cannot reach postgres://app:***@db:5432/shop'],
   ['cannot reach redis://:hunter2@cache', 'cannot reach redis://:***@cache'],
+  ['invalid URL amqp://app:Zk9/hunter2+Q==@mq:5672/a@b', 'invalid URL amqp://app:***@mq:5672/a@b'],
+  ['GET https://shop:8443/users/a@b.example failed', 'GET https://shop:8443/users/a@b.example failed'],
+  ['GET http://[::1]:80/users/a@b.example failed', 'GET http://[::1]:80/users/a@b.example failed'],
+  ['invalid body {"password":"hunter2"}', 'invalid body {"password":***}'],
   ['host=db password=hunter2 user=app', 'host=db password=*** user=app'],
   ['GET /charge?api_key=hunter2&id=7 failed', 'GET /charge?api_key=***&id=7 failed'],
   ['invalid body {"secret":"hunter 2","id":7}', 'invalid body {"secret":***,"id":7}'],
