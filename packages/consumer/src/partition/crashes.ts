@@ -2,13 +2,13 @@
  * Finds a message that kills its process, as by exhausting its memory. Such a message never throws, so the failure policy would never see
  * it, and each new owner of the partition would crash on it again. The crashes are therefore counted in the commit metadata:
  *
- * 1. The commit that every owner makes at its start also counts the starts at that offset. Progress or an orderly revocation resets the
- *    count.
+ * 1. The commit that every owner makes at its start also counts the starts at that offset. Progress, having nothing to read, or an
+ *    orderly revocation resets the count.
  * 2. After two starts that ended in neither, the next messages are *suspects*. Each runs alone in the process (see `work/suspects.ts`),
  *    between a commit that counts a crash for it and one that takes the count back.
  * 3. A message with three such crashes has failed, and goes to the failure policy with that many attempts.
  *
- * So a healthy consumer makes no extra commit, and a message is blamed only for crashes during which nothing else had started.
+ * So a healthy consumer makes at most one extra commit for each assignment, and a message is blamed only for crashes during which nothing else had started.
  */
 import { extensionIn } from './metadata-extension.ts';
 
@@ -91,8 +91,9 @@ export class CrashCount {
    */
   get isDirty(): boolean {
     const committed = this.#committed;
-    if (!this.#hasDelivered || committed === null) return this.#hasDelivered;
-    const isUrgent = !this.#partition.isActive || this.#running !== null || committed.length > 1;
+    if (committed === null) return this.#hasDelivered;
+    // An idle partition has no regular commits. If its start stayed counted, every deploy would look like a crash.
+    const isUrgent = !this.#hasDelivered || !this.#partition.isActive || this.#running !== null || committed.length > 1;
     return isUrgent && String(committed) !== String(this.encode() ?? []);
   }
 

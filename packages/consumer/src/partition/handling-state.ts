@@ -30,9 +30,10 @@ export interface RunningTransaction {
 
 /**
  * The stages of a handler call: waiting for a slot of `maxConcurrentHandlers`, holding such a slot, inside the deduplicator, and inside
- * the handler that the deduplicator runs. A call can be in several stages at once.
+ * the handler that the deduplicator runs. While messages run alone after crashes (`work/suspects.ts`), a call is also `amongSuspects`, and
+ * `admitted` once its wait is over. A call can be in several stages at once.
  */
-export type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler';
+export type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler' | 'amongSuspects' | 'admitted';
 
 /** Tracks how far a partition's messages have been decoded and handled, and what its running handler calls are waiting for. */
 export class HandlingState {
@@ -41,7 +42,14 @@ export class HandlingState {
    */
   readonly externalCalls: RunningItems<{ readonly description: string }> = new RunningItems();
   readonly #buffer: BatchBuffer;
-  readonly #calls: Record<CallStage, number> = { awaitingSlot: 0, holdingSlot: 0, dedup: 0, handler: 0 };
+  readonly #calls: Record<CallStage, number> = {
+    awaitingSlot: 0,
+    holdingSlot: 0,
+    dedup: 0,
+    handler: 0,
+    amongSuspects: 0,
+    admitted: 0,
+  };
   #worker: PartitionWorker | null = null;
   #predecessor: HandlingState | null = null;
   #transaction: RunningTransaction | null = null;
@@ -81,6 +89,10 @@ export class HandlingState {
 
   get isWaitingForSlot(): boolean {
     return this.#calls.awaitingSlot > 0 && this.#calls.holdingSlot === 0;
+  }
+
+  get isWaitingForSuspect(): boolean {
+    return this.#calls.amongSuspects > 0 && this.#calls.admitted === 0;
   }
 
   get isWaitingForStore(): boolean {

@@ -160,7 +160,7 @@ export class ProgressWatch {
     progress.noteFetched(partition.fetching.ends, partition.fetching.endsAtMs);
     const { state, buffer, commits, handling } = partition;
     const { passedTo: position } = handling;
-    const { transaction, isWaitingForSlot, isWaitingForStore, externalCalls } = handling.current;
+    const { transaction, isWaitingForSlot, isWaitingForSuspect, isWaitingForStore, externalCalls } = handling.current;
     const [externalCall] = externalCalls;
     const [source, fetchSource] = [sourceOf(partition), fetchSourceOf(partition)];
     const isWaitingForCommit = commits.holdsMessages || (commits.isInTransactions && commits.committedTo < 0);
@@ -179,6 +179,7 @@ export class ProgressWatch {
       transactionPhase: transaction?.phase,
       producerError: transaction?.phase === 'queued' ? undefined : transaction?.producerError(),
       isWaitingForSlot,
+      isWaitingForSuspect,
       isWaitingForPredecessor: handling.worker === null,
       isWaitingForCommit: isWaitingForCommit === true && partition.hasWork,
       isWaitingToDecompress: buffer.budget.isWaitingToDecompress(buffer.account),

@@ -15,7 +15,7 @@ import type { PartitionState } from '../partition/partition.ts';
  * - `error`: a message, a fetch or the start offset lookup fails.
  * - `handler`: a handler has not returned.
  * - `dedup-store`: the deduplicator waits for its store, before or after the handler.
- * - `handler-limit`: other partitions use all of `maxConcurrentHandlers`.
+ * - `handler-limit`: other partitions use all of `maxConcurrentHandlers`, or a message runs alone after repeated crashes.
  * - `transaction`: its transaction waits for Kafka, to begin, to write its records or to end.
  * - `transaction-queue`: its transaction waits for a producer, which other transactions use.
  * - `retry-delay`: the next message of a retry topic is not due yet.
@@ -86,6 +86,8 @@ export interface PartitionFacts extends FetchFacts {
   /** Why the producer of the partition's transaction cannot write its records. */
   readonly producerError: string | undefined;
   readonly isWaitingForSlot: boolean;
+  /** Whether the partition's next message waits because messages run one at a time, to find one that crashes the process. */
+  readonly isWaitingForSuspect: boolean;
   /**
    * Whether this consumer owned the partition before, and a handler call from that time is still running. `isWaitingForStore`,
    * `transactionPhase` and `isWaitingForSlot` then describe that call.
@@ -99,6 +101,9 @@ export interface PartitionFacts extends FetchFacts {
 
 export const quotaReason =
   'A broker throttles this consumer to enforce a quota. Raise consumer_byte_rate or request_percentage for its user or client ID, or consume less.';
+
+const suspectsReason =
+  'After repeated crashes, the process handles one message at a time, to find one that causes them. This ends by itself.';
 
 /** Explains what the partition's Kafka transaction waits for. Returns `null` if there is none, or if it only waits for its handler. */
 function explainTransaction({ transactionPhase: phase, producerError, position }: PartitionFacts): Explanation | null {
@@ -136,6 +141,7 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
       : because('error', startError);
   if (facts.isWaitingForSlot)
     return because('handler-limit', 'Other partitions use all of maxConcurrentHandlers. Raise it, or add consumers.');
+  if (facts.isWaitingForSuspect) return because('handler-limit', suspectsReason);
   const ofTransaction = explainTransaction(facts);
   if (ofTransaction !== null) return ofTransaction;
   if (facts.isWaitingForStore)

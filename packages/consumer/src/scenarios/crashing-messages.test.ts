@@ -90,6 +90,60 @@ describe('H3: a message that kills its process', () => {
   });
 });
 
+describe('while a suspect runs alone', () => {
+  /** Kills two processes at partition 0, and starts a third, whose suspect runs until `finish` is called. Partition 1 then gets a message. */
+  async function startAmongSuspects(group: SimulatedGroup) {
+    await group.send(['suspect'], 0);
+    for (const _ of numbers(2)) {
+      const process = new KillableProcess(Number.POSITIVE_INFINITY);
+      const runtime = new Proxy(group.runtime, { get: (target, name) => Reflect.get(target, name)?.bind?.(target) });
+      const transport = process.transport(group.cluster.transport());
+      // Partition 1 advances, so that it has no suspects of its own.
+      await group.send(['healthy'], 1);
+      const handle = ({ partition }: ConsumerMessage) => partition === 1 || new Promise(() => {});
+      await group.consume({ transport, runtime, groupInstanceId: 'pod', handle });
+      await group.pause(5_000);
+      process.kill();
+      group.consumers.pop();
+    }
+    const started: string[] = [];
+    const { promise, resolve: finish } = Promise.withResolvers<void>();
+    const handle = ({ value }: ConsumerMessage) => started.push(String(value)) && promise;
+    const consumer = await group.consume({ groupInstanceId: 'pod', handle });
+    await group.until(() => started.length === 1);
+    await group.send(['other'], 1);
+    await group.pause(20_000);
+    expect(started).toEqual(['suspect']);
+    return { consumer, started, finish };
+  }
+
+  it('H1: health() does not blame the handler of a message that waits for it', async () => {
+    const group = newGroup();
+    await group.play(async () => {
+      const { consumer, finish } = await startAmongSuspects(group);
+      const standstills = consumer.health().partitions.map(({ standstill }) => standstill);
+      finish();
+      expect(standstills).toMatchObject([
+        { cause: 'handler' },
+        { cause: 'handler-limit', reason: expect.stringContaining('After repeated crashes') },
+      ]);
+    });
+  });
+
+  it('a message that waits for it does not start in a partition that has been paused meanwhile', async () => {
+    const group = newGroup();
+    await group.play(async () => {
+      const { consumer, started, finish } = await startAmongSuspects(group);
+      consumer.pause();
+      finish();
+      await group.pause(5_000);
+      expect(started).toEqual(['suspect']);
+      consumer.resume();
+      await group.until(() => started.length === 2);
+    });
+  });
+});
+
 it('deploys without progress make no message a suspect', async () => {
   const group = newGroup();
   await group.play(async () => {
@@ -106,5 +160,24 @@ it('deploys without progress make no message a suspect', async () => {
       await consumer.close();
     }
     expect(mostAtOnce).toBe(4);
+  });
+});
+
+it('deploys while a partition is idle make no later message a suspect', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    for (const _ of numbers(5)) {
+      const consumer = await group.consume({ handle: () => {} });
+      await group.pause(10_000);
+      await consumer.close();
+    }
+    await group.send(numbers(20));
+    let running = 0;
+    await group.consume({
+      concurrency: 4,
+      handle: (_, { signal }) => new Promise((_, reject) => signal.addEventListener('abort', reject, void running++)),
+    });
+    await group.pause(10_000);
+    expect(running).toBe(4);
   });
 });

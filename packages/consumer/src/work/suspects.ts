@@ -11,11 +11,12 @@
  * A suspect that has crashed often enough does not run, but fails with `HANDLER_CRASHED`, and the failure policy decides.
  */
 import { type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/common';
-import { AttemptFailure, type Delivery } from '../middleware/delivery.ts';
+import { AttemptFailure, type Delivery, type Step } from '../middleware/delivery.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { CrashCount } from '../partition/crashes.ts';
+import type { CallStage } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { Skips } from '../partition/skips.ts';
@@ -81,6 +82,9 @@ export function withSuspectsAlone(
   const hasNoSuspects = ({ commits }: Partition): boolean =>
     gate.suspects === 0 && commits.crashes?.hasSuspects !== true;
 
+  /** Runs an attempt whose wait is over. Until then, `health()` must not blame the attempt's handler for its partition's standstill. */
+  const admit = (delivery: Delivery): Promise<unknown> => inStage('admitted', delivery, pipeline.run);
+
   async function runAlone(delivery: Delivery, crashes: CrashCount, offset: number): Promise<void> {
     const { partition } = delivery;
     const { pass } = partition;
@@ -91,7 +95,7 @@ export function withSuspectsAlone(
         await commit();
         await gate.waitWhile(() => partition.isPaused, partition, pass);
         const attempt = Math.max(delivery.context.attempt, partition.triesBefore + crashes.crashesOf(offset) + 1);
-        await pipeline.run({ ...delivery, context: new DeliveryContext(partition, attempt), following: undefined });
+        await admit({ ...delivery, context: new DeliveryContext(partition, attempt), following: undefined });
       } finally {
         crashes.end(offset, pass.isCancelled);
         await commit();
@@ -121,8 +125,8 @@ export function withSuspectsAlone(
     const { crashes } = partition.commits;
     const offset = Number(messages[0]!.offset);
     if (crashes === null || messages.length > 1 || !crashes.isSuspect(offset)) {
-      await gate.waitWhile(() => gate.suspects > 0, partition, partition.pass);
-      return pipeline.run(delivery);
+      await gate.waitWhile(() => gate.suspects > 0 || partition.isPaused, partition, partition.pass);
+      return admit(delivery);
     }
     const count = crashes.crashesOf(offset);
     try {
@@ -140,12 +144,23 @@ export function withSuspectsAlone(
 
   return {
     ...pipeline,
-    run: (delivery) => (hasNoSuspects(delivery.partition) ? pipeline.run(delivery) : runAmongSuspects(delivery)),
+    run: (delivery) =>
+      hasNoSuspects(delivery.partition) ? pipeline.run(delivery) : inStage('amongSuspects', delivery, runAmongSuspects),
     runOne: (message, template, following) =>
       hasNoSuspects(template.partition)
         ? pipeline.runOne(message, template, following)
-        : runAmongSuspects({ ...template, messages: [message], following }),
+        : inStage('amongSuspects', { ...template, messages: [message], following }, runAmongSuspects),
   };
+}
+
+async function inStage(stage: CallStage, delivery: Delivery, step: Step): Promise<unknown> {
+  const { handling } = delivery.partition;
+  handling.enter(stage);
+  try {
+    return await step(delivery);
+  } finally {
+    handling.leave(stage);
+  }
 }
 
 const crashCode = 'HANDLER_CRASHED';

@@ -165,7 +165,9 @@ function isTrue(cause: StandstillCause, { world, member, partition, own, health,
     case 'transaction-queue':
       return plan.effects === 'transactions' && running === 0;
     case 'handler-limit':
-      return running === 0 && member.running.length >= plan.maxConcurrentHandlers;
+      return own.standstill!.reason.startsWith('After repeated crashes')
+        ? member.running.length > 0 || isDisturbed(world) || member.paused.size > 0
+        : running === 0 && member.running.length >= plan.maxConcurrentHandlers;
     case 'error':
       return own.standstill!.reason.startsWith('The message at offset')
         ? member.isFailing(partition) || (plan.effects !== 'none' && isDisturbed(world))
