@@ -8,7 +8,8 @@
  *    between a commit that counts a crash for it and one that takes the count back.
  * 3. A message with three such crashes has failed, and goes to the failure policy with that many attempts.
  *
- * So a healthy consumer makes at most one extra commit for each assignment, and a message is blamed only for crashes during which nothing else had started.
+ * So a healthy consumer makes at most one extra commit for each assignment, and a message is blamed only for crashes during which
+ * nothing else had started.
  */
 import { extensionIn } from './metadata-extension.ts';
 

@@ -590,3 +590,23 @@ test('an outage that ends during a pause is forgotten', async () => {
     expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [], partitions: [{ state: 'paused' }] });
   });
 });
+
+test('H1: a lag becomes unknown 20 s after the fetch response that reported it, and not 20 s after the next sample', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    const consumer = await group.consume({
+      handle: (_, { signal }) => new Promise((_, reject) => signal.addEventListener('abort', reject)),
+    });
+    // The consumer samples its progress every five seconds, so the messages arrive early between two samples.
+    await group.pause(10_500);
+    await group.send(numbers(3));
+    await group.pause(100);
+    for (const id of [1, 2, 3]) group.cluster.broker(id).kill();
+    await group.pause(19_000);
+    const before = consumer.health().partitions[0]!.lag;
+    await group.pause(2_000);
+    const after = consumer.health().partitions[0]!.lag;
+    for (const id of [1, 2, 3]) group.cluster.broker(id).restart();
+    expect([before, after]).toEqual([3, null]);
+  });
+});

@@ -32,14 +32,6 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
     ],
   },
   {
-    name: 'H1: end offsets expire by the time of their fetch response',
-    mode: 'stalls',
-    seed: 40_002_858,
-    patches: [
-      { file: 'consumer/src/progress/progress-watch.ts', find: 'partition.fetching.endsAtMs', replace: 'nowMs' },
-    ],
-  },
-  {
     name: 'X7: a retried offset commit does not reach a recreated topic',
     mode: 'operations',
     seed: 40_001_579,
