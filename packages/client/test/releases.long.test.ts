@@ -11,7 +11,7 @@ import { createClient } from '../src/index.ts';
 import { newCluster, useDatabases } from './databases.testkit.ts';
 import type { WorkerCommand, WorkerSettings } from './release-worker.ts';
 
-const earlier = 'b19a2fe1';
+const earlier = '8577f06d';
 const ownWorker = join(import.meta.dirname, 'release-worker.ts');
 const newDatabase = useDatabases();
 

@@ -169,6 +169,15 @@ declare interface Runtime {
     endOfTurn(callback: () => void): void;
     random(): number;
 }
+export declare class SilenceWatch<Connection extends WatchedConnection> {
+    #private;
+    constructor(runtime: Runtime, connection: () => Connection | null, onSilent: (connection: Connection, silenceMs: number) => void);
+    start(): void;
+    get thresholdMs(): number;
+    backOff(): void;
+    stop(): void;
+    finish(): void;
+}
 export declare class StartAttempts {
     #private;
     constructor(options: StartAttemptsOptions, runtime: Runtime);
@@ -203,4 +212,11 @@ declare interface VersionRange {
     readonly max: number;
 }
 declare type Versions = `${number}+` | `${number}-${number}` | `${number}`;
+export declare interface WatchedConnection {
+    readonly replies: number;
+    readonly inFlight: number;
+    readonly isResponseDue: boolean;
+    readonly isThrottled?: boolean;
+    readonly bufferedBytes?: number;
+}
 export { }

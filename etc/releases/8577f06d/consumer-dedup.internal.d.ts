@@ -19,9 +19,15 @@ declare interface CheckpointResult {
     readonly lostFrom: bigint | null;
 }
 export declare const clientSettings: unique symbol;
+declare interface CommitCount {
+    readonly series: number;
+    readonly count: number;
+}
 declare interface ConcurrentCheckpoint {
     store(offset: NextOffset | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<CheckpointResult>;
     restart(offset: bigint): void;
+    startCounting?(partition: Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>, previous: CommitCount | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<boolean>;
+    readonly commitCount?: CommitCount | null;
 }
 declare interface ConsumedMessage {
     readonly topic?: string | undefined;

@@ -52,13 +52,19 @@ declare interface BlockedSource {
     readonly since: string;
     readonly reason: string;
 }
-declare type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler';
+declare type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler' | 'amongSuspects' | 'admitted';
 declare interface CloseOptions {
     readonly timeoutMs?: number | undefined;
 }
+declare interface CommitCount {
+    readonly series: number;
+    readonly count: number;
+}
 declare class CommitState {
     #private;
-    constructor(partition: Owner);
+    crashes: CrashCount | null;
+    committedLanes: number | undefined;
+    constructor(partition: Owner_2);
     get committedTo(): number;
     get isInTransactions(): boolean | null;
     get reading(): Reading | null;
@@ -99,6 +105,8 @@ declare interface ConcurrentDedupCheckpoint {
         readonly lostFrom: bigint | null;
     }>;
     restart(offset: bigint): void;
+    startCounting?(partition: Pick<EffectOffset, 'topic' | 'partition' | 'topicId'>, previous: CommitCount | null, mayReplace: (stored: EffectOffset | null) => boolean): Promise<boolean>;
+    readonly commitCount?: CommitCount | null;
 }
 declare interface ConcurrentProgress extends DedupCheckpoint {
     readonly keys: ConcurrentDedupCheckpoint;
@@ -106,6 +114,7 @@ declare interface ConcurrentProgress extends DedupCheckpoint {
     readonly lostFrom: number | null;
     noteProcessed(offset: number): void;
     count(): void;
+    startCounting(previous: CommitCount | null): Promise<boolean>;
 }
 declare type ConsumedMessage = ConsumerMessage & {
     readonly nextOffset?: bigint | undefined;
@@ -250,6 +259,7 @@ declare interface ConsumerMessage<Value = Buffer | null> {
     readonly offset: bigint;
     readonly leaderEpoch?: number | undefined;
     readonly timestamp: number;
+    readonly sourceTimestamp?: number | undefined;
     readonly key: Buffer | null;
     readonly value: Value;
     readonly headers: MessageHeaders;
@@ -264,6 +274,7 @@ declare interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transac
     readonly handleBatch?: BatchHandler<BatchClaim & BatchMarks<NoInfer<Value>> & InTransaction<Transaction>, NoInfer<Value>> | undefined;
     readonly maxBatchMessages?: number | undefined;
     readonly concurrency?: number | undefined;
+    readonly holdKeys?: boolean | undefined;
     readonly maxConcurrentHandlers?: number | undefined;
     readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
     readonly messagesPerTransaction?: number | undefined;
@@ -300,7 +311,7 @@ declare interface ConsumerWatch {
 }
 export declare class Coordinator {
     #private;
-    constructor(transport: ProtocolTransport, groupId: string, runtime: Runtime, timeoutMs?: number);
+    constructor(transport: ProtocolTransport, groupId: string, runtime: Runtime, timeoutMs?: number, connection?: string);
     request<Q extends Fields, R extends Fields>(api: Api<Q, R>, body: Given<ValueOf<Q>>, options?: Partial<ProtocolRequestOptions>): Promise<ProtocolResponse<R>>;
     heartbeatTimeoutMs(sessionTimeoutMs: number): number;
     deliver(timeoutMs: number, send: (options: Partial<ProtocolRequestOptions>) => Promise<{
@@ -310,6 +321,26 @@ export declare class Coordinator {
     }>): Promise<void>;
     actionFor(errorCode: number): GroupAction;
     forget(): void;
+}
+declare class CrashCount {
+    #private;
+    constructor(partition: Owner, before: Crashes | null, inFlightMax: number);
+    get hasSuspects(): boolean;
+    get isNextSuspect(): boolean;
+    get isDirty(): boolean;
+    noteStart(position: number): void;
+    isSuspect(offset: number): boolean;
+    crashesOf(offset: number): number;
+    noteDelivery(): boolean;
+    takeFailure(offset: number): boolean;
+    begin(offset: number): void;
+    end(offset: number, isInterrupted: boolean): void;
+    encode(): number[] | undefined;
+    noteCommitted(section: readonly number[] | undefined): void;
+}
+declare interface Crashes {
+    readonly starts: number;
+    readonly byOffset: ReadonlyMap<number, number>;
 }
 declare interface Creation {
     readonly offset: number;
@@ -417,6 +448,7 @@ declare class FetchingState {
     get validatedBy(): Leader | null;
     get truncatedAt(): Position | null;
     get ends(): Ends;
+    get firstReadableTo(): number;
     get endsAtMs(): number;
     get isSuspended(): boolean;
     get bufferedFrom(): number;
@@ -444,6 +476,8 @@ declare interface GroupMetadata {
 }
 export declare interface HandlerHost {
     readonly messages: readonly ConsumerMessage[];
+    readonly fetched: object;
+    readonly attempt: number;
     readonly position: ReadPosition;
     readonly abandoned: AbortSignal;
     readonly longestDelayMs: number;
@@ -463,9 +497,14 @@ declare class HandlingState {
     get transaction(): RunningTransaction | null;
     get isBusy(): boolean;
     get isWaitingForSlot(): boolean;
+    get isWaitingForSuspect(): boolean;
     get isWaitingForStore(): boolean;
     get readTo(): number;
     get handledTo(): number;
+    get passedTo(): number;
+    get lanes(): KeyLanes | null;
+    startAt(offset: number, lanes: KeyLanes | null): void;
+    passed(offset: number): void;
     follow(predecessor: HandlingState): void;
     attach(worker: PartitionWorker): void;
     beginDelivery(): void;
@@ -477,6 +516,17 @@ declare class HandlingState {
     read(offset: number): void;
     handled(offset: number): void;
     handledMessage(message: ConsumerMessage): void;
+}
+declare interface HeldKey {
+    readonly hash: number;
+    readonly offset: number;
+    readonly code: string | null;
+}
+declare interface HeldKeys {
+    readonly readTo: number;
+    readonly leaderEpoch: number;
+    readonly commitCount: CommitCount | null;
+    readonly keys: readonly HeldKey[];
 }
 declare interface Incarnation {
     readonly clusterId: string | undefined;
@@ -499,6 +549,31 @@ export declare interface JoinedGeneration {
     readonly leaderId: string;
     readonly protocol: string;
     readonly partitions: readonly TopicPartition[];
+}
+declare class KeyLanes {
+    #private;
+    revision: number;
+    readTo: number;
+    heldBytes: number;
+    waitingCount: number;
+    constructor(startOffset: number, inherited: HeldKeys | null);
+    get inherited(): HeldKeys | null;
+    get isConfirmed(): boolean;
+    get isEmpty(): boolean;
+    get flowing(): ReadonlySet<ConsumerMessage>;
+    get waiting(): Lane[];
+    get passedTo(): number;
+    get handledTo(): number;
+    confirm(isInheritedValid: boolean, commitCount: () => CommitCount | null): void;
+    add(message: ConsumerMessage): Lane | null;
+    hold(lane: Lane, code: string): void;
+    finish(lane: Lane): void;
+    heldKeys(epochBefore: (offset: number) => number): HeldKeys | null;
+}
+declare interface Lane {
+    readonly id: string | bigint;
+    readonly messages: ConsumerMessage[];
+    code: string | null;
 }
 declare interface Leader {
     readonly brokerId: number;
@@ -593,6 +668,17 @@ declare interface OffsetTransaction {
     consumed(group: GroupMetadata, messages: readonly ConsumedMessage[]): void;
 }
 declare interface Owner {
+    readonly isActive: boolean;
+    readonly handling: {
+        readonly handledTo: number;
+        readonly passedTo: number;
+        readonly readTo: number;
+    };
+    readonly fetching: {
+        readonly firstReadableTo: number;
+    };
+}
+declare interface Owner_2 {
     readonly state: string;
     readonly isActive: boolean;
     readonly handling: HandlingState;
@@ -631,15 +717,15 @@ declare class Partition implements TopicPartition {
     isTopicUnconfirmed(atMs: number): boolean;
     succeed(old: Partition, incarnation: Incarnation, awaitsAssignment: boolean): void;
     confirmAssignment(): void;
-    startAt(position: Position): void;
+    startAt(position: Position, lanes?: KeyLanes | null): void;
     restart(): void;
     resetToCommitted(): void;
     commitAgain(): void;
     setPaused(isPaused: boolean): void;
     hold(): void;
     releaseHold(): void;
-    end(): void;
-    abandon(): void;
+    end(isShutdown?: boolean): void;
+    abandon(isShutdown?: boolean): void;
     leave(): void;
     get hasWork(): boolean;
     get dueInMs(): number;
@@ -674,6 +760,7 @@ declare interface PartitionHealth {
     readonly lag: number | null;
     readonly behindTransaction: number | null;
     readonly standstill: Standstill | null;
+    readonly waitingKeys?: readonly WaitingKey[];
 }
 declare interface PartitionLag extends CommittedOffset {
     readonly end: bigint;
@@ -771,7 +858,10 @@ declare interface Standstill {
 }
 declare type StandstillCause = 'joining' | 'unassigned' | 'starting' | 'revoking' | 'paused' | 'membership' | 'error' | 'handler' | 'dedup-store' | 'handler-limit' | 'transaction' | 'transaction-queue' | 'retry-delay' | 'commit' | 'memory-budget' | 'open-transaction' | 'throttled' | 'slow-link' | 'no-response' | 'fetch-wait' | 'resuming' | 'unknown';
 export declare function startDriven(options: Omit<ConsumerOptions, 'topics'>, topics: readonly string[], driver: Driver): Consumer;
-export declare function startHosted(options: object, runHandler: RunHandler): Promise<Consumer>;
+export declare function startHosted(options: object, runHandler: RunHandler, start?: StartOptions): Promise<Consumer>;
+declare interface StartOptions {
+    readonly startsDuringOutage?: boolean;
+}
 declare type StartPosition = 'earliest' | 'latest' | Date;
 declare interface StoredState {
     storedTo: number;
@@ -782,6 +872,7 @@ declare interface Strategy {
     readonly isInOrder: boolean;
     readonly hasStartedMessages: boolean;
     countMarked?(): void;
+    wakeSkipped?(): void;
 }
 export declare class TimeSlicer {
     #private;
@@ -811,4 +902,11 @@ declare interface ValueSchema<Value> {
 declare type Verdict = Exclude<FailureAction, {
     readonly outcome: 'dead-lettered';
 }>;
+declare interface WaitingKey {
+    readonly key: string | null;
+    readonly offset: string;
+    readonly since: string;
+    readonly code: string;
+    readonly messages: number;
+}
 export { }

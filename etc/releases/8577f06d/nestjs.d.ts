@@ -1,3 +1,4 @@
+import { Client } from './client.js';
 import { Consumer } from './consumer.js';
 import type { ConsumerDeserializer } from '@nestjs/microservices';
 import type { ConsumerOptions } from './consumer.js';
@@ -22,8 +23,9 @@ declare type ConsumeOptionsOf<Client> = Pick<SendonceStrategyOptions, 'parser' |
     consume(options: infer WithStore): unknown;
     consume(options: infer WithoutKeys): unknown;
 } ? Omit<Plain, 'topics' | 'handle' | 'handleBatch'> | Omit<WithStore, 'topics' | 'handle' | 'handleBatch'> | Omit<WithoutKeys, 'topics' | 'handle' | 'handleBatch'> : never);
-declare type LateClientOptions<Client extends SendonceClient> = {
-    readonly client: () => Client;
+declare type InjectedClientOptions = [unknown] extends [WidestClient] ? never : LateClientOptions<WidestClient>;
+declare type LateClientOptions<Client> = {
+    readonly client: () => void;
 } & ConsumeOptionsOf<Client>;
 export declare const SENDONCE_CLIENT: unique symbol;
 export declare interface SendonceClient {
@@ -62,6 +64,7 @@ export declare class SendonceStrategy<Client extends SendonceClient = SendonceCl
     #private;
     transportId: Transport_2 | symbol;
     readonly propagatesEventHandlerErrors: boolean;
+    constructor(given: InjectedClientOptions);
     constructor(given: LateClientOptions<Client>);
     constructor(given: SendonceStrategyOptions<FailureAction> | SendonceStrategyClientOptions<Client>);
     addHandler(pattern: unknown, handler: MessageHandler, isEventHandler?: boolean, extras?: Record<string, unknown>): void;
@@ -82,4 +85,5 @@ export declare interface SendonceStrategyOptions<Action extends FailureAction = 
     readonly serializer?: Serializer | undefined;
     readonly producer?: Producer | undefined;
 }
+declare type WidestClient = Client<unknown, 'redis'>;
 export { }

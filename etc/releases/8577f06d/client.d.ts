@@ -36,7 +36,7 @@ import type { Producer } from './producer-core.js';
 import type { ProducerHealth } from './producer-core.js';
 import type { ProducerHooks } from './producer-core.js';
 import type { ProducerOptions } from './producer-core.js';
-import type { ProtocolTransport } from './kafka-protocol.transport.js';
+import { ProtocolTransport } from './kafka-protocol.transport.js';
 import type { RecordBytes } from './producer-core.js';
 import type { RedisClient } from './consumer-dedup.redis.js';
 import type { RedisStoreOptions } from './consumer-dedup.redis.js';
@@ -229,6 +229,7 @@ declare type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & {
 declare type Pool = PostgresPool & OutboxPool;
 export declare type Postgres = Pool | PGlite;
 export { prismaPool }
+export { ProtocolTransport }
 export declare type Publish = (events: OutgoingEvents, options?: PublishOptions) => Promise<void>;
 declare type Publishing = Pick<TransactionContext, 'publish' | 'cancel'>;
 export declare interface PublishOptions {

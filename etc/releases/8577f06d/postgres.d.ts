@@ -1,5 +1,10 @@
 import type { EventEmitter } from 'node:events';
 import { SendonceError } from './kafka-protocol.common.js';
+export declare interface Activity {
+    readonly idleMs: number;
+    readonly statementMs: number;
+    readonly processId: number | null;
+}
 export declare class ArrayParameter {
     #private;
     readonly values: readonly Element[];
@@ -14,34 +19,43 @@ export declare class Attempt {
     readonly client: unknown;
     readonly session: HandlerSession | null;
     claim: Claim | null;
-    owner: object | null;
-    headers: (() => unknown) | null;
-    topic: string | null;
-    context: object | null;
     onPoolUse: ((pool: object) => Error | null) | null;
-    report: ((finding: Finding) => void) | null;
     hasEscaped: boolean;
-    actions: string[] | null;
     constructor(client?: unknown, claim?: Claim | null);
     static current(): Attempt | null;
     static scope(): Scope;
     static within<T>(scope: Scope, work: () => T): T;
     static own<T>(work: () => T): T;
     static joinable({ attempt, side }?: Scope): Attempt | null;
+    static joinableClient(): unknown;
+    static withCallbackMark<T>(work: () => T): T;
+    static get expectsTransaction(): boolean;
     static observed(): Attempt | null;
     static find(matches: (attempt: Attempt) => unknown): Attempt | null;
     static currentClaim(): Claim | null;
     static claimOf(client: object): Claim | null;
     static isInCallOf(session: HandlerSession): boolean;
+    get owner(): AttemptOwner | null;
     get isRunning(): boolean;
+    get hasFailed(): boolean;
+    setOwner(owner: AttemptOwner): void;
+    report(finding: Finding): void;
     run<T>(work: () => T | Promise<T>): Promise<T>;
     runCall<T>(work: () => T): Promise<Awaited<T>>;
+}
+export declare interface AttemptOwner {
+    report(finding: Finding): void;
 }
 export declare const bare: (name: string) => string;
 export declare function beforePoolEnds(pool: object, lastUse: () => Promise<unknown>): () => void;
 declare interface Begun<Client> {
     readonly connection: Connection<Client>;
     readonly results: Results;
+}
+declare interface CallbackMark {
+    readonly id: number;
+    readonly parent: CallbackMark | null;
+    isUsed: boolean;
 }
 export declare interface CallRecord {
     readonly result?: string | null;
@@ -54,7 +68,7 @@ export declare interface CallRecords {
     admit(name: string): void;
     during<T>(name: string, work: (found: FoundCalls) => Promise<T>): Promise<T>;
     write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void>;
-    record(name: string, result: string | null): Promise<string | null>;
+    record(name: string, result: string | null, isLate?: boolean): Promise<string | null>;
     removeWithCommit(names: readonly string[]): void;
     onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
 }
@@ -63,14 +77,12 @@ export declare interface CallState {
     readonly startStep: number;
     readonly endStep?: number | undefined;
     readonly isInDoubt: boolean;
+    readonly isOnlyUnclear?: true | undefined;
+    readonly hadOtherPayload?: true | undefined;
     readonly failures: readonly {
         readonly step: number;
         readonly error: unknown;
     }[];
-}
-declare interface Checkouts extends Preparing {
-    readonly mayKeepConnection: boolean;
-    readonly stream: unknown;
 }
 export declare interface Claim {
     readonly hasTransaction: boolean;
@@ -93,6 +105,9 @@ export declare type ClientOf<Pool extends PostgresPool> = Pool['connect'] extend
     (): Promise<infer Client extends PostgresClient>;
     (callback: never): unknown;
 } ? Client : never;
+declare interface ClientUse extends SessionUse {
+    clientFor(sender: Sender): unknown;
+}
 export declare function columnNames(table: string): string;
 export declare function columnsOf<T>(rows: readonly T[]): (type: keyof typeof oids, read: (row: T) => Element) => ArrayParameter;
 export declare interface CompatiblePool extends EventEmitter, Readonly<Record<UnusedPoolMember, never>> {
@@ -113,8 +128,8 @@ declare interface Connection<Client> {
     keepAlive(leaseMs: number, isBusy: () => boolean): void;
     verify(): Promise<void>;
     clientFor(session: HandlerSession): Client;
-    confirmRefusal?(): Promise<boolean>;
-    rollback(): Promise<void>;
+    confirmRefusal?(cleanUp: readonly Statement[]): Promise<boolean>;
+    rollback(cleanUp?: readonly Statement[]): Promise<void>;
     release(isBroken: boolean): void;
 }
 declare type Control = {
@@ -140,13 +155,17 @@ export declare interface DedupErrorOptions extends ErrorOptions {
     readonly code: string;
     readonly retriable?: boolean | undefined;
 }
+declare type DestinationCheck = (host: {
+    readonly database: object;
+    exec(sql: string): Promise<readonly Row[]>;
+}) => Promise<void> | undefined;
 declare type Element = Buffer | string | number | bigint | null;
 export declare function explain(cause: unknown): unknown;
-declare interface Explained extends Statement {
+declare interface ExplainedStatement extends Statement {
     explain(error: unknown): unknown;
 }
 export declare interface Finding {
-    readonly kind: 'escaped' | 'late' | 'own-lock' | 'own-connection';
+    readonly kind: 'escaped' | 'late' | 'own-lock' | 'own-connection' | 'overlap' | 'setting' | 'session-lock' | 'destination';
     readonly what: string;
     site(): string | null;
 }
@@ -155,34 +174,42 @@ export declare type FoundCalls = ReadonlyMap<string, CallRecord>;
 export declare interface HandlerClient {
     query(sql: string, parameters?: never[]): Promise<unknown>;
 }
-declare class HandlerSession {
+declare class HandlerSession implements RunnerSession {
     #private;
     mayHaveAborted: boolean;
     hasRolledBackToSavepoint: boolean;
     changesSettings: boolean;
     rollbacks: number;
     isOver: boolean;
+    isRefused: boolean;
     readonly reads: ReadLog | null;
     readonly link: ClientLink;
     onLateUse: (() => void) | null;
     attempt: {
         readonly claim: Claim | null;
+        report(finding: Finding): void;
     } | null;
     constructor(host: SessionHost, reads?: ReadLog | null);
     get idleMs(): number;
+    get statementMs(): number;
     holdsSlotOf(database: object): boolean;
     get running(): Promise<void> | null;
     get closed(): boolean;
+    get hasOverlapped(): boolean;
+    get hasFailed(): boolean;
     get failure(): unknown;
     get retryCause(): unknown;
     get busy(): boolean;
-    run<Result>(sender: Sender, request: TextRequest<Result>): Promise<Result>;
+    run<Result>(sender: Sender, text: TextRequest<Result>): Promise<Result>;
     runOpaque<Result>(sender: Sender, sql: string, send: () => Promise<Result>): Promise<Result>;
     defer<Item>(sender: Sender, writerFor: (host: SessionHost) => Writer<Item> | Promise<Writer<Item>>, items: readonly Item[], bytes: number): Promise<void>;
     runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result>;
     pause(until: Promise<void>): Promise<void>;
     close(timeoutMs: number): Promise<void>;
+    reportKeptLock(): void;
     throwIfFailed(): void;
+    fail(error: unknown): unknown;
+    report(kind: Finding['kind'], what: string): void;
 }
 declare class Handovers<Client> {
     #private;
@@ -194,7 +221,8 @@ export declare class InProgressError extends DedupError {
     constructor(message: string, options?: ErrorOptions);
 }
 export declare const insufficientPrivilege = "42501";
-export declare function intercept<T>(mark: string, send: () => Promise<T>, instead: (use: SessionUse) => Promise<void>): Promise<T>;
+export declare function intercept<T, Use>(mark: string, send: () => Promise<T>, instead: Interceptor<Use>): Promise<T>;
+declare type Interceptor<Use> = (use: Use) => Promise<void>;
 export declare function isIdentifier(name: unknown, maxLength?: number): name is string;
 export declare type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';
 export declare const isolationLevels: readonly IsolationLevel[];
@@ -213,6 +241,10 @@ declare interface Modes {
     readonly isolationLevel: IsolationLevel | null;
     readonly readOnly: boolean;
 }
+export declare interface NestedScope {
+    readonly client: unknown;
+}
+export declare function nestedTransaction<T>(attempt: Attempt, work: (nested: NestedScope) => Promise<T>): Promise<T>;
 export declare function networkCode(cause: unknown): string;
 export declare function noTransactionError(): SendonceError;
 export declare function observePGlite(db: object & {
@@ -250,9 +282,21 @@ export declare type OutboxClient = {
     unsafe(sql: string): unknown;
 };
 export declare function outside<T>(work: () => T): Promise<Awaited<T>>;
+declare interface OwningPool extends PoolSessionState {
+    readonly mayKeepConnection: boolean;
+    readonly stream: unknown;
+}
 export declare const ownRefusal = "SDUP1";
 export declare function ownRequest(database: SqlDatabase<unknown>, statements: readonly Statement[]): Promise<readonly Row[]>;
 export declare function ownTransaction<T>(database: SqlDatabase<unknown>, preamble: string, work: (query: Query, rows: readonly Row[]) => T | Promise<T>, preambleTimeoutMs?: number): Promise<T>;
+declare interface ParsedStatement {
+    readonly sql: string;
+    readonly control: Control | null;
+    readonly savepoint?: {
+        readonly action: SavepointAction;
+        readonly name: string | null;
+    } | undefined;
+}
 export declare function parseTable(given: unknown, maxLength: number): {
     schema: string;
     name(suffix: string): string;
@@ -262,14 +306,14 @@ declare class PendingWrites {
     get isFull(): boolean;
     get isUsed(): boolean;
     add<Item>(writer: Writer<Item>, items: readonly Item[], bytes: number): void;
-    take(isCommit: boolean): Explained[];
+    take(isCommit: boolean): ExplainedStatement[];
     follow(action: SavepointAction, given: string | null): boolean;
 }
 declare class PgConnection<Client extends PostgresClient> implements Connection<Client> {
     #private;
     outage: DedupError | null;
     isLeaseLost: boolean;
-    constructor(client: Client, checkouts: Checkouts);
+    constructor(client: Client, pool: OwningPool);
     get isOutsideTransaction(): boolean;
     get mayBeKept(): boolean;
     noteBackend(processId: unknown): void;
@@ -278,11 +322,11 @@ declare class PgConnection<Client extends PostgresClient> implements Connection<
     clientFor(session: HandlerSession): Client;
     verify(): Promise<void>;
     keepAlive(leaseMs: number, isBusy: () => boolean): void;
-    confirmRefusal(): Promise<boolean>;
-    rollback(): Promise<void>;
+    confirmRefusal(cleanUp: readonly Statement[]): Promise<boolean>;
+    rollback(cleanUp?: readonly Statement[]): Promise<void>;
     release(isBroken: boolean): void;
 }
-export declare class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Client>, Checkouts {
+export declare class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Client>, OwningPool {
     #private;
     readonly name = "postgres";
     readonly isRemote = true;
@@ -295,6 +339,8 @@ export declare class PgDatabase<Client extends PostgresClient> implements SqlDat
     watchPool<T>(onUse: () => Error | null, work: () => T): T;
     connect(timeoutMs: number): Promise<PgConnection<Client>>;
     script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
+    isPool(pool: object): boolean;
+    get startOptions(): unknown;
     get stream(): unknown;
     get mayKeepConnection(): boolean;
 }
@@ -336,6 +382,9 @@ declare class PoolLimiter implements PoolSlots {
     reserveNext(): SlotWaiter | null;
     giveUp(): void;
 }
+declare interface PoolSessionState {
+    hasChangingSessions: boolean;
+}
 declare interface PoolSlots {
     readonly hasWaiting: boolean;
     take(successor: Successor | null): Promise<void> | undefined;
@@ -350,9 +399,6 @@ export declare interface PostgresClient {
 }
 export declare interface PostgresPool<Client extends PostgresClient = PostgresClient> {
     connect(): Promise<Client>;
-}
-declare interface Preparing {
-    hasChangingSessions: boolean;
 }
 export declare function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool;
 export declare interface PrismaTransactions<Transaction> {
@@ -392,7 +438,14 @@ declare interface Result {
 }
 export declare type Results = readonly (readonly Row[])[];
 export declare type Row = Readonly<Record<string, unknown>>;
-declare interface Run extends Timeouts {
+declare interface RunnerSession {
+    readonly hasFailed: boolean;
+    changesSettings: boolean;
+    throwIfFailed(): void;
+    fail(error: unknown): unknown;
+    report(kind: Finding['kind'], what: string): void;
+}
+declare interface RunOptions extends Timeouts {
     readonly takesPoolSlot: boolean;
     onRetry(attempt: number, error: unknown): void;
 }
@@ -401,30 +454,43 @@ declare type SavepointAction = 'savepoint' | 'release' | 'rollback to';
 export declare function schemaOid(name: string): string;
 declare interface Scope {
     readonly attempt: Attempt | null;
-    readonly side: 'inside' | 'outside' | 'own';
+    readonly side: 'inside' | 'outside' | 'own' | 'listener';
+    readonly nested?: NestedScope;
+    readonly mark?: CallbackMark;
     readonly call?: {
         readonly isRunning: boolean;
     };
-    readonly lend?: () => object | null;
+    readonly prismaConnection?: () => object | null;
 }
 declare type Send = (query: unknown, values?: unknown) => Promise<unknown>;
-declare type Sender = object;
+declare class Sender {
+    readonly parent: Sender | null;
+    checkDestination: DestinationCheck | null;
+    onLateUse: ((error: Error) => void) | null;
+    queuedBegins: number;
+    rollbacks: number;
+    hasJustEnded: boolean;
+    constructor(parent?: Sender | null);
+}
 export declare interface SessionHost {
     readonly database: object;
     readonly writes: PendingWrites;
     readonly holdsPoolSlot: boolean;
     readonly fault: DedupError | null;
+    readonly keepsSnapshot: boolean;
+    mayHoldSessionLocks: boolean;
+    readonly callerMark: CallbackMark | null;
     isolationLevel(): Promise<IsolationLevel>;
     resume(): Promise<unknown> | undefined;
     readonly isCallerInCall: boolean;
-    before(statements: readonly Statement_2[]): Promise<void> | undefined;
+    before(statements: readonly ParsedStatement[]): Promise<void> | undefined;
     noteStatement(changes: SettingChanges): void;
-    exec(sql: string): Promise<readonly Row[]>;
+    exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]>;
     query(statement: Statement): Promise<readonly Row[]>;
     verify(): Promise<void>;
     abandon(cause: DedupError): void;
 }
-export declare function sessionOf(client: unknown): SessionUse | undefined;
+export declare function sessionOf(client: unknown): ClientUse | undefined;
 export declare interface SessionUse {
     readonly session: HandlerSession;
     readonly sender: Sender;
@@ -457,14 +523,6 @@ export declare interface Statement {
     readonly values?: readonly Value[] | undefined;
     readonly isFrequent?: boolean | undefined;
 }
-declare interface Statement_2 {
-    readonly sql: string;
-    readonly control: Control | null;
-    readonly savepoint?: {
-        readonly action: SavepointAction;
-        readonly name: string | null;
-    } | undefined;
-}
 export declare class StoreSetupError extends DedupError {
     readonly name = "StoreSetupError";
     constructor(message: string, options?: ErrorOptions);
@@ -483,8 +541,8 @@ declare interface Successor {
 declare interface Suspendable {
     readonly session: HandlerSession;
     readonly tables: readonly string[];
-    leave(last: readonly Statement[]): Promise<readonly Row[]>;
-    enter(): Promise<void>;
+    rollBack(last: readonly Statement[]): Promise<readonly Row[]>;
+    beginAgain(): Promise<void>;
     fail(fault: DedupError): void;
 }
 declare class Suspension {
@@ -518,6 +576,7 @@ export declare class Transaction<Client> implements SessionHost {
     expiry: Promise<never> | null;
     changesSettings: boolean;
     holdsPoolSlot: boolean;
+    mayHoldSessionLocks: boolean;
     reopening: Reopening | null;
     constructor(plan: Plan<Client>);
     run<T>(work: (transaction: this) => Promise<T>): Promise<T>;
@@ -528,7 +587,9 @@ export declare class Transaction<Client> implements SessionHost {
     get suspension(): Suspension;
     resume(): Promise<unknown> | undefined;
     get isCallerInCall(): boolean;
-    get idleMs(): number;
+    get callerMark(): CallbackMark | null;
+    get keepsSnapshot(): boolean;
+    get activity(): Activity | null;
     endHandler(isShared?: boolean): Promise<void>;
     query(statement: Statement): Promise<readonly Row[]>;
     savepoint<T>(work: () => Promise<T>, willRestart: (error: unknown) => boolean): Promise<T>;
@@ -539,7 +600,7 @@ export declare class Transaction<Client> implements SessionHost {
     get fault(): DedupError | null;
     noteStatement(changes: SettingChanges): void;
     isolationLevel(): Promise<IsolationLevel>;
-    exec(sql: string): Promise<readonly Row[]>;
+    exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]>;
     verify(): Promise<void>;
     abandon(cause: DedupError): void;
 }
@@ -560,9 +621,9 @@ export declare class Transactions<Client> {
     readonly database: SqlDatabase<Client>;
     handlersTakeTurns: boolean;
     constructor(database: SqlDatabase<Client>, rules: TransactionRules);
-    idleTimesMs(): number[];
+    activities(): Activity[];
     withClient<T>(work: (client: Client) => T | Promise<T>): Promise<T>;
-    run<T>(timeouts: Run, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T>;
+    run<T>(timeouts: RunOptions, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T>;
 }
 export declare interface TypeormDataSource<Manager> {
     createQueryRunner(): {
@@ -581,6 +642,6 @@ export declare function watchTable(name: string): void;
 export declare function withPrisma<Transaction, T>(prisma: PrismaTransactions<Transaction>, client: HandlerClient, work: (transaction: Transaction) => Promise<T>): Promise<T>;
 export declare function withTimeout<T>(request: Promise<T>, timeoutMs: number, what: string): Promise<T>;
 export declare interface Writer<Item = unknown> {
-    statementFor(items: readonly Item[], isLast: boolean): Explained;
+    statementFor(items: readonly Item[], isLast: boolean): ExplainedStatement;
 }
 export { }

@@ -16,11 +16,14 @@ export declare type AnyLogger = {
     warn(message: string): void;
 } | ((entry: LogEntry) => void);
 export declare function backoffMs({ retryBackoffMs, retryBackoffMaxMs }: RetryPolicyOptions, failures: number, random: number): number;
+export declare function bigintAsString(_: string, field: unknown): unknown;
 declare interface CallerContext<Value> {
     run<T>(value: Value, work: () => T): T;
     getStore(): Value | undefined;
     disable(): void;
 }
+export declare const captureContext: () => <T>(work: () => T) => T;
+export declare function causesOf(thrown: unknown): unknown[];
 export declare const channel: (name: string) => {
     readonly hasSubscribers: boolean;
     publish(message: unknown): void;
@@ -33,6 +36,7 @@ export declare class ConfigError extends SendonceError {
 export declare const createCallerContext: <Value>() => CallerContext<Value>;
 export declare const emitWarning: (message: string, code: string) => void;
 export declare const endOfTurn: (callback: () => void) => void;
+export declare function fieldOf(thrown: unknown, field: PropertyKey): unknown;
 export declare type FieldPath = readonly (string | number)[];
 export declare function guarded<T>(call: () => T): T | undefined;
 export declare function holderOf(root: unknown, path: FieldPath): Record<string | number, unknown>;
@@ -65,10 +69,13 @@ export declare interface LoggedError {
     readonly name: string;
     readonly message: string;
     readonly code?: string;
+    readonly deliveryStatus?: 'not-stored' | 'unknown';
     readonly stack: string;
     readonly cause?: LoggedError;
 }
 export declare function loggedError(thrown: unknown, line: string, depth?: number): LoggedError;
+export declare function messageOf(thrown: unknown): string;
+export declare function namedMessageOf(thrown: unknown): string;
 export declare type OutsideCallers = <T>(work: () => T) => T;
 export declare const outsideCallers: OutsideCallers;
 export declare function parsePositions(value: string): {
@@ -84,6 +91,7 @@ declare interface Position {
     readonly topicId: string | undefined;
 }
 export declare const positionsHeader = "sendonce-positions";
+export declare function printed(value: unknown): string;
 export declare interface ProbeResult {
     readonly value?: unknown;
     readonly issues?: readonly {
@@ -100,7 +108,7 @@ export declare class ProtocolError extends SendonceError {
 declare interface ProtocolErrorOptions extends ErrorOptions {
     readonly retriable?: boolean | undefined;
 }
-export declare function reasonOf(error: unknown): string;
+export declare function reasonOf(thrown: unknown, maxCharacters?: number): string;
 export declare function recognise(name: string, errorClass: {
     readonly prototype: Error;
 }): void;
@@ -150,5 +158,7 @@ declare interface TransportErrorOptions extends ErrorOptions {
 }
 export declare function visitParts(output: unknown, visit: (part: unknown, path: FieldPath) => void): void;
 export declare function within(timeoutMs: number, work: Promise<unknown>, runtime: Runtime): Promise<boolean>;
-export declare function writeLog(logger: AnyLogger, level: LogEntry['level'], message: string, details: LogDetails): unknown;
+export declare function withoutCredentials(text: string): string;
+export declare const withRejectionsHandled: <T>(work: () => T) => T;
+export declare function writeLog(logger: AnyLogger, level: LogEntry['level'], line: string, details: LogDetails): unknown;
 export { }

@@ -51,6 +51,10 @@ declare class ClusterView {
     partitionsOf(topic: string): TopicPartition[];
     countPartitions(topics: readonly string[]): Promise<ReadonlyMap<string, number>>;
 }
+declare interface CommitCount {
+    readonly series: number;
+    readonly count: number;
+}
 export declare interface Connection {
     readonly options: KafkaTransportOptions;
     createTransport(): ProtocolTransport;
@@ -105,11 +109,18 @@ declare interface ConsumerMessage<Value = Buffer | null> {
     readonly offset: bigint;
     readonly leaderEpoch?: number | undefined;
     readonly timestamp: number;
+    readonly sourceTimestamp?: number | undefined;
     readonly key: Buffer | null;
     readonly value: Value;
     readonly headers: MessageHeaders;
 }
 declare type Content = Pick<ConsumerMessage, 'topic' | 'key' | 'value'>;
+export declare interface Crashes {
+    readonly starts: number;
+    readonly byOffset: ReadonlyMap<number, number>;
+}
+export declare const crashesBeforeFailure = 3;
+export declare function crashesIn(metadata: string | null | undefined, committed: number): Crashes | null;
 export declare interface DeadLetter extends MoveReason {
     readonly topic: string;
     readonly partition: number;
@@ -147,9 +158,12 @@ declare interface Destination {
     readonly offset: number | null;
     readonly group: string | null;
 }
+export declare function encodeSkips(skips: readonly Skip[]): string;
 export declare type Environment = Readonly<Record<string, string | undefined>>;
 export declare function fetchPage(transport: ProtocolTransport, leader: number, range: OffsetRange, { maxBytes, readsUncommitted, keep, isDeferred, timeoutMs, }?: PageRequest): Promise<Page | null>;
-export declare function filterOf({ error, code, origin, group, key, before, header, }: Filters): (message: ConsumerMessage) => boolean;
+export declare function filterOf({ error, code, origin, group, key, before, header }: Filters, { isForChange }?: {
+    isForChange?: boolean | undefined;
+}): (message: ConsumerMessage) => boolean;
 declare type Filters = {
     readonly [Name in (typeof textFilters)[number]]?: string | undefined;
 } & {
@@ -162,6 +176,19 @@ declare interface GroupMetadata {
     readonly groupInstanceId: string | null;
     readonly offsetMetadata?: string | undefined;
 }
+export declare interface HeldKey {
+    readonly hash: number;
+    readonly offset: number;
+    readonly code: string | null;
+}
+export declare function heldKeyFinder({ keys, }: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined;
+export declare interface HeldKeys {
+    readonly readTo: number;
+    readonly leaderEpoch: number;
+    readonly commitCount: CommitCount | null;
+    readonly keys: readonly HeldKey[];
+}
+export declare function heldKeysIn(metadata: string | null | undefined, committed: number): HeldKeys | null;
 declare interface Incarnation {
     readonly clusterId: string | undefined;
     readonly topicId: string | undefined;
@@ -178,6 +205,7 @@ declare interface KafkaAccess {
     readonly transport: ProtocolTransport;
     readonly runtime: Runtime;
     readonly onRetry?: ((error: unknown) => void) | undefined;
+    readonly onFetched?: (() => void) | undefined;
     readonly signal?: AbortSignal | undefined;
 }
 export declare function kafkaFlagsOf(command: Command): ConnectionFlags;
@@ -271,6 +299,13 @@ export declare function resolutionsTopicOf(topic: string): string;
 export declare function runAsProcess(program: (argv: readonly string[], surroundings: Surroundings) => Promise<number>): Promise<void>;
 export declare function runDeadLetters(argv: readonly string[], surroundings: Surroundings, name?: string): Promise<number>;
 export declare function runProgram(program: Command, argv: readonly string[], { stdout, stderr }: Surroundings, define: (setExitCode: (code: number) => void) => void): Promise<number>;
+export declare interface Skip {
+    readonly offset: number;
+    readonly timestamp: number;
+    readonly skippedAtMs: number;
+}
+export declare const skipGroupOf: (groupId: string) => string;
+export declare function skipsIn(metadata: string | null | undefined): Skip[];
 export declare interface Surroundings {
     readonly environment: Environment;
     readonly stdout: Writable;

@@ -8,12 +8,13 @@ import { LogFields } from './kafka-protocol.common.js';
 import { LoggedError } from './kafka-protocol.common.js';
 import type { ProducerIdentity } from './kafka-protocol.transport.js';
 import { ProtocolError } from './kafka-protocol.common.js';
+import { ProtocolTransport } from './kafka-protocol.transport.js';
 import type { RecordBytes } from './kafka-protocol.record-batch.js';
 import type { RecordHeaders } from './kafka-protocol.record-batch.js';
 import { Runtime } from './kafka-protocol.common.js';
 import { SendonceError } from './kafka-protocol.common.js';
 import { TimerHandle } from './kafka-protocol.common.js';
-import type { Transport } from './kafka-protocol.transport.js';
+import { Transport } from './kafka-protocol.transport.js';
 import { TransportError } from './kafka-protocol.common.js';
 import { TransportErrorKind } from './kafka-protocol.common.js';
 export { AnyLogger }
@@ -111,12 +112,12 @@ declare interface DeliveryDetails extends ErrorOptions {
 }
 export declare class DeliveryError extends SendonceError {
     readonly name: string;
+    readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
     readonly fate: Exclude<DeliveryStatus, 'stored'>;
     readonly attempts: number;
     readonly topic: string;
     readonly partition: number;
     constructor(message: string, { code, deliveryStatus, fate, attempts, topic, partition, ...rest }: DeliveryErrorOptions);
-    get deliveryStatus(): Exclude<DeliveryStatus, 'stored'>;
 }
 declare type DeliveryErrorOptions = DeliveryDetails | (Omit<DeliveryDetails, 'deliveryStatus' | 'fate'> & {
     readonly deliveryStatus?: undefined;
@@ -266,6 +267,7 @@ export declare interface ProducerHooks {
     onProducerIdAnswered?: ((request: ProducerIdRequest, outcome: ProducerIdOutcome) => void) | undefined;
     onRecord?: ((record: ProducerRecord, producer: ProducerInfo) => RecordWatch | undefined) | undefined;
     onRecordRefused?: ((topic: string | null, error: Error, producer: ProducerInfo) => void) | undefined;
+    onPoolRefused?: ((record: ProducerRecord | null, error: Error, waitedMs: number) => void) | undefined;
     onBatchDrained?: ((batch: BatchInfo) => void) | undefined;
     onBatchSplit?: ((batch: BatchInfo, parts: readonly BatchInfo[]) => void) | undefined;
     onAttemptStarted?: ((attempt: AttemptInfo) => void) | undefined;
@@ -324,6 +326,7 @@ export declare interface ProducerPool extends Producer {
 }
 export declare interface ProducerPoolOptions {
     readonly create: () => Promise<Producer>;
+    readonly hooks?: ProducerHooks | undefined;
     readonly maxBlockMs?: number | undefined;
     readonly size?: number | undefined;
     readonly runtime?: Runtime | undefined;
@@ -365,6 +368,7 @@ export declare interface ProducerStats {
     readonly deadlines: number;
 }
 export { ProtocolError }
+export { ProtocolTransport }
 export { RecordBytes }
 export { RecordHeaders }
 export declare interface RecordMessage {
@@ -486,6 +490,7 @@ export declare interface TransactionPoolOptions {
     readonly maxBlockMs?: number | undefined;
     readonly runtime?: Runtime | undefined;
 }
+export { Transport }
 export { TransportError }
 export { TransportErrorKind }
 export { }

@@ -41,6 +41,7 @@ export declare interface ObservedConsumer {
             readonly topic: string;
             readonly state: string;
             readonly lag: number | null;
+            readonly waitingKeys?: readonly ObservedWaitingKey[];
         }[];
     };
 }
@@ -63,6 +64,10 @@ export declare interface ObservedRelay {
         readonly failedRows: number | null;
         readonly blockedTopics: readonly unknown[];
     };
+}
+export declare interface ObservedWaitingKey {
+    readonly since: string;
+    readonly code: string;
 }
 export declare interface OutboxTelemetry {
     onAdd(record: ProducerRecord): RecordHeaders | undefined;

@@ -29,6 +29,10 @@ export declare interface CloseOptions {
     readonly timeoutMs?: number | undefined;
 }
 export declare function combineConsumerHooks(...all: readonly ConsumerHooks[]): ConsumerHooks;
+export declare interface CommitCount {
+    readonly series: number;
+    readonly count: number;
+}
 export declare interface CommittedOffset extends TopicPartition {
     readonly committed: bigint | null;
 }
@@ -41,6 +45,8 @@ export declare interface ConcurrentDedupCheckpoint {
         readonly lostFrom: bigint | null;
     }>;
     restart(offset: bigint): void;
+    startCounting?(partition: Pick<EffectOffset, 'topic' | 'partition' | 'topicId'>, previous: CommitCount | null, mayReplace: (stored: EffectOffset | null) => boolean): Promise<boolean>;
+    readonly commitCount?: CommitCount | null;
 }
 declare type ConsumedMessage = ConsumerMessage & {
     readonly nextOffset?: bigint | undefined;
@@ -185,6 +191,7 @@ export declare interface ConsumerMessage<Value = Buffer | null> {
     readonly offset: bigint;
     readonly leaderEpoch?: number | undefined;
     readonly timestamp: number;
+    readonly sourceTimestamp?: number | undefined;
     readonly key: Buffer | null;
     readonly value: Value;
     readonly headers: MessageHeaders;
@@ -199,6 +206,7 @@ export declare interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, 
     readonly handleBatch?: BatchHandler<BatchClaim & BatchMarks<NoInfer<Value>> & InTransaction<Transaction>, NoInfer<Value>> | undefined;
     readonly maxBatchMessages?: number | undefined;
     readonly concurrency?: number | undefined;
+    readonly holdKeys?: boolean | undefined;
     readonly maxConcurrentHandlers?: number | undefined;
     readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
     readonly messagesPerTransaction?: number | undefined;
@@ -359,7 +367,7 @@ export declare class MessageHeaders extends Array<readonly [name: string, value:
 }
 export declare function messagesOf<Value = Buffer | null>(options: MessagesOfOptions<Value>): AsyncGenerator<ConsumerMessage<Value>, void, undefined>;
 export declare function messagesOf(options: MessagesOfOptions): AsyncGenerator<ConsumerMessage, void, undefined>;
-export declare interface MessagesOfOptions<Value = Buffer | null> extends Omit<ConsumerOptions<unknown, unknown, never, Value>, 'handle' | 'handleBatch' | 'maxBatchMessages' | 'concurrency' | 'dedup' | 'messagesPerTransaction' | 'transactions' | 'onFailure'> {
+export declare interface MessagesOfOptions<Value = Buffer | null> extends Omit<ConsumerOptions<unknown, unknown, never, Value>, 'handle' | 'handleBatch' | 'maxBatchMessages' | 'concurrency' | 'holdKeys' | 'dedup' | 'messagesPerTransaction' | 'transactions' | 'onFailure'> {
     readonly untilEnd?: boolean | undefined;
 }
 export declare interface MovedRecord {
@@ -384,6 +392,7 @@ export declare interface PartitionHealth {
     readonly lag: number | null;
     readonly behindTransaction: number | null;
     readonly standstill: Standstill | null;
+    readonly waitingKeys?: readonly WaitingKey[];
 }
 export declare interface PartitionLag extends CommittedOffset {
     readonly end: bigint;
@@ -416,6 +425,7 @@ export declare interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 
     readonly select?: ((message: ConsumerMessage) => boolean | Promise<boolean>) | undefined;
     readonly to?: string | undefined;
     readonly forGroup?: string | undefined;
+    readonly force?: boolean | undefined;
     readonly groupId?: string | undefined;
     readonly onProgress?: ((counts: ReturnedCounts) => void) | undefined;
     readonly signal?: AbortSignal | undefined;
@@ -517,4 +527,11 @@ export declare interface ValueSchema<Value> {
 export declare type Verdict = Exclude<FailureAction, {
     readonly outcome: 'dead-lettered';
 }>;
+export declare interface WaitingKey {
+    readonly key: string | null;
+    readonly offset: string;
+    readonly since: string;
+    readonly code: string;
+    readonly messages: number;
+}
 export { }

@@ -38,6 +38,10 @@ export declare interface ClaimsForgottenEvent {
     readonly namespace: string;
     readonly keys: readonly Buffer[];
 }
+export declare interface CommitCount {
+    readonly series: number;
+    readonly count: number;
+}
 export declare type Committable<R = unknown> = Processed<R> | Duplicate;
 export declare function committable<R>(outcome: Outcome<R>): Committable<R>;
 export declare interface CommittedKey {
@@ -47,6 +51,8 @@ export declare interface CommittedKey {
 export declare interface ConcurrentCheckpoint {
     store(offset: NextOffset | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<CheckpointResult>;
     restart(offset: bigint): void;
+    startCounting?(partition: Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>, previous: CommitCount | null, mayReplace: (stored: StoredOffset | null) => boolean): Promise<boolean>;
+    readonly commitCount?: CommitCount | null;
 }
 export declare interface Conflict {
     readonly status: 'conflict';

@@ -19,7 +19,7 @@ declare class ClientTable {
     #private;
     constructor(database: RunStatements, { clients }: TableNames);
     read(id: string): Promise<Registration | null>;
-    register(id: string, clusterId: string, { silent, abandoned }: Removals): Promise<Rival[]>;
+    register(id: string, clusterId: string, { silent, abandoned }: Removals): Promise<ConflictingClient[]>;
     remove(id: string): Promise<void>;
 }
 export declare class ClusterGuard {
@@ -33,6 +33,10 @@ export declare class ClusterGuard {
 export declare interface ClusterSource {
     id(): string | null | undefined;
     refresh(): Promise<unknown>;
+}
+declare interface ConflictingClient {
+    readonly clusterId: string;
+    readonly stamp: string;
 }
 declare interface FailedRow {
     readonly id: string;
@@ -119,14 +123,10 @@ declare interface RelayOptions {
 }
 declare type RelayState = 'starting' | 'active' | 'standby' | 'closing' | 'closed';
 declare interface Removals {
-    readonly silent: readonly Rival[];
+    readonly silent: readonly ConflictingClient[];
     readonly abandoned: boolean;
 }
 declare type Results = readonly (readonly Row[])[];
-declare interface Rival {
-    readonly clusterId: string;
-    readonly stamp: string;
-}
 declare type Row = Readonly<Record<string, string | null>>;
 declare type RowSelector = {
     readonly id: string;

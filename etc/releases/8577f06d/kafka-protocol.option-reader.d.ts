@@ -54,6 +54,7 @@ declare interface LoggedError {
     readonly name: string;
     readonly message: string;
     readonly code?: string;
+    readonly deliveryStatus?: 'not-stored' | 'unknown';
     readonly stack: string;
     readonly cause?: LoggedError;
 }
