@@ -64,9 +64,9 @@ export class RunningClient implements Client {
     this.outbox = postgres?.outbox ?? null;
     this.relay = relay;
     this.#keyStore = redisProbe !== null ? 'redis' : postgres !== null ? 'postgres' : 'none';
-    this.#findings = new Findings(log, settings.rerunHandlers);
+    this.#findings = new Findings(log, settings.rerunHandlers, settings.telemetry?.countOverlap);
     this.#stopWatchingPool = settings.postgres && beforePoolEnds(settings.postgres, () => this.#handOver());
-    this.#publisher = new Publisher(producer, postgres, settings.producer?.idempotencyKey, this.#findings, log);
+    this.#publisher = new Publisher(producer, postgres, settings, this.#findings, log);
     const publishing =
       postgres === null
         ? 'Events go directly to Kafka, independently of any database transaction.'

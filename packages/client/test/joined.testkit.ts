@@ -83,6 +83,27 @@ export function itJoins(newDatabase, open) {
     expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
   });
 
+  it('gives an event to the transaction whose function has published it, and reports a dropped one', async () => {
+    const { handle, add, transaction, legs, kafka, said } = await startService(newDatabase, open);
+    await handle('a', async (id, { publish }) => {
+      const announce = (value) => publish({ topic: 'invoices', value });
+      const book = (leg) =>
+        transaction(async (tx) => {
+          await announce(`before ${leg}`);
+          await add(id, leg, tx);
+          await announce(`after ${leg}`);
+          if (leg === '2') throw new Error('declined');
+        }).catch(() => announce(`declined ${leg}`));
+      await Promise.all([...'123'].map(book));
+    });
+    const events = kafka.records('invoices').map(({ value }) => String(value));
+    expect([await legs(), events.sort()]).toEqual([
+      ['a1', 'a3'],
+      ['after 1', 'after 3', 'before 1', 'before 3', 'declined 2'],
+    ]);
+    expect(said('SENDONCE_EVENT_IN_ROLLBACK')).toEqual([expect.stringMatching(/and with it an event.*"invoices"/)]);
+  });
+
   it('keeps apart handlers and other code that resume in the same tick', async () => {
     const { handle, add, has, addAll = add, legs } = await startService(newDatabase, open);
     const [written, read] = [barrier(5), barrier(5)];

@@ -52,6 +52,8 @@ export interface Telemetry {
   readonly traceCall?: <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;
   /** Counts a call whose handler has committed without its result. The client uses it. */
   readonly countUnsettledCall?: (groupId: string) => void;
+  /** Counts an overlap of two transactions in a handler. The client uses it. */
+  readonly countOverlap?: () => void;
   /** Runs background work, such as a health probe, so that instrumentations start no trace for it. */
   readonly untraced?: <T>(work: () => T) => T;
   /** Spans that were started and not ended yet. */
@@ -161,6 +163,9 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
       isEnabled ? traceCall({ providers, named, clock }, name, work, wasRecorded) : work(),
     countUnsettledCall(groupId) {
       if (isEnabled) metrics.count('unsettledCalls', 1, groupId);
+    },
+    countOverlap() {
+      if (isEnabled) metrics.count('overlaps', 1);
     },
     untraced: (work) => context.with(withoutTracing(ROOT_CONTEXT), work),
     get openSpans() {

@@ -47,7 +47,7 @@ export type { SqlDatabase } from './session/connection.ts';
 export { intercept } from './session/interception.ts';
 export { type Writer, watchTable } from './session/pending-writes.ts';
 export type { SessionHost } from './session/session-host.ts';
-export { type SessionUse, sessionOf } from './session/session-use.ts';
+export { clientForEvents, type SessionUse, sessionOf } from './session/session-use.ts';
 export { type IsolationLevel, isolationLevels } from './session/transaction-control.ts';
 export type { Opening } from './transaction/beginning.ts';
 export { nestedTransaction } from './transaction/nested-transaction.ts';

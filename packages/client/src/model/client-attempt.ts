@@ -18,6 +18,8 @@ export interface ClientAttempt extends AttemptOwner {
   readonly report: (finding: Finding) => void;
   /** With `rerunHandlers`, a description of each event and call of this run, to compare with the next run's. Otherwise `null`. */
   readonly actions: string[] | null;
+  /** The topic to which the handler's first message was sent, or `null` in a `sendonce.transaction`. */
+  readonly sourceTopic: string | null;
   /** The handler's messages. It is `null` in a `sendonce.transaction`, and after the handler has ended. */
   handled: HandledMessages | null;
   /** The functions that `currentContext()` returns in this attempt. */

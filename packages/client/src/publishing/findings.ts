@@ -4,11 +4,53 @@ import type { Log } from '../model/log.ts';
 
 const join = 'Wrap your pool, DataSource or PrismaClient in joined(), or use the client that your function is given.';
 
-const warnings: Readonly<Record<Finding['kind'], { code: string; problem: string; advice: string }>> = {
+interface Warning {
+  /** The code of the warning, or `null` for a line that is logged as information. */
+  readonly code: string | null;
+  readonly problem: string;
+  readonly advice: string;
+  /** Set if correct code can cause the finding, which therefore does not make `idle()` reject with `rerunHandlers`. */
+  readonly mayBeCorrect?: true;
+}
+
+const warnings: Readonly<Record<Finding['kind'], Warning>> = {
   escaped: {
     code: 'SENDONCE_ESCAPED_WRITE',
     problem: 'wrote outside its transaction',
     advice: `The write stays after a rollback, so a retry can repeat it, or skip work and lose its events. ${join} If it is intended, wrap it in outside().`,
+  },
+  'after-failure': {
+    code: 'SENDONCE_ESCAPED_WRITE',
+    problem: 'had failed when its code committed a transaction of its own',
+    advice: 'A retry can repeat that work. Await it, or, if it is meant to outlive the failure, wrap it in outside().',
+    mayBeCorrect: true,
+  },
+  'dropped-event': {
+    code: 'SENDONCE_EVENT_IN_ROLLBACK',
+    problem: 'rolled back an inner transaction, and with it an event that its function had published or cancelled',
+    advice:
+      'If that is intended, pass { transaction }. For an event that must outlive the rollback, publish it after the transaction.',
+    mayBeCorrect: true,
+  },
+  'spared-event': {
+    code: 'SENDONCE_EVENT_IN_ROLLBACK',
+    problem: 'rolled back an inner transaction, but not an event that its function may have published or cancelled',
+    advice:
+      'If the event belongs to that transaction, pass { transaction }. Otherwise publish it before or after the transaction.',
+    mayBeCorrect: true,
+  },
+  wait: {
+    code: 'SENDONCE_WAIT_EXPIRED',
+    problem: 'stopped waiting for one of its inner transactions, which had become idle, and ran other code beside it',
+    advice:
+      'If the transaction awaits that code, every run loses this time: await the code before the transaction, or give it the transaction’s own object.',
+    mayBeCorrect: true,
+  },
+  turns: {
+    code: null,
+    problem: 'was slow, because its parallel transactions take turns, and this waited for over a second',
+    advice: 'They share one connection. Do slow work, such as a lookup, before a transaction’s first write or lock.',
+    mayBeCorrect: true,
   },
   late: {
     code: 'SENDONCE_LATE_WORK',
@@ -29,7 +71,7 @@ const warnings: Readonly<Record<Finding['kind'], { code: string; problem: string
     code: 'SENDONCE_TRANSACTIONS_OVERLAP',
     problem: 'ran one transaction in the middle of another, where their locks did not exclude each other',
     advice:
-      'If they use the same rows, an update may be lost. Await one before you start the other, and inside a transaction use its own object.',
+      'If they use the same rows, an update may be lost. Await one before you start the other, and inside a transaction use its own object. Set failOnOverlap to fail such an attempt.',
   },
   setting: {
     code: 'SENDONCE_SHARED_SETTING',
@@ -49,6 +91,12 @@ const warnings: Readonly<Record<Finding['kind'], { code: string; problem: string
     advice:
       'Give both pools the same role, search_path and options. For a tenant, use one pool, and SET LOCAL search_path or ROLE in a transaction.',
   },
+  'unknown-destination': {
+    code: null,
+    problem: "runs a joined object's statements before its pool has said what it reaches",
+    advice: 'A full pooler can cause that. The response is checked when it arrives.',
+    mayBeCorrect: true,
+  },
 };
 
 /**
@@ -60,32 +108,35 @@ const maxProblemsShown = 5;
 
 /**
  * Warns, once for each cause, of application code that may behave differently inside a handler's transaction than outside it. With
- * `rerunHandlers`, such a finding also makes `idle()` reject.
+ * `rerunHandlers`, a finding that correct code cannot cause also makes `idle()` reject.
  */
 export class Findings {
   readonly #log: Log;
   readonly #isStrict: boolean;
+  readonly #countOverlap: (() => void) | undefined;
   readonly #warned = new Set<string>();
   /** The problems found since `idle()` last rejected. The key is a finding's cause, or names the message whose two runs differed. */
   readonly #problems = new Map<string, string>();
   /** Resolves when a handler is found to be waiting for its own lock or connection. */
   #deadlock = Promise.withResolvers<void>();
 
-  constructor(log: Log, isStrict: boolean) {
+  constructor(log: Log, isStrict: boolean, countOverlap?: () => void) {
+    this.#countOverlap = countOverlap;
     this.#log = log;
     this.#isStrict = isStrict;
   }
 
   readonly report = ({ kind, what, site }: Finding): void => {
+    if (kind === 'overlap') this.#countOverlap?.();
     const key = `${kind} ${kind === 'late' ? site() : what}`;
     const isNew = !this.#warned.has(key) && this.#warned.size < maxWarnings;
     if (!isNew && !this.#isStrict) return;
-    const { code, problem, advice } = warnings[kind];
+    const { code, problem, advice, mayBeCorrect } = warnings[kind];
     const at = site();
     const message = `A handler or sendonce.transaction ${problem}: ${what}${at === null ? '' : `, at ${at}`}. ${advice}`;
     this.#warned.add(key);
-    if (isNew) this.#log(message, { code });
-    if (this.#isStrict) this.#problems.set(key, message);
+    if (isNew) this.#log(message, code === null ? {} : { code });
+    if (this.#isStrict && !mayBeCorrect) this.#problems.set(key, message);
     if (kind === 'own-lock' || kind === 'own-connection') this.#deadlock.resolve();
   };
 

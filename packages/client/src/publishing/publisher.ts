@@ -3,7 +3,7 @@ import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { deriveIdempotencyKey, type OutboxClient, type OutboxRecord } from '@sendonce/outbox';
-import { Attempt, nestedTransaction, reportEscape, sessionOf } from '@sendonce/postgres';
+import { Attempt, clientForEvents, nestedTransaction, reportEscape, sessionOf } from '@sendonce/postgres';
 import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
@@ -19,6 +19,7 @@ import type {
 import { type OutgoingEvents, recordsOf } from '../model/event.ts';
 import type { Log } from '../model/log.ts';
 import { isValidating, validated } from '../model/validating.ts';
+import type { Settings } from '../settings/options.ts';
 import { encoded } from './encoding.ts';
 import type { Findings } from './findings.ts';
 import { rescheduledKeyWarning } from './rescheduled-keys.ts';
@@ -30,7 +31,10 @@ export class Publisher {
   readonly #producer: Producer;
   readonly #postgres: OpenPostgres | null;
   readonly #readKey: IdempotencyKeyReader | undefined;
+  readonly #failOnOverlap: boolean;
   readonly #findings: Findings;
+  /** The topics whose handlers have used `sendonce.transaction`. `null` stands for the function of another `sendonce.transaction`. */
+  readonly #joiningTopics = new Set<string | null>();
   /** For each attempt, a promise that resolves when its latest events have been validated and encoded. */
   readonly #waiting = new WeakMap<Attempt, Promise<unknown>>();
   /** For each attempt whose codec was unavailable, the error that `publish` rejected with. */
@@ -40,15 +44,16 @@ export class Publisher {
   constructor(
     producer: Producer,
     postgres: OpenPostgres | null,
-    readKey: IdempotencyKeyReader | undefined,
+    settings: Pick<Settings, 'producer' | 'failOnOverlap'>,
     findings: Findings,
     log: Log,
   ) {
     this.#findings = findings;
     this.#producer = producer;
     this.#postgres = postgres;
-    this.#readKey = readKey;
-    this.#warnIfRescheduled = rescheduledKeyWarning(log, readKey);
+    this.#failOnOverlap = settings.failOnOverlap;
+    this.#readKey = settings.producer?.idempotencyKey;
+    this.#warnIfRescheduled = rescheduledKeyWarning(log, this.#readKey);
   }
 
   /** Whether the caller is a running handler or transaction. */
@@ -63,13 +68,18 @@ export class Publisher {
 
   async transaction<T>(work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#postgres === null) throw needsPostgres('transaction');
-    // Code that is still running after its handler or transaction has failed joins the failed transaction, and so is refused instead of
-    // committing by itself. The retry does that work again.
-    const outer = this.#joinable((attempt) => attempt.isRunning || attempt.hasFailed);
+    // Code that runs after its handler has failed is either a leftover branch of that handler, whose work the retry does again, or a timer
+    // that records the failure. It counts as a branch if this topic's handler is known to use `sendonce.transaction` for its work. It then
+    // joins the failed transaction, and so is refused instead of committing by itself.
+    const outer = this.#joinable(
+      (attempt) =>
+        attempt.isRunning || (attempt.hasFailed && this.#joiningTopics.has(clientPartOf(attempt)!.sourceTopic)),
+    );
     if (outer === null) return this.#ownTransaction(this.#postgres, work);
+    const part = clientPartOf(outer)!;
+    this.#joiningTopics.add(part.sourceTopic);
     return nestedTransaction(outer, (nested) =>
       this.#withPublishing({ client: nested.client as never }, (own) => {
-        const part = clientPartOf(outer)!;
         part.nestedContexts ??= new WeakMap();
         part.nestedContexts.set(nested, own);
         return work(own);
@@ -79,10 +89,10 @@ export class Publisher {
 
   #ownTransaction<T>(postgres: OpenPostgres, work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
     if (this.#attempt !== null) reportEscape('sendonce.transaction, publish or cancel in a row listener');
-    // If the caller's handler or transaction has already failed, the events get a transaction of their own, and this is only reported. The
+    // If the caller's handler or transaction has already failed, the work gets a transaction of its own, and this is only reported. The
     // caller may be a hook or timer that handles no rejection, so refusing could end the process.
     const failed = this.#joinable(({ hasFailed }) => hasFailed);
-    failed?.report({ kind: 'escaped', what: 'sendonce.publish or cancel after it had failed', site: () => null });
+    failed?.report({ kind: 'after-failure', what: 'sendonce.transaction, publish or cancel', site: () => null });
     return postgres.transaction((client) => {
       const attempt = new Attempt(client);
       return attempt.run(() => this.runAttempt(attempt, null, null, { client: client as never }, work));
@@ -103,18 +113,25 @@ export class Publisher {
     );
   }
 
-  /** Returns the transaction that the options name, or else the handler's `client`, or else the transaction that the caller is in. */
-  #transactionOf(options: CancelOptions, client: OutboxClient | undefined): OutboxClient | undefined {
+  /**
+   * Returns the transaction that the options name, or else the innermost one that the caller is in. `client` is the SQL client of the
+   * context whose `publish` or `cancel` was called, and `topic` is that of the events, or `null` for a `cancel`.
+   */
+  #transactionOf(
+    options: CancelOptions,
+    client: OutboxClient | undefined,
+    topic: string | null,
+  ): OutboxClient | undefined {
     // An explicit `transaction: undefined` is a mistake, and the events must not silently commit by themselves. So an empty object is
     // passed instead, which the outbox refuses with a clear error.
     if ('transaction' in options) return options.transaction ?? ({} as OutboxClient);
-    if (client !== undefined || this.#joinable(({ isRunning }) => isRunning) === null) return client;
-    return Attempt.joinableClient() as OutboxClient;
+    const canJoin = client === undefined && this.#joinable(({ isRunning }) => isRunning) !== null;
+    return clientForEvents(canJoin ? (Attempt.joinableClient() as OutboxClient) : client, topic);
   }
 
   async publish(events: OutgoingEvents, options: PublishOptions = {}, client?: OutboxClient): Promise<void> {
     checkFields('publish', options, ['transaction', 'message']);
-    const transaction = this.#transactionOf(options, client);
+    const transaction = this.#transactionOf(options, client, topicOf(events));
     const { message } = options;
     const valid = isValidating(events) ? await this.#validated(events, transaction) : events;
     const records = recordsOf(valid, handledMessages()?.headers);
@@ -185,7 +202,7 @@ export class Publisher {
     checkFields('cancel', options, ['transaction']);
     if (this.#postgres === null) throw needsPostgres('cancel');
     const { outbox } = this.#postgres;
-    const transaction = this.#transactionOf(options, client);
+    const transaction = this.#transactionOf(options, client, null);
     if (transaction !== undefined) return outbox.cancel(transaction, idempotencyKey);
     return this.#ownTransaction(this.#postgres, ({ client: own }) => outbox.cancel(own, idempotencyKey));
   }
@@ -203,11 +220,13 @@ export class Publisher {
       clientTag: this.#clientTag,
       report,
       actions,
+      sourceTopic: handled?.sourceTopic ?? null,
       handled,
       context: null,
       nestedContexts: null,
     };
     attempt.setOwner(part);
+    if (attempt.session !== null) attempt.session.failsOnOverlap = this.#failOnOverlap;
     try {
       return await this.#withPublishing(context, (own) => {
         part.context = own;
@@ -261,6 +280,12 @@ function describe({ topic, key, headers }: OutboxRecord): string {
       : [],
   );
   return `published to "${topic}"${keys.join(' and')}`;
+}
+
+/** Returns the topic of the first of these events, which have not been checked yet. */
+function topicOf(events: OutgoingEvents): string {
+  const { topic } = Object(Array.isArray(events) ? events[0] : events) as { readonly topic?: unknown };
+  return typeof topic === 'string' ? topic : '';
 }
 
 function needsPostgres(what: string): ConfigError {

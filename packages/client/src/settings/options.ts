@@ -34,6 +34,7 @@ export interface ClientTelemetry extends CallTelemetry {
   readonly consumerHooks: ConsumerHooks;
   readonly dedupHooks: DedupHooks;
   readonly outboxHooks: OutboxHooks;
+  readonly countOverlap?: (() => void) | undefined;
   readonly untraced?: (<T>(work: () => T) => T) | undefined;
 }
 
@@ -75,6 +76,12 @@ export interface ClientOptions<
    * @defaultValue no limit
    */
   readonly maxTransactionMs?: number | undefined;
+  /**
+   * Whether an attempt fails with `TRANSACTIONS_OVERLAP` if two of its parallel transactions overlap on a table, so that an update could be
+   * lost. Otherwise it commits with a warning.
+   * @defaultValue `false`
+   */
+  readonly failOnOverlap?: boolean | undefined;
   /**
    * For tests: each handler's first run is rolled back, and it runs again. `idle()` rejects if the runs differ in their events or calls, or if a
    * write escaped the transaction. Handlers run one at a time.
@@ -125,6 +132,7 @@ export interface Settings {
   readonly schema: string | undefined;
   readonly migrate: boolean;
   readonly rerunHandlers: boolean;
+  readonly failOnOverlap: boolean;
   readonly maxTransactionMs: number | undefined;
   /** If this is `undefined`, `consume` and `ensureTopics` resolve during an outage of Kafka, and finish in the background. */
   readonly waitForBrokersMs: number | undefined;
@@ -186,6 +194,7 @@ export function resolveOptions(options: ClientOptions<Postgres | DataSource | un
     schema: optional(readSchema),
     migrate: withDefault(true, flag),
     rerunHandlers: withDefault(false, flag),
+    failOnOverlap: withDefault(false, flag),
     maxTransactionMs: optional(duration(undefined, { minMs: 1 })),
     waitForBrokersMs: optional(duration()),
     logger,
@@ -199,12 +208,19 @@ export function resolveOptions(options: ClientOptions<Postgres | DataSource | un
     relay: (given, field) => (given === false ? false : partOptions<RelayOptions>('producer')(given, field)),
     store: partOptions('pool', 'db', 'client'),
   });
-  const { postgres, redis, schema, maxTransactionMs, outbox, relay, store } = settings;
+  const { postgres, redis, schema, maxTransactionMs, failOnOverlap, outbox, relay, store } = settings;
   if (settings.rerunHandlers && (postgres === undefined || redis !== undefined))
     throw new ConfigError('rerunHandlers needs a transaction to roll back. Pass postgres, and no redis.', [
       'rerunHandlers',
     ]);
-  const needPostgres = { schema, maxTransactionMs, outbox, relay, store: redis === undefined ? store : undefined };
+  const needPostgres = {
+    schema,
+    maxTransactionMs,
+    failOnOverlap,
+    outbox,
+    relay,
+    store: redis === undefined ? store : undefined,
+  };
   const [unused] = Object.entries(needPostgres).find(([, given]) => given) ?? [];
   if (postgres === undefined && unused !== undefined)
     throw new ConfigError(`Option ${unused} has no effect without postgres. Add that, or remove it.`, [unused]);

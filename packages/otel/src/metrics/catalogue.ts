@@ -268,6 +268,11 @@ export const counters = {
     'Database transactions retried after a retriable database error.',
     own.dedupNamespace,
   ),
+  overlaps: counter(
+    'sendonce.transactions.overlaps',
+    'overlap',
+    'Pairs of transactions in one handler that overlapped on a table, so that an update may have been lost.',
+  ),
   unsettledCalls: counter(
     'sendonce.calls.unsettled',
     'call',

@@ -8,7 +8,13 @@ export interface Finding {
     | 'overlap'
     | 'setting'
     | 'session-lock'
-    | 'destination';
+    | 'destination'
+    | 'unknown-destination'
+    | 'after-failure'
+    | 'dropped-event'
+    | 'spared-event'
+    | 'wait'
+    | 'turns';
   /** A short description of what the code did, such as `INSERT INTO orders`. It never contains a statement's values. */
   readonly what: string;
   /** Returns the location in the application's code, or `null` if that is unknown. */

@@ -31,6 +31,17 @@ export function wantsRetry(error: unknown): boolean {
   return hasState(error, (state) => retryStates.has(state)) || isStatementLost(error);
 }
 
+/** Whether a RAISE in PL/pgSQL caused this error of the driver, and not Postgres itself. */
+export function isRaisedByApplication(error: unknown): boolean {
+  return routineOf(error) === 'exec_stmt_raise';
+}
+
+/** Returns the name of the function in Postgres's source code that reported the error. pg-native calls that field `sourceFunction`. */
+function routineOf(error: unknown): unknown {
+  const { routine, sourceFunction } = error as Readonly<Record<string, unknown>>;
+  return routine ?? sourceFunction;
+}
+
 /** Whether the error says that the Postgres session lacks a statement that we had prepared. The retry sends that statement unprepared. */
 export function isStatementLost(error: unknown): boolean {
   return hasState(error, (state, message) => state === unknownStatement && message.includes(statementPrefix));
@@ -59,7 +70,5 @@ function hasState(error: unknown, matches: (state: string, message: string) => b
 export function isRefusal(error: unknown): boolean {
   const state = sqlState(error);
   if (state === null || connectionStates.test(state)) return false;
-  // pg-native calls the `routine` field `sourceFunction`.
-  const { routine, sourceFunction } = error as Readonly<Record<string, unknown>>;
-  return !poolerStates.test(state) || Boolean(routine ?? sourceFunction);
+  return !poolerStates.test(state) || Boolean(routineOf(error));
 }

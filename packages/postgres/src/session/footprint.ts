@@ -18,6 +18,8 @@ export interface Setting {
 export interface Footprint {
   /** Whether the statement may write or lock, so that a rollback would undo something. */
   readonly isWork: boolean;
+  /** Whether the statement's text shows no write or lock, although a function that it calls may have one. */
+  readonly mayBeRead: boolean;
   /** The tables and unknown functions that the statement names, without their schemas. */
   readonly names: readonly string[];
   /** The entries of `names` that the statement may read: all except the target table of a plain INSERT. */
@@ -32,6 +34,7 @@ export interface Footprint {
 /** The footprint of a statement whose text is unknown, and of a `publish`. */
 export const unknownWork: Footprint = {
   isWork: true,
+  mayBeRead: false,
   names: [],
   reads: [],
   locks: [],
@@ -53,7 +56,8 @@ const harmlessCalls =
   over filter group by having limit offset union except intersect distinct like ilike between materialized is cast extract set_config current_setting
   count sum min max avg bool_and bool_or row_number rank coalesce nullif greatest least abs round floor ceil length lower upper trim concat substring
   replace now date date_trunc date_part to_char unnest generate_series array_agg string_agg json_agg jsonb_agg json_build_array json_build_object
-  jsonb_build_array jsonb_build_object row_to_json to_json to_jsonb`);
+  jsonb_build_array jsonb_build_object row_to_json to_json to_jsonb md5 sha256 encode decode concat_ws left right split_part format to_timestamp
+  clock_timestamp random gen_random_uuid array_length cardinality`);
 const settingAliases: Readonly<Record<string, string | null>> = {
   time: 'timezone',
   schema: 'search_path',
@@ -69,6 +73,7 @@ export function footprintOf(statements: readonly string[], values: unknown): Foo
   if (parts.length === 1) return parts[0]!;
   return {
     isWork: parts.some(({ isWork }) => isWork),
+    mayBeRead: parts.every(({ mayBeRead }) => mayBeRead),
     names: parts.flatMap(({ names }) => names),
     reads: parts.flatMap(({ reads }) => reads),
     locks: parts.flatMap(({ locks }) => locks),
@@ -88,14 +93,15 @@ function footprintOfOne(tokens: readonly Token[], values: readonly unknown[]): F
   const isLocking = command === 'lock' || command === 'truncate' || tokens.some(({ kind }) => lockingWords.has(kind));
   const settings = settingsIn(tokens, values);
   const names = [...tables, ...functions];
-  const isRead =
+  const mayBeRead =
     readingCommands.has(command) &&
     !isLocking &&
-    calls.length === 0 &&
+    advisory.length === 0 &&
     !tokens.some(({ kind }) => kind === 'into' || kind === 'constraints') &&
     settings.every(({ isLocal }) => isLocal);
   return {
-    isWork: !isRead,
+    isWork: !mayBeRead || calls.length > 0,
+    mayBeRead,
     names,
     reads: command === 'insert' && !isLocking ? names.slice(1) : names,
     locks: isLocking ? names : functions,

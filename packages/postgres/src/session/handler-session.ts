@@ -2,15 +2,16 @@ import { setImmediate } from 'node:timers/promises';
 import type { Claim } from '../model/claim.ts';
 import { misuse, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
-import { wantsRetry } from '../model/sql-state.ts';
+import { isRaisedByApplication, wantsRetry } from '../model/sql-state.ts';
 import { withTimeout } from '../model/timeout.ts';
 import { ClientLink } from './client-link.ts';
 import { IsolationLevelRequired, readOnlySavepoint, unsupported } from './inner-transactions.ts';
 import { interceptorOf } from './interception.ts';
+import { Origins } from './origins.ts';
 import type { Writer } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
 import { RequestQueue } from './request-queue.ts';
-import { Request, type Sender } from './sender.ts';
+import { type CallbackMark, Request, type Sender } from './sender.ts';
 import type { SessionHost } from './session-host.ts';
 import { type RunnerSession, StatementRunner } from './statement-runner.ts';
 import { type ParsedStatement, statementsOf } from './transaction-control.ts';
@@ -59,9 +60,12 @@ export class HandlerSession implements RunnerSession {
   onLateUse: (() => void) | null = null;
   /** The attempt that runs in this session. */
   attempt: { readonly claim: Claim | null; report(finding: Finding): void } | null = null;
+  /** Whether an overlap of inner transactions (see turns.ts) fails the attempt. The sendonce client sets this for `failOnOverlap`. */
+  failsOnOverlap = false;
   readonly #host: SessionHost;
   readonly #runner: StatementRunner;
   readonly #queue: RequestQueue;
+  readonly #origins = new Origins();
   /** The time at which a request last started or ended. */
   #changedAtMs = performance.now();
   #closed = false;
@@ -73,7 +77,7 @@ export class HandlerSession implements RunnerSession {
     this.reads = reads;
     this.#host = host;
     this.#runner = new StatementRunner(host, this);
-    this.#queue = new RequestQueue(this.#runner.turns);
+    this.#queue = new RequestQueue(this.#runner.turns, this);
   }
 
   get idleMs(): number {
@@ -112,7 +116,7 @@ export class HandlerSession implements RunnerSession {
 
   /** Why the handler's work must not commit, or `null`. Final once {@link close} has resolved. */
   get failure(): unknown {
-    return this.#host.fault ?? this.#conflict ?? this.#failure ?? this.#runner.unfinished;
+    return this.#host.fault ?? (this.#failure && (this.#conflict ?? this.#failure)) ?? this.#runner.unfinished;
   }
 
   /**
@@ -144,6 +148,7 @@ export class HandlerSession implements RunnerSession {
     const begins = statements.some(({ control }) => control?.kind === 'begin') ? 1 : 0;
     sender.queuedBegins += begins;
     const log = this.reads?.admit(text.sql) ? this.reads : null;
+    request.isRepeatable = log !== null;
     const send = (sql?: string): Promise<Result> => (log === null ? text.send(sql) : log.run(() => text.send(sql)));
     return this.#enqueue(request, false, async () => {
       try {
@@ -176,6 +181,16 @@ export class HandlerSession implements RunnerSession {
     this.hasRolledBackToSavepoint ||= rollbackTo.test(sql);
     this.reads?.end('a cursor or a query object');
     return this.#enqueue(request, true, () => this.#runner.send(request, null, send));
+  }
+
+  /**
+   * Returns the logical connection to whose transaction the caller's `publish` or `cancel` belongs, if that names no transaction and was
+   * given a client on the connection `publisher`. `topic` is that of the events, or `null` for a `cancel`.
+   */
+  placeEvent(publisher: Sender, topic: string | null): Sender {
+    return this.#closed
+      ? publisher
+      : this.#runner.placeEvent(publisher, this.#origins.of(this.#host.callerMark), topic);
   }
 
   /**
@@ -216,7 +231,11 @@ export class HandlerSession implements RunnerSession {
    */
   pause(until: Promise<void>): Promise<void> {
     if (this.#closed) return Promise.reject(this.#lateStatement());
-    const earlier = Promise.resolve(this.#queue.enter(null));
+    const earlier = Promise.resolve(this.#queue.enter(null)).then(() => {
+      if (!this.#queue.hasHeldRead) return undefined;
+      this.#runner.yieldToCall();
+      return this.#queue.runReads();
+    });
     void earlier.then(() => until).then(() => this.#queue.leave(null));
     return earlier.then(() => this.throwIfFailed());
   }
@@ -226,6 +245,9 @@ export class HandlerSession implements RunnerSession {
     this.#closed = true;
     this.#queue.stopWaiting();
     if (this.busy) await this.#awaitStatements(timeoutMs);
+    const restoring = this.failure === null ? this.#runner.beforeCommit() : undefined;
+    // If the statement fails, the transaction is aborted or its connection is lost, and the commit reports that.
+    if (restoring !== undefined) await restoring.catch(() => {});
     if (this.failure === null && this.#host.writes.follow('release', readOnlySavepoint))
       await this.#host.exec(`RELEASE SAVEPOINT ${readOnlySavepoint}`).catch(() => {});
     this.isRefused = this.failure !== null;
@@ -236,6 +258,11 @@ export class HandlerSession implements RunnerSession {
   reportKeptLock(): void {
     if (this.#host.mayHoldSessionLocks && this.#runner.turns.hasAdvisoryLock)
       this.report('session-lock', 'pg_advisory_lock without an unlock');
+  }
+
+  /** Reports the events that a rollback has dropped or spared against the code's likely intent. Called when the handler has succeeded. */
+  reportEvents(): void {
+    this.#runner.reportEvents();
   }
 
   async #awaitStatements(timeoutMs: number): Promise<void> {
@@ -264,14 +291,22 @@ export class HandlerSession implements RunnerSession {
       if (resuming !== undefined) await resuming;
       this.#changedAtMs = performance.now();
       let verify = alwaysVerify;
+      let settle: (outcome: never) => void = resolve;
+      let outcome: unknown;
       try {
-        resolve(await task());
+        outcome = await task();
       } catch (error) {
         if (!(error instanceof StoreError)) verify = true;
         this.#runner.noteFailure(request, error);
         if (wantsRetry(error)) this.#noteConflict(error);
-        reject(error);
+        settle = reject;
+        outcome = error;
       }
+      request.sender.pendingRequests--;
+      const { turns } = this.#runner;
+      if (turns.hasUnmarked)
+        await this.#origins.deliver(turns.originAfter(request), settle.bind(null, outcome as never));
+      else settle(outcome as never);
       // A request that failed, or that we cannot inspect (such as a cursor), may have ended the transaction. We find out before the next
       // statement is sent, because outside a transaction that statement would commit by itself.
       this.mayHaveAborted ||= verify;
@@ -279,8 +314,10 @@ export class HandlerSession implements RunnerSession {
       this.#changedAtMs = performance.now();
       this.#queue.leave(request);
     };
+    request.origin = this.#origins.of(request.mark);
+    request.sender.pendingRequests++;
     const waiting = this.#queue.enter(request);
-    void (waiting === undefined ? turn() : waiting.then(turn));
+    void (waiting === undefined ? turn() : measured(waiting, request.mark).then(turn));
     return promise;
   }
 
@@ -288,9 +325,13 @@ export class HandlerSession implements RunnerSession {
    * Records a serialization failure or deadlock, so that the whole attempt runs again even if the handler catches the error. A retry by the
    * handler itself would run in a savepoint, and keep the snapshot and the locks that caused the conflict. So its later statements fail
    * with a different error, which ends such a retry loop.
+   *
+   * The application's own functions raise the same SQLSTATEs, as for optimistic locking. Such an error says nothing about the snapshot, so
+   * the handler may catch it. It causes a retry only if the handler fails.
    */
   #noteConflict(conflict: unknown): void {
     this.#conflict = conflict;
+    if (isRaisedByApplication(conflict)) return;
     const message =
       'the transaction has met a conflict with another one, and runs again as a whole. Let this error propagate';
     this.fail(new StoreError(message, { code: 'TRANSACTION_CLOSED' }));
@@ -333,6 +374,14 @@ export class HandlerSession implements RunnerSession {
     this.onLateUse?.();
     return this.fail(closedError());
   }
+}
+
+/** Tells the callbacks around a request, whose timeouts must not count our queue, when its wait starts and ends. */
+function measured(waiting: Promise<void>, innermost: CallbackMark | null): Promise<void> {
+  if (innermost === null) return waiting;
+  const { waits, parent } = innermost;
+  waits?.start();
+  return measured(waits === undefined ? waiting : waiting.then(() => waits.stop()), parent);
 }
 
 function closedError(): StoreError {

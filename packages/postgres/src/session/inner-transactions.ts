@@ -29,7 +29,7 @@
  */
 import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
 import { isWithin, type Request, type Sender, tick } from './sender.ts';
-import { LocalSettings, type Step } from './settings.ts';
+import { CommitSettings, LocalSettings, type Step } from './settings.ts';
 import type { IsolationLevel, Modes, ParsedStatement } from './transaction-control.ts';
 
 /**
@@ -98,12 +98,18 @@ export class InnerTransactions {
    * releasing its savepoint does not undo SET LOCAL, so it stays listed until we have restored the old values.
    */
   #applied: InnerTransaction[] = [];
+  /** The inner transactions that have written with local settings, for deferred triggers. It is `null` until there is one. */
+  #commitSettings: CommitSettings<InnerTransaction> | null = null;
   #lastOwner: Owner = null;
   #started = 0;
 
   /** The error that fails the handler if it ends now, because an inner transaction is still open; otherwise `null`. */
   get unfinished(): StoreError | null {
     return this.#open.length === 0 ? null : leftOpen();
+  }
+
+  get hasOpen(): boolean {
+    return this.#open.length > 0;
   }
 
   get isUnused(): boolean {
@@ -117,6 +123,13 @@ export class InnerTransactions {
   /** Returns the open inner transaction that a COMMIT on this logical connection would end, if any. */
   transactionOf(sender: Sender): InnerTransaction | undefined {
     return this.#open.findLast((inner) => inner.sender === sender);
+  }
+
+  /** Whether the code has set a savepoint of its own in the transaction of this logical connection, and not released it. */
+  hasSavepoint(sender: Sender): boolean {
+    return [...this.#stack, ...this.#lifted].some(
+      (each) => each.owner?.sender === sender && !each.isBegin && !each.isReleased,
+    );
   }
 
   /** Registers a new inner transaction. Its savepoint is not set yet: {@link stepTowards} returns the statement that sets it. */
@@ -152,6 +165,16 @@ export class InnerTransactions {
     }
     this.#lastOwner = owner;
     return null;
+  }
+
+  /** Returns the statement that puts the local settings of the last writing transactions back into effect, or `null` if they are. */
+  stepBeforeCommit(): Step | null {
+    return this.#commitSettings?.restore(this.#applied) ?? null;
+  }
+
+  /** Records that the handler has changed or written under these settings of its own, outside any inner transaction. */
+  keepOwnSettings(names: Iterable<string>): void {
+    this.#commitSettings?.keep(names);
   }
 
   /** Whether a statement of `owner` would run under another transaction's setting, which we cannot restore because its name is unknown. */
@@ -240,6 +263,11 @@ export class InnerTransactions {
     }
   }
 
+  /** Records that the open transactions have only read so far, although their statements may have called unknown functions. */
+  forgetWork(): void {
+    for (const savepoint of this.#stack) if (savepoint.isBegin) savepoint.hasOwnWork = false;
+  }
+
   /**
    * Decides how to carry out a SAVEPOINT, RELEASE or ROLLBACK TO that the code has sent itself. The caller sends the statement only if the
    * result has `isSent`, and calls `done` once it has succeeded.
@@ -267,6 +295,7 @@ export class InnerTransactions {
     if (!isReachable || savepoint.hasOtherWork) throw rolledBackShared();
     return {
       isSent: true,
+      undoesSince: savepoint.setAt,
       done: () => stack.splice(index, Number.POSITIVE_INFINITY, { ...savepoint, hasOwnWork: false }),
     };
   }
@@ -298,7 +327,13 @@ export class InnerTransactions {
       this.#lifted = this.#lifted.filter(({ owner }) => !isOwn(owner));
       if (isOnTop) this.#stack.length = index;
       else own.filter(({ owner }) => isOwn(owner)).forEach(markReleased);
-      if (kind === 'rollback') this.#applied = this.#applied.filter((each) => !isOwn(each));
+      if (kind === 'rollback') {
+        this.#applied = this.#applied.filter((each) => !isOwn(each));
+        this.#commitSettings?.remove(isOwn);
+      } else if (inner.settings !== null && own[0]?.hasOwnWork) {
+        this.#commitSettings ??= new CommitSettings();
+        this.#commitSettings.add(inner);
+      }
     };
     return { sql: kind === 'rollback' && isOnTop ? `ROLLBACK TO SAVEPOINT ${name}; ${release}` : release, done };
   }
@@ -306,6 +341,8 @@ export class InnerTransactions {
 
 interface SavepointStep {
   readonly isSent: boolean;
+  /** For a ROLLBACK TO, the logical time at which its savepoint was set. */
+  readonly undoesSince?: number;
   done(): unknown;
 }
 

@@ -1,3 +1,5 @@
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import type { Finding } from '../model/finding.ts';
 import type { Request, Sender } from './sender.ts';
 import type { Turns } from './turns.ts';
 
@@ -5,7 +7,27 @@ interface Waiter {
   /** The waiting request, or `null` if the session itself wants the connection, which no inner transaction can hold up. */
   readonly request: Request | null;
   start(): void;
+  /** The time at which another connection's turn first held the request up, or `null` if none has. */
+  heldAtMs: number | null;
 }
+
+/**
+ * The waiters at the front of the queue that are known to be held up. They stay so until a turn lets requests go, and are not examined again
+ * before that, since a handler may have thousands of parallel transactions.
+ */
+interface HeldWaiters {
+  /** The value of `Turns.releases` for which this is known. */
+  readonly releases: number;
+  count: number;
+  /**
+   * The logical connections of those waiters, whose later requests are held back too, to keep their order. So is the COMMIT or ROLLBACK of
+   * each nested `sendonce.transaction` around them (the senders' parents), which must not end before they have run.
+   */
+  readonly senders: Set<Sender>;
+}
+
+/** A request that other connections' turns have held up for this long is mentioned in the log. */
+const noticeableMs = 1_000;
 
 /**
  * Gives the one real connection to one of the handler's requests at a time, in the order in which they were made. The exception is a request
@@ -16,10 +38,16 @@ export class RequestQueue {
   /** Decides which requests must wait for an inner transaction. `null` after {@link stopWaiting}. */
   #turns: Turns | null;
   readonly #waiting: Waiter[] = [];
+  readonly #session: { report(kind: Finding['kind'], what: string): void };
+  #held: HeldWaiters | null = null;
+  #isAboutToWait = false;
   #isTaken = false;
+  /** While the session has lent the connection to a request, the function that gives it back. */
+  #giveBack: (() => void) | null = null;
 
-  constructor(turns: Turns) {
+  constructor(turns: Turns, session: { report(kind: Finding['kind'], what: string): void }) {
     this.#turns = turns;
+    this.#session = session;
   }
 
   get isTaken(): boolean {
@@ -47,15 +75,48 @@ export class RequestQueue {
       return undefined;
     }
     return new Promise((start) => {
-      this.#waiting.push({ request, start });
+      this.#waiting.push({ request, start, heldAtMs: null });
       this.#advance();
     });
   }
 
   leave(request: Request | null): void {
     if (request !== null) this.#turns?.noteActivity(request);
-    this.#isTaken = false;
-    this.#advance();
+    this.#isTaken = this.#giveBack !== null;
+    if (this.#giveBack === null) this.#advance();
+    else this.#giveBack();
+  }
+
+  /** Whether a request that may be a read is waiting for another connection's turn to end. */
+  get hasHeldRead(): boolean {
+    return this.#waiting.some(({ request }) => mayPrecedeCall(request) && this.#mustWait(request));
+  }
+
+  /**
+   * Runs the waiting reads, and the reads that their responses lead to, while the session has the connection for an external call. Without
+   * this, a parallel transaction would reach its own call only after the first transaction had written, when calls are refused.
+   */
+  async runReads(): Promise<void> {
+    for (let index = this.#nextRead(); index >= 0; index = this.#nextRead()) {
+      const { request, start } = this.#waiting.splice(index, 1)[0]!;
+      request!.isBeforeCall = true;
+      this.#held = null;
+      await new Promise<void>((giveBack) => {
+        this.#giveBack = giveBack;
+        start();
+      });
+      this.#giveBack = null;
+      await new Promise<void>((resolve) => platformRuntime.endOfTurn(resolve));
+    }
+  }
+
+  #nextRead(): number {
+    const passed = new Set<Sender>();
+    return this.#waiting.findIndex(({ request }) => {
+      if (mayPrecedeCall(request) && !passed.has(request!.sender)) return true;
+      if (request !== null) addWithParents(passed, request.sender);
+      return false;
+    });
   }
 
   #mustWait(request: Request | null): boolean {
@@ -64,23 +125,56 @@ export class RequestQueue {
 
   #advance(): void {
     if (this.#isTaken || this.#waiting.length === 0) return;
-    const held: Request[] = [];
-    // Once a request is held back, so are later requests of the same logical connection (its sender), to keep their order. So is the COMMIT
-    // or ROLLBACK of each nested `sendonce.transaction` around it (the sender's parents), which must not end before the request has run.
-    const heldSenders = new Set<Sender>();
-    for (const [index, { request, start }] of this.#waiting.entries()) {
-      if (request === null || !heldSenders.has(request.sender)) {
-        if (!this.#mustWait(request)) {
-          this.#waiting.splice(index, 1);
-          this.#isTaken = true;
-          start();
-          return;
-        }
-        held.push(request!);
+    const releases = this.#turns?.releases ?? -1;
+    if (this.#held?.releases !== releases) this.#held = { releases, count: 0, senders: new Set() };
+    const held = this.#held;
+    const nowMs = performance.now();
+    for (; held.count < this.#waiting.length; held.count++) {
+      const waiter = this.#waiting[held.count]!;
+      const { request, start, heldAtMs } = waiter;
+      if (request === null || !(held.senders.has(request.sender) || this.#mustWait(request))) {
+        this.#waiting.splice(held.count, 1);
+        this.#isTaken = true;
+        if (heldAtMs !== null && nowMs - heldAtMs >= noticeableMs) this.#session.report('turns', nameOf(request!));
+        start();
+        return;
       }
-      for (let sender: Sender | null = request!.sender; sender !== null; sender = sender.parent)
-        heldSenders.add(sender);
+      waiter.heldAtMs ??= nowMs;
+      addWithParents(held.senders, request.sender);
     }
-    for (const request of held) this.#turns!.startWaiting(request, () => this.#advance());
+    // The holder's next request mostly arrives within this iteration of the event loop, and then no timer is needed.
+    if (!this.#isAboutToWait) platformRuntime.endOfTurn(() => this.#startWaiting());
+    this.#isAboutToWait = true;
   }
+
+  #startWaiting(): void {
+    this.#isAboutToWait = false;
+    if (this.#isTaken) return;
+    for (const { request } of this.#waiting)
+      if (request !== null) this.#turns?.startWaiting(request, (waitMs) => this.#stopWaitingFor(request, waitMs));
+  }
+
+  #stopWaitingFor(request: Request, waitMs: number): void {
+    if (waitMs > 0) {
+      this.#session.report('wait', `${nameOf(request)}, after ${waitMs / 1_000} s`);
+      // The log needs no second line about the same wait.
+      for (const waiter of this.#waiting) waiter.heldAtMs = null;
+    }
+    this.#advance();
+  }
+}
+
+function mayPrecedeCall(request: Request | null): boolean {
+  if (!request?.isRepeatable) return false;
+  return request.footprint.mayBeRead;
+}
+
+function addWithParents(senders: Set<Sender>, first: Sender): void {
+  for (let sender: Sender | null = first; sender !== null; sender = sender.parent) senders.add(sender);
+}
+
+/** Describes a request for the log, without its values. */
+function nameOf({ statements, footprint }: Request): string {
+  if (statements === null) return 'a publish or cancel';
+  return footprint.names.length === 0 ? 'a statement' : `a statement that uses ${footprint.names[0]}`;
 }

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import type { Row } from '../model/statement.ts';
 import { type Footprint, footprintOf, unknownWork } from './footprint.ts';
 import type { ParsedStatement } from './transaction-control.ts';
@@ -30,6 +31,8 @@ export class Sender {
   onLateUse: ((error: Error) => void) | null = null;
   /** How many requests on this connection contain a BEGIN and have not ended yet. */
   queuedBegins = 0;
+  /** How many requests on this connection are queued or running. */
+  pendingRequests = 0;
   /** How many requests with a ROLLBACK or ROLLBACK TO have been made on this connection. */
   rollbacks = 0;
   /** Whether the last statement on this connection ended an inner transaction. */
@@ -50,6 +53,23 @@ export function isWithin<Item extends { readonly parent: Item | null }>(
 }
 
 /**
+ * An inner transaction or advisory lock, as the place in the application's code that lies between its start and its end. origins.ts says
+ * how we find out that a request comes from there.
+ */
+export interface Origin {
+  readonly sender: Sender;
+  /** The mark of the transaction's callback, or `null` if we could not wrap that. */
+  readonly mark: CallbackMark | null;
+  /** The origin of the code that began this one, or `null` if that is unknown. */
+  readonly parent: Origin | null;
+  /** The logical time (see `tick`) at which the BEGIN or lock request was made. `begunAt` is the logical time at which it finished. */
+  readonly askedAt: number;
+  readonly begunAt: number;
+  readonly hasTransaction: boolean;
+  readonly isOpen: boolean;
+}
+
+/**
  * Marks the async context in which an inner transaction's callback runs, for the APIs whose callback we can wrap, such as Prisma's
  * `$transaction`. A request that carries the mark was made inside the callback, so the transaction may be awaiting it. A request without the
  * mark comes from code that runs in parallel. turns.ts uses the difference to decide how long a request waits for the transaction.
@@ -59,6 +79,10 @@ export interface CallbackMark {
   readonly parent: CallbackMark | null;
   /** Whether a request has been made in the marked context. Only the first such request can be the BEGIN of the callback's transaction. */
   isUsed: boolean;
+  /** The callback's transaction, once it has begun. */
+  origin?: Origin;
+  /** Measures how long the requests of the marked context wait in our queue. It is set only where an ORM's timeout depends on that. */
+  waits?: { start(): void; stop(): void };
 }
 
 let clock = 0;
@@ -86,6 +110,15 @@ export class Request {
    * code, and not belong to that transaction.
    */
   readonly isAmbiguous: boolean;
+  /** The innermost transaction or advisory lock in whose code the request was made, or `null` if none is known. */
+  origin: Origin | null;
+  /** Whether the request will be sent again after an external call (see read-log.ts). */
+  isRepeatable = false;
+  /**
+   * Whether the request runs directly before an external call. It then counts as a read, because Postgres is about to be asked whether the
+   * handler has written or locked, and the attempt fails if so.
+   */
+  isBeforeCall: boolean;
   #footprint: Footprint | undefined;
 
   /** If this request is one statement of a longer script, `whole` is the request for that script. */
@@ -103,6 +136,8 @@ export class Request {
     this.madeAt = whole?.madeAt ?? tick();
     this.opensMark = whole?.opensMark ?? mark?.isUsed === false;
     this.isAmbiguous = whole?.isAmbiguous ?? sender.queuedBegins > 0;
+    this.origin = whole?.origin ?? null;
+    this.isBeforeCall = whole?.isBeforeCall ?? false;
     if (mark !== null) mark.isUsed = true;
   }
 
@@ -121,6 +156,11 @@ export class Request {
       this.statements.flatMap(({ sql, control }) => (control === null ? sql : [])),
       this.values,
     );
-    return this.#footprint;
+    return this.isBeforeCall ? { ...this.#footprint, isWork: false, locks: [] } : this.#footprint;
+  }
+
+  /** Whether the other request has the same text and values. */
+  equals({ statements, values }: Request): boolean {
+    return isDeepStrictEqual(this.values, values) && isDeepStrictEqual(this.statements, statements);
   }
 }

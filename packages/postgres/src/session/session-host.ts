@@ -34,6 +34,8 @@ export interface SessionHost {
   isolationLevel(): Promise<IsolationLevel>;
   /** Begins the transaction again if an external call has suspended it. A statement must await the result, which never rejects. */
   resume(): Promise<unknown> | undefined;
+  /** Asks Postgres whether the handler has written or locked a table. Only a handler that can make external calls may ask. */
+  hasWritten?(): Promise<boolean>;
   /** Whether the calling code runs inside one of this handler's external calls, during which the transaction is suspended. */
   readonly isCallerInCall: boolean;
   /**

@@ -21,6 +21,17 @@ export interface ClientUse extends SessionUse {
 }
 
 /**
+ * Returns the SQL client through which the caller's `publish` or `cancel` must go if it names no transaction: `client`, or one in the inner
+ * transaction whose function is calling. `topic` is that of the events, or `null` for a `cancel`.
+ */
+export function clientForEvents<Client>(client: Client, topic: string | null): Client {
+  const use = sessionOf(client);
+  if (use === undefined) return client;
+  const sender = use.session.placeEvent(use.sender, topic);
+  return sender === use.sender ? client : (use.clientFor(sender) as Client);
+}
+
+/**
  * Returns the session and sender behind a SQL client, or `undefined` if the client does not belong to a transaction that sendonce began.
  */
 export function sessionOf(client: unknown): ClientUse | undefined {

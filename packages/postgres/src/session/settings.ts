@@ -8,7 +8,7 @@
  */
 import type { Row, Statement } from '../model/statement.ts';
 import type { Setting } from './footprint.ts';
-import type { Sender } from './sender.ts';
+import type { Request, Sender } from './sender.ts';
 
 /** A statement that the session sends on the application's behalf. */
 export interface Step extends Statement {
@@ -25,6 +25,11 @@ export class LocalSettings {
    * this transaction's value while another's run.
    */
   readonly #held = new Map<string, string | null>();
+
+  /** The values that are not in effect in Postgres. Once another transaction's statement has run, they are this transaction's. */
+  get saved(): ReadonlyMap<string, string | null> {
+    return this.#held;
+  }
 
   /** Returns the step that saves the current values of these settings before a statement changes them, or `null` if none needs saving. */
   beforeSetting(settings: readonly Setting[]): Step | null {
@@ -63,25 +68,64 @@ function selectCurrent(_: string, at: number): string {
 }
 
 /**
+ * Deferred triggers run when the handler's transaction commits, and not with the inner transaction that caused them. A trigger that checks a
+ * tenant's rows would then find no tenant. So before the commit, each setting gets the value of the last transaction that wrote under it.
+ */
+export class CommitSettings<Writer extends { readonly settings: LocalSettings | null }> {
+  /** The transactions that have written and committed, the oldest first, each with the settings that the handler has not taken back since. */
+  #writers: { readonly writer: Writer; readonly names: Set<string> }[] = [];
+
+  add(writer: Writer): void {
+    this.#writers.push({ writer, names: new Set(writer.settings!.saved.keys()) });
+  }
+
+  /** Forgets the transactions that a rollback has undone. */
+  remove(isUndone: (writer: Writer) => boolean): void {
+    this.#writers = this.#writers.filter(({ writer }) => !isUndone(writer));
+  }
+
+  /** Leaves these settings with the handler's own values. */
+  keep(own: Iterable<string>): void {
+    for (const name of own) for (const { names } of this.#writers) names.delete(name);
+  }
+
+  /** Returns the statement that sets the values, or `null` if none is needed. The settings of `applied` are in effect already. */
+  restore(applied: readonly Writer[]): Step | null {
+    const last = new Map(
+      this.#writers.flatMap(({ writer, names }) => Array.from(names, (name) => [name, writer] as const)),
+    );
+    const values = [...last].flatMap(([name, writer]) =>
+      applied.includes(writer) ? [] : [[name, writer.settings!.saved.get(name)!]],
+    );
+    if (values.length === 0) return null;
+    const setters = values.map((_, at) => `pg_catalog.set_config($${2 * at + 1}, $${2 * at + 2}, true)`);
+    return { sql: `SELECT ${setters.join(', ')}`, values: values.flat() };
+  }
+}
+
+/**
  * Detects when one of a handler's logical connections overwrites a setting that another has made without LOCAL. They share one real
  * connection, so the connection that made the setting would then run with the wrong value.
  */
 export class SessionSettings {
-  readonly #setters = new Map<string, Sender>();
-  readonly #replaced = new Map<Sender, Set<string>>();
+  /** For each setting, the request that last changed it. */
+  readonly #current = new Map<string, Request>();
+  /** For each logical connection and setting, the request by which that connection last changed it. */
+  readonly #own = new Map<Sender, Map<string, Request>>();
 
   /**
-   * Records the settings that a statement on the logical connection `sender` changes. For a statement that changes none, returns the name of
-   * a setting that `sender` made earlier and that another connection has overwritten since. In all other cases, returns `null`.
+   * Records the settings that a request changes. For a request that changes none, returns the name of a setting that its logical connection
+   * made earlier, and that another connection has changed with another statement since. In all other cases, returns `null`.
    */
-  record(sender: Sender, settings: readonly Setting[]): string | null {
+  record(request: Request, settings: readonly Setting[]): string | null {
+    const { sender } = request;
     for (const { name, isLocal } of settings) {
       if (name === null || isLocal) continue;
-      const previous = this.#setters.get(name);
-      if (previous !== undefined) this.#replaced.set(previous, new Set(this.#replaced.get(previous)).add(name));
-      this.#setters.set(name, sender);
-      this.#replaced.get(sender)?.delete(name);
+      this.#current.set(name, request);
+      this.#own.set(sender, (this.#own.get(sender) ?? new Map<string, Request>()).set(name, request));
     }
-    return settings.length > 0 ? null : (this.#replaced.get(sender)?.values().next().value ?? null);
+    if (settings.length > 0) return null;
+    for (const [name, own] of this.#own.get(sender) ?? []) if (!own.equals(this.#current.get(name)!)) return name;
+    return null;
   }
 }

@@ -1,7 +1,8 @@
-import { misuse, type StoreError } from '../model/errors.ts';
+import { misuse, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
 import { sqlState } from '../model/sql-state.ts';
 import { keepLocksUntilEnd, wasRefused } from './advisory-locks.ts';
+import { ImpliedEvents } from './implied-events.ts';
 import {
   InnerTransactions,
   IsolationLevelRequired,
@@ -11,7 +12,7 @@ import {
 } from './inner-transactions.ts';
 import { namesWatchedTable } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
-import type { Request } from './sender.ts';
+import type { Origin, Request, Sender } from './sender.ts';
 import type { SessionHost, SettingChanges } from './session-host.ts';
 import { SessionSettings, type Step } from './settings.ts';
 import {
@@ -28,6 +29,8 @@ import { Turns } from './turns.ts';
 export interface RunnerSession {
   /** Whether the handler's work can no longer commit. */
   readonly hasFailed: boolean;
+  /** Whether an overlap of inner transactions fails the attempt. */
+  readonly failsOnOverlap?: boolean;
   changesSettings: boolean;
   throwIfFailed(): void;
   /** Keeps the handler's work from committing, and returns the error. */
@@ -54,6 +57,9 @@ export class StatementRunner {
   readonly #session: RunnerSession;
   readonly #inner = new InnerTransactions();
   #sessionSettings: SessionSettings | null = null;
+  /** The settings that the handler has changed outside any inner transaction. */
+  #ownSettings: Set<string> | null = null;
+  #impliedEvents: ImpliedEvents | null = null;
 
   constructor(host: SessionHost, session: RunnerSession) {
     this.#host = host;
@@ -63,6 +69,35 @@ export class StatementRunner {
   /** The error that fails the handler if it ends now, because an inner transaction is still open; otherwise `null`. */
   get unfinished(): StoreError | null {
     return this.#inner.unfinished;
+  }
+
+  /** Returns the logical connection to whose transaction an event belongs that names none (see implied-events.ts). */
+  placeEvent(publisher: Sender, origin: Origin | null, topic: string | null): Sender {
+    if (!this.#inner.hasOpen) return publisher;
+    this.#impliedEvents ??= new ImpliedEvents(this.#inner);
+    return this.#impliedEvents.place(
+      publisher,
+      origin,
+      this.turns.open,
+      topic === null ? 'a cancel' : `an event for "${topic}"`,
+    );
+  }
+
+  reportEvents(): void {
+    if (this.#impliedEvents === null) return;
+    for (const { kind, what } of this.#impliedEvents.findings) this.#session.report(kind, what);
+  }
+
+  /** Lets the open transactions pass each other, because an external call is about to prove that they have only read. */
+  yieldToCall(): void {
+    this.turns.yieldToCall();
+    this.#inner.forgetWork();
+  }
+
+  /** Restores the settings that deferred triggers need (see `CommitSettings`). Returns `undefined` if there are none to restore. */
+  beforeCommit(): Promise<void> | undefined {
+    const step = this.#inner.stepBeforeCommit();
+    return step === null ? undefined : this.#exec(step, null);
   }
 
   /**
@@ -95,7 +130,7 @@ export class StatementRunner {
     this.#noteSettings(request);
     const result = await send();
     step?.done();
-    if (savepoint?.action === 'rollback to') this.turns.noteRollback();
+    if (savepoint?.action === 'rollback to') this.#noteRollback(request, step?.undoesSince);
     if (usesLock) this.#afterSessionLock(request, result);
     this.#followSavepoints(statements);
     return result;
@@ -109,7 +144,10 @@ export class StatementRunner {
     this.#throwIfRefused(request);
     request.sender.hasJustEnded = false;
     const overtakenAt = this.turns.record(request);
-    if (overtakenAt !== null) this.#session.report('overlap', `both use ${overtakenAt}`);
+    if (overtakenAt !== null) {
+      this.#session.report('overlap', `both use ${overtakenAt}`);
+      if (this.#session.failsOnOverlap) throw this.#session.fail(overlapped(overtakenAt));
+    }
     return this.#inner.isUnused ? this.#checkDestination(request) : this.#prepareInner(request, log);
   }
 
@@ -123,6 +161,8 @@ export class StatementRunner {
     await this.#moveTo(owner, log);
     await this.#checkDestination(request);
     const step = this.#inner.record(owner, request);
+    if (owner === null && this.#ownSettings !== null && request.statements !== null && request.footprint.isWork)
+      this.#inner.keepOwnSettings(this.#ownSettings);
     if (this.#inner.hasWork(owner)) this.turns.take(request.sender);
     if (step !== null) await this.#exec(step, log);
   }
@@ -207,9 +247,18 @@ export class StatementRunner {
     }
     await this.#exec(step, log);
     sender.hasJustEnded = true;
-    if (kind === 'rollback') this.turns.noteRollback();
+    if (kind === 'rollback') this.#noteRollback(request, inner.begunAt);
     if (this.#inner.transactionOf(sender) === undefined) this.turns.end(sender);
     if (chain) await this.#begin(request, inner.modes, log);
+  }
+
+  /** `since` is the logical time from which the work of the request's transaction has been undone, if that is known. */
+  #noteRollback(request: Request, since: number | undefined): void {
+    this.turns.noteRollback();
+    if (since === undefined || this.#impliedEvents === null) return;
+    // After a ROLLBACK the transaction has left `#inner` already, so it is looked up in `turns`.
+    const around = this.turns.around(request.sender);
+    this.#impliedEvents.noteRollback(around?.hasTransaction ? around : null, since);
   }
 
   #throwIfRefused(request: Request): void {
@@ -261,15 +310,22 @@ export class StatementRunner {
     if (hasSetting) {
       this.#session.changesSettings = true;
       this.#sessionSettings ??= new SessionSettings();
+      if (this.#ownerOf(request) === null) {
+        const names = request.footprint.settings.flatMap(({ name }) => name ?? []);
+        this.#ownSettings = new Set([...(this.#ownSettings ?? []), ...names]);
+        this.#inner.keepOwnSettings(names);
+      }
     }
-    const replaced = this.#sessionSettings?.record(request.sender, hasSetting ? request.footprint.settings : []);
+    const replaced = this.#sessionSettings?.record(request, hasSetting ? request.footprint.settings : []);
     if (replaced) this.#session.report('setting', replaced);
   }
 
   async #beforeSessionLock({ footprint }: Request, log: ReadLog | null): Promise<void> {
     if (footprint.sessionLock === null) return;
     this.#host.mayHoldSessionLocks = true;
-    if (footprint.sessionLock !== 'lock') await this.#exec(keepLocksUntilEnd, log);
+    if (footprint.sessionLock === 'lock') return;
+    // While a call may follow, a lock that guards no write is really released, because a lock would make that call fail.
+    if (log === null || (await this.#host.hasWritten?.()) !== false) await this.#exec(keepLocksUntilEnd, log);
   }
 
   #afterSessionLock(request: Request, result: unknown): void {
@@ -291,4 +347,11 @@ export class StatementRunner {
         );
     }
   }
+}
+
+function overlapped(name: string): StoreError {
+  return new StoreError(
+    `two of your transactions overlapped, and both use ${name}, so an update could be lost; nothing was committed, because failOnOverlap is set. Await one before you start the other, and inside a transaction use its own object`,
+    { code: 'TRANSACTIONS_OVERLAP' },
+  );
 }

@@ -15,19 +15,20 @@
  * But A may itself be awaiting B's request, as when its callback awaits `repository.save`, which uses another connection. Then both would
  * wait for ever. So a request stops waiting once the holder has been idle for some time, which depends on where the request was made:
  *
- * | The request                                                       | How long it waits for an idle holder  |
- * | ----------------------------------------------------------------- | ------------------------------------- |
- * | is nested: made in the holder's callback (see `CallbackMark`)     | not at all                            |
- * | is parallel: made outside that callback, or before the BEGIN ran  | 1 s, or 10 s if both lock one table   |
- * | is of unknown origin, as on a bare pool                           | one iteration of the event loop       |
- * | repeats the holder's own lock, which Postgres would have blocked  | at least 1 s                          |
+ * | The request (see origins.ts)                       | No conflict | Both lock one table | Repeats the holder's lock |
+ * | -------------------------------------------------- | ----------- | ------------------- | ------------------------- |
+ * | is nested: made in the holder's function           | none        | none                | 1 s                       |
+ * | is parallel: made outside it, or before its BEGIN  | 1 s         | 10 s                | 10 s                      |
+ * | is of unknown origin, as on a bare pool            | none        | 1 s                 | 10 s                      |
+ *
+ * On a bare pool, "none" means one iteration of the event loop, so a holder that sends one statement after another keeps its turn.
  *
  * A request that stops waiting, and locks a table that the holder has locked, has *overtaken* the holder. The result still equals a serial
- * order, holder first, unless the holder then uses a table that the overtaker has used. That case is reported as a warning. We also warn
- * when a request stops waiting and takes the very same lock as the holder, since that lock may guard work on any connection.
+ * order, holder first, unless the holder then uses a table that the overtaker has used. That is an *overlap*. So is a request that stops
+ * waiting and takes the very same lock as the holder, since that lock may guard work on any connection. A nested request overtakes only in
+ * that way: if the holder awaited it and it locked the holder's rows, it would hang on real connections too.
  */
-import { isDeepStrictEqual } from 'node:util';
-import { type CallbackMark, isWithin, type Request, type Sender, tick } from './sender.ts';
+import { type CallbackMark, isWithin, type Origin, type Request, type Sender, tick } from './sender.ts';
 
 /** `noWait` and `loopTurn` are special waiting times: none at all, and one iteration of the event loop. */
 const noWait = -1;
@@ -41,16 +42,19 @@ const maxLockRequests = 100;
  * The state of one of the handler's logical connections (a `Sender`), for as long as it has an inner transaction or an advisory lock. Other
  * connections wait for it only once it has become a holder (step 2 at the top of this file).
  */
-class Turn {
+class Turn implements Origin {
   readonly sender: Sender;
   readonly mark: CallbackMark | null;
-  /** The logical time (see `tick`) at which the BEGIN or lock request was made. `begunAt` is the logical time at which it finished. */
+  readonly parent: Origin | null;
   readonly askedAt: number;
   readonly begunAt = tick();
   /** The tables and functions that this connection has locked, as far as its SQL text shows. Above READ COMMITTED, reads count too. */
   readonly lockedNames = new Set<string>();
   readonly lockRequests: Request[] = [];
-  readonly overtakers = new Set<Sender>();
+  /** The connections that have overtaken this one, each with whether that has been reported as an overlap. */
+  readonly overtakers = new Map<Sender, boolean>();
+  /** Whether this holder lets others pass, because it has only read and then waited for an external call. Its next request ends that. */
+  yields = false;
   hasTransaction = false;
   advisoryLocks = 0;
   /** Whether the inner transaction's isolation level is above READ COMMITTED. */
@@ -59,15 +63,22 @@ class Turn {
   expiredMs = noWait;
   timer: { readonly waitMs: number; cancel(): void } | null = null;
 
-  constructor({ sender, mark, opensMark, madeAt }: Request) {
+  constructor({ sender, mark, opensMark, madeAt, origin }: Request) {
     this.sender = sender;
     this.mark = opensMark ? mark : null;
+    if (this.mark !== null) this.mark.origin = this;
+    while (origin?.isOpen === false) origin = origin.parent;
+    this.parent = origin;
     this.askedAt = madeAt;
   }
 
+  get isOpen(): boolean {
+    return this.hasTransaction || this.advisoryLocks > 0;
+  }
+
   /** Whether this connection has already sent a locking request with the same text and values. */
-  hasSent({ statements, values }: Request): boolean {
-    return this.lockRequests.some((own) => isDeepStrictEqual([own.statements, own.values], [statements, values]));
+  hasSent(request: Request): boolean {
+    return this.lockRequests.some((own) => own.equals(request));
   }
 
   noteActivity(): void {
@@ -82,12 +93,37 @@ class Turn {
 export class Turns {
   /** Whether two of the handler's logical connections have had inner transactions open at the same time. */
   hasOverlapped = false;
+  /** Counts the events after which a request that had to wait may run. */
+  releases = 0;
   readonly #turns = new Map<Sender, Turn>();
   readonly #holders = new Set<Turn>();
   /** For each logical connection that has overtaken a holder (see the top of this file), the tables and functions that it has used since. */
   readonly #used = new Map<Sender, Set<string>>();
   /** The logical connection whose failed statement has aborted the shared Postgres transaction, or `null` once it has rolled back. */
   #aborted: Turn | null = null;
+  #unmarkedTurns = 0;
+
+  /** The open inner transactions and advisory locks. */
+  get open(): Iterable<Origin> {
+    return this.#turns.values();
+  }
+
+  /** Whether an inner transaction or advisory lock is open whose code the async context does not show. */
+  get hasUnmarked(): boolean {
+    return this.#unmarkedTurns > 0;
+  }
+
+  /** Returns the innermost open transaction or advisory lock that a request on this logical connection is part of. */
+  around(sender: Sender): Origin | null {
+    return this.#turnsAround(sender)[0] ?? null;
+  }
+
+  /** Returns the origin of the code that awaits the response to `request`. */
+  originAfter({ sender, statements, origin }: Request): Origin | null {
+    // The transaction of a publish may be a guess (see implied-events.ts), so it proves nothing about the publishing code.
+    const own = statements === null ? null : this.around(sender);
+    return own === null || isWithin(origin, own) ? origin : own;
+  }
 
   /** Whether the handler has taken a session-level advisory lock and not released it. */
   get hasAdvisoryLock(): boolean {
@@ -95,25 +131,40 @@ export class Turns {
   }
 
   mustWait(request: Request): boolean {
-    for (const holder of this.#holders) if (this.#waitMs(request, holder) > holder.expiredMs) return true;
+    for (const holder of this.#holders)
+      if (!holder.yields && this.#waitMs(request, holder) > holder.expiredMs) return true;
     return false;
   }
 
   /**
    * Starts an idle timer for each connection that holds `request` up. When one expires, the request stops waiting for that connection, and
-   * `wake` is called. The request queue calls this method when none of its requests can run.
+   * `wake` is called with the time that has run out. The request queue calls this method when none of its requests can run.
    */
-  startWaiting(request: Request, wake: () => void): void {
+  startWaiting(request: Request, wake: (waitMs: number) => void): void {
     for (const holder of this.#holders) {
-      const waitMs = this.#waitMs(request, holder);
+      const waitMs = holder.yields ? noWait : this.#waitMs(request, holder);
       if (waitMs <= holder.expiredMs || (holder.timer !== null && holder.timer.waitMs <= waitMs)) continue;
       holder.timer?.cancel();
       const cancel = schedule(waitMs, () => {
         holder.timer = null;
         holder.expiredMs = waitMs;
-        wake();
+        this.releases++;
+        wake(waitMs);
       });
       holder.timer = { waitMs, cancel };
+    }
+  }
+
+  /**
+   * Called before an external call, for which the handler must have only read. A holder then has no lock, although it may have called an
+   * unknown function. Above READ COMMITTED its reads still count, so that a write to their tables is recognised as an overlap.
+   */
+  yieldToCall(): void {
+    this.releases++;
+    for (const holder of this.#holders) {
+      holder.yields = true;
+      holder.noteActivity();
+      if (!holder.isStrict) holder.lockedNames.clear();
     }
   }
 
@@ -138,28 +189,36 @@ export class Turns {
   }
 
   /**
-   * Records a request that is about to run. Returns the name of a table or lock if the request shows that two inner transactions have
-   * interleaved on it in a way that may change the result (see "overtaken" at the top of this file); otherwise `null`.
+   * Records a request that is about to run. Returns the name of a table or lock if the request shows that two inner transactions
+   * overlap on it (see the top of this file), once for each pair; otherwise `null`.
    */
   record(request: Request): string | null {
     if (this.#turns.size === 0) return null;
     const { names, locks } = request.footprint;
-    let passedLock: string | undefined;
+    let overlap: string | null = null;
     for (const holder of this.#holders) {
-      if (this.#waitMs(request, holder) === noWait || !this.#conflicts(request, holder)) continue;
-      if (holder.hasSent(request)) passedLock ??= locks[0];
+      if (holder.yields && !request.footprint.isWork) continue;
+      if (this.#waitMs(request, holder) <= loopTurn || !this.#conflicts(request, holder)) continue;
       let overtaker = request.sender;
       while (overtaker.parent !== null && !isWithin(holder.sender, overtaker.parent)) overtaker = overtaker.parent;
-      holder.overtakers.add(overtaker);
+      if (holder.overtakers.get(overtaker)) continue;
+      const passesLock = locks.length > 0 && holder.hasSent(request);
+      if (passesLock) overlap ??= locks[0]!;
+      holder.overtakers.set(overtaker, passesLock);
       if (!this.#used.has(overtaker)) this.#used.set(overtaker, new Set());
     }
     for (const [overtaker, used] of this.#used)
       if (isWithin(request.sender, overtaker)) for (const name of names) used.add(name);
     this.#noteLocks(request);
-    const overtakers = this.#turnsAround(request.sender).flatMap((turn) => [...turn.overtakers]);
-    return (
-      passedLock ?? names.find((name) => overtakers.some((overtaker) => this.#used.get(overtaker)!.has(name))) ?? null
-    );
+    for (const { overtakers } of this.#turnsAround(request.sender)) {
+      for (const [overtaker, isReported] of overtakers) {
+        const shared = isReported ? undefined : names.find((name) => this.#used.get(overtaker)!.has(name));
+        if (shared === undefined) continue;
+        overtakers.set(overtaker, true);
+        overlap ??= shared;
+      }
+    }
+    return overlap;
   }
 
   /** Records that the request's logical connection has an inner transaction. Called after a BEGIN, and again after a SET TRANSACTION. */
@@ -195,7 +254,10 @@ export class Turns {
 
   /** Makes other connections wait for the inner transactions that `sender` is in, so that they do no work which a rollback would undo. */
   take(sender: Sender): void {
-    for (const turn of this.#turnsAround(sender)) this.#holders.add(turn);
+    for (const turn of this.#turnsAround(sender)) {
+      this.#holders.add(turn);
+      turn.yields = false;
+    }
   }
 
   noteFailure(sender: Sender): void {
@@ -204,19 +266,26 @@ export class Turns {
   }
 
   noteRollback(): void {
+    this.releases++;
     this.#aborted = null;
   }
 
   #turnOf(request: Request): Turn {
-    if (!this.#turns.has(request.sender)) this.#turns.set(request.sender, new Turn(request));
-    return this.#turns.get(request.sender)!;
+    let turn = this.#turns.get(request.sender);
+    if (turn === undefined) {
+      turn = new Turn(request);
+      this.#turns.set(request.sender, turn);
+      if (turn.mark === null) this.#unmarkedTurns++;
+    }
+    return turn;
   }
 
   #dropIfOver(turn: Turn): void {
-    if (turn.hasTransaction || turn.advisoryLocks > 0) return;
+    if (turn.isOpen) return;
+    if (turn.mark === null) this.#unmarkedTurns--;
     turn.noteActivity();
     this.#turns.delete(turn.sender);
-    this.#holders.delete(turn);
+    if (this.#holders.delete(turn)) this.releases++;
     if (this.#aborted === turn) this.#aborted = null;
   }
 
@@ -240,6 +309,7 @@ export class Turns {
     if (!request.footprint.isWork && lockedNames.length === 0) return;
     for (const turn of this.#turnsAround(request.sender)) {
       this.#holders.add(turn);
+      turn.yields = request.isBeforeCall;
       for (const name of lockedNames) turn.lockedNames.add(name);
       if (lockedNames.length > 0 && turn.lockRequests.length < maxLockRequests) turn.lockRequests.push(request);
     }
@@ -257,9 +327,11 @@ export class Turns {
   #waitMs(request: Request, holder: Turn): number {
     if (isRelated(request.sender, holder)) return noWait;
     const conflicts = this.#conflicts(request, holder);
-    const repeatsLock = conflicts && holder.hasSent(request);
-    if (holder.mark !== null && isWithin(request.mark, holder.mark))
-      return repeatsLock && request.footprint.locks.length > 0 ? parallelMs : noWait;
+    const repeatsLock = (): boolean => conflicts && request.footprint.locks.length > 0 && holder.hasSent(request);
+    if (holder.mark !== null && isWithin(request.mark, holder.mark)) return repeatsLock() ? parallelMs : noWait;
+    const shortestMs = holder === this.#aborted ? parallelMs : loopTurn;
+    const isNested = isWithin<Origin>(request.origin, holder) || isWithin(this.around(request.sender), holder);
+    if (isNested) return repeatsLock() ? parallelMs : shortestMs;
     const isParallel =
       holder.mark !== null ||
       request.madeAt < holder.begunAt ||
@@ -267,7 +339,7 @@ export class Turns {
         (own) => !isWithin(holder.sender, own.sender) && own.askedAt < holder.begunAt && holder.askedAt < own.begunAt,
       );
     if (isParallel) return conflicts ? conflictMs : parallelMs;
-    return repeatsLock || holder === this.#aborted ? parallelMs : loopTurn;
+    return repeatsLock() ? conflictMs : conflicts ? parallelMs : shortestMs;
   }
 }
 

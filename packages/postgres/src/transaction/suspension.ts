@@ -164,7 +164,8 @@ export class Suspension {
   async #rollBack(): Promise<boolean> {
     const { session, tables, rollBack } = this.#transaction;
     this.#isOpen = false;
-    return (await rollBack(session.reads!.isEmpty ? [] : selectLocks(tables))).length === 0;
+    const check = [{ sql: `SET LOCAL search_path = ${safeSearchPath}` }, selectLocks(tables, true)];
+    return (await rollBack(session.reads!.isEmpty ? [] : check)).length === 0;
   }
 
   async #beginAgain(): Promise<void> {
@@ -178,14 +179,15 @@ export class Suspension {
 }
 
 /**
- * Returns statements that find a row if the handler has done more than read. SQL text cannot show that, since a function may write. But any
- * write or row lock takes a stronger table lock than a read does, so we look for such a lock, or an advisory one, in `pg_locks`.
+ * Returns a statement that finds a row if the handler has done more than read. SQL text cannot show that, since a function may write. But any
+ * write or row lock takes a stronger table lock than a read does, so we look for such a lock in `pg_locks`. `withAdvisory` finds advisory
+ * locks too.
  */
-function selectLocks(ownTables: readonly string[]): Statement[] {
-  const sql = `${onPrimary} SELECT 1 FROM pg_locks WHERE pid = pg_backend_pid() AND mode NOT IN ('AccessShareLock', 'SIReadLock')
-AND (locktype = 'advisory' OR relation <> ALL ('{${ownTables.map((name) => JSON.stringify(name))}}'::regclass[])
-  AND (SELECT relkind FROM pg_class WHERE oid = relation) NOT IN ('i', 't')) LIMIT 1`;
-  return [{ sql: `SET LOCAL search_path = ${safeSearchPath}` }, { sql }];
+export function selectLocks(ownTables: readonly string[], withAdvisory: boolean): Statement {
+  const sql = `${onPrimary} SELECT 1 FROM pg_catalog.pg_locks WHERE pid = pg_catalog.pg_backend_pid() AND mode NOT IN ('AccessShareLock', 'SIReadLock')
+AND (${withAdvisory ? "locktype = 'advisory' OR " : ''}relation <> ALL ('{${ownTables.map((name) => JSON.stringify(name))}}'::pg_catalog.regclass[])
+  AND (SELECT relkind FROM pg_catalog.pg_class WHERE oid = relation) NOT IN ('i', 't')) LIMIT 1`;
+  return { sql };
 }
 
 function tooLate(name: string, obstacle: string): SendonceError {

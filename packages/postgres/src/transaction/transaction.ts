@@ -37,7 +37,7 @@ import { type IsolationLevel, type SavepointAction, statementsOf } from '../sess
 import { Beginning, beginStatements, type Opening } from './beginning.ts';
 import type { Handovers } from './handovers.ts';
 import { aroundOwn, restoreRole } from './roles.ts';
-import { type Reopening, Suspension } from './suspension.ts';
+import { type Reopening, Suspension, selectLocks } from './suspension.ts';
 
 export interface Timeouts {
   /** The limit for getting a connection, and for each response to a statement of ours. */
@@ -284,6 +284,10 @@ export class Transaction<Client> implements SessionHost {
     return this.#suspension?.resume();
   }
 
+  async hasWritten(): Promise<boolean> {
+    return (await this.query(selectLocks(this.reopening!.tables, false))).length > 0;
+  }
+
   get isCallerInCall(): boolean {
     return this.#suspension !== null && this.#handler !== null && Attempt.isInCallOf(this.#handler.session);
   }
@@ -314,6 +318,7 @@ export class Transaction<Client> implements SessionHost {
     const failure = await this.#closeSession();
     if (failure !== null) throw failure;
     session?.reportKeptLock();
+    session?.reportEvents();
     if (!isShared) return;
     // A savepoint outlives the handler that set it. This handler may therefore have rolled back to an earlier message's savepoint, and undone
     // that message's work.

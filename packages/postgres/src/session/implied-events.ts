@@ -1,0 +1,82 @@
+/**
+ * Decides to which inner transaction an event belongs if its `publish` or `cancel` names none, and reports what rollbacks do to such events.
+ *
+ * An event belongs to the transaction whose function published it, as far as origins.ts can tell. Mostly it announces that transaction's
+ * rows, and must be undone with them. But it may be a refusal that is meant to outlive the rollback, so a dropped event is reported.
+ *
+ * On a bare pool, code that has paused is of unknown origin: it may be a transaction's function, or run beside it. Its event stays with the
+ * client through which it was published, and is reported if such a transaction rolls back. There is one exception. If the only such
+ * transaction is idle inside a savepoint of its own, the event joins it, since ORMs nest transactions that way and then await the publish.
+ *
+ * Reports wait for the handler's success, because an event that a later failure undoes anyway is of no concern.
+ */
+import type { Finding } from '../model/finding.ts';
+import type { InnerTransactions } from './inner-transactions.ts';
+import { markedAround } from './origins.ts';
+import { isWithin, type Origin, type Sender, tick } from './sender.ts';
+
+interface ImpliedEvent {
+  readonly what: string;
+  readonly madeAt: number;
+  /** The logical connection of the client through which the event was published. */
+  readonly publisher: Sender;
+  readonly origin: Origin | null;
+  /** The logical connection whose transaction the event has joined, or `null` if it has stayed with the publisher. */
+  readonly owner: Sender | null;
+  finding: Finding['kind'] | null;
+}
+
+export class ImpliedEvents {
+  readonly #inner: InnerTransactions;
+  #events: ImpliedEvent[] = [];
+
+  constructor(inner: InnerTransactions) {
+    this.#inner = inner;
+  }
+
+  /** The events that a rollback has dropped, or has spared although they may be its transaction's. */
+  get findings(): Pick<Finding, 'kind' | 'what'>[] {
+    return this.#events.flatMap(({ finding: kind, what }) => (kind === null ? [] : { kind, what }));
+  }
+
+  /** Returns the logical connection on which an event must be added. `open` has the open inner transactions, and `what` is for reports. */
+  place(publisher: Sender, origin: Origin | null, open: Iterable<Origin>, what: string): Sender {
+    let known = origin;
+    while (known !== null && !known.hasTransaction) known = known.parent;
+    const found = (known?.mark === null ? null : this.#guess(origin, open)) ?? known?.sender ?? publisher;
+    const canJoin =
+      !isWithin(publisher, found) && isWithin(found, publisher.parent) && !this.#inner.ownerOf(found)?.modes.readOnly;
+    this.#events.push({ what, madeAt: tick(), publisher, origin, owner: canJoin ? found : null, finding: null });
+    return canJoin ? found : publisher;
+  }
+
+  #guess(origin: Origin | null, open: Iterable<Origin>): Sender | null {
+    let only: Sender | null = null;
+    for (const transaction of open) {
+      if (!transaction.hasTransaction || !mayBeIn(origin, transaction)) continue;
+      if (only !== null) return null;
+      only = transaction.sender;
+    }
+    return only?.pendingRequests === 0 && this.#inner.hasSavepoint(only) ? only : null;
+  }
+
+  /** Records that `transaction`, or the handler's own if that is `null`, has undone its work since the logical time `since`. */
+  noteRollback(transaction: Origin | null, since: number): void {
+    const isUndone = (sender: Sender): boolean => isWithin(sender, transaction?.sender ?? null);
+    this.#events = this.#events.filter(({ madeAt, publisher }) => madeAt < since || !isUndone(publisher));
+    if (transaction === null) return;
+    for (const event of this.#events) {
+      if (event.madeAt < since) continue;
+      if (event.owner !== null && isUndone(event.owner)) event.finding = 'dropped-event';
+      else if (event.owner === null && (isWithin(event.origin, transaction) || mayBeIn(event.origin, transaction)))
+        event.finding = 'spared-event';
+    }
+  }
+}
+
+/** Whether code of this origin may be in the function of `transaction`, although nothing shows it. */
+function mayBeIn(origin: Origin | null, transaction: Origin): boolean {
+  if (transaction.mark !== null || markedAround(transaction) !== markedAround(origin)) return false;
+  // Code that asked for a transaction of its own before the function of `transaction` had started is not part of that function.
+  return origin === null || isWithin(transaction, origin) || origin.askedAt > transaction.begunAt;
+}

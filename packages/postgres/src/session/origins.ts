@@ -1,0 +1,49 @@
+/**
+ * Finds out in which inner transaction's function a request was made. turns.ts needs that to tell code that a transaction may be awaiting
+ * from code that runs beside it, and implied-events.ts to give an event to the transaction that published it.
+ *
+ * Where we can wrap a transaction's callback, the async context tells (see `CallbackMark`). A bare pool shows only statements. There the
+ * event loop tells: code that runs after a response to a transaction, and before the microtask queue is empty, was waiting for that response.
+ *
+ * 1. A response to connection A is ready, while a transaction without a mark is open.
+ * 2. `deliver` hands it over in a callback of its own, so that nothing else can have woken the code that runs next.
+ * 3. That code makes a request on connection B. Its origin is A's transaction.
+ * 4. A second callback, queued directly behind the first, runs once the microtask queue is empty. From then on, origins are unknown again.
+ *
+ * Code that has awaited something else since, such as an HTTP response, is therefore of unknown origin.
+ */
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import type { CallbackMark, Origin } from './sender.ts';
+
+export class Origins {
+  /** The origin of the code that the current response has woken, or `null` if no response is being delivered or its origin is unknown. */
+  #woken: Origin | null = null;
+
+  /** Returns the origin of the calling code, whose async context has `mark`. The result may be a transaction that has just ended. */
+  of(mark: CallbackMark | null): Origin | null {
+    while (mark !== null && !mark.origin?.isOpen) mark = mark.parent;
+    const marked = mark?.origin ?? null;
+    // One response can wake code in several async contexts, through a promise that they share. The async context is the better evidence.
+    return markedAround(this.#woken) === marked ? (this.#woken ?? marked) : marked;
+  }
+
+  /** Calls `settle`, which hands a response to the application. The code that this wakes has the given origin. */
+  deliver(origin: Origin | null, settle: () => void): Promise<void> {
+    return new Promise((delivered) => {
+      platformRuntime.endOfTurn(() => {
+        this.#woken = origin;
+        settle();
+        delivered();
+      });
+      platformRuntime.endOfTurn(() => {
+        this.#woken = null;
+      });
+    });
+  }
+}
+
+/** Returns the innermost origin, starting at `origin` itself, that is open and whose callback has a mark. */
+export function markedAround(origin: Origin | null): Origin | null {
+  while (origin !== null && !(origin.isOpen && origin.mark !== null)) origin = origin.parent;
+  return origin;
+}
