@@ -14,7 +14,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { joined, outside, typeormManager, withPrisma } from '../src/index.ts';
 import { order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
-import { itJoins, legsTable, startService } from './joined.testkit.ts';
+import { barrier, itJoins, legsTable, startService } from './joined.testkit.ts';
 
 const newDatabase = useDatabases();
 
@@ -199,6 +199,35 @@ describe('Prisma', () => {
   describe('with an extension, on a joined pool', () => {
     const query = { $allOperations: async ({ args, query }) => await query(await args) };
     itJoins(newDatabase, ({ pool }, wrap) => using(wrap(prismaOn(wrap(pool)).$extends({ query }))));
+  });
+
+  it('counts a transaction’s own time towards its timeout, but not its wait for another', async () => {
+    const { sendonce, pool, legs } = await startService(newDatabase, open);
+    const prisma = joined(prismaOn(pool));
+    const sleep = (tx, seconds) => tx.$executeRawUnsafe(`SELECT pg_sleep(${seconds})`);
+    const written = barrier(2);
+    const limits = { timeout: 1_500, maxWait: 1_500 };
+    const waiters = () => [
+      prisma.$transaction((tx) => create(tx, 'a', '2'), limits),
+      prisma.$transaction([create(prisma, 'a', '3')], limits),
+    ];
+    await sendonce.transaction(() =>
+      Promise.all([
+        prisma.$transaction(
+          (tx) =>
+            create(tx, 'a', '1')
+              .then(written)
+              .then(() => sleep(tx, 2)),
+          { timeout: 60_000 },
+        ),
+        prisma.$transaction((tx) => written().then(() => Promise.all([create(tx, 'a', '4'), ...waiters()])), limits),
+      ]),
+    );
+    const slow = (tx) => create(tx, 'b', '1').then(() => tx.$transaction((inner) => sleep(inner, 1)));
+    const code = await sendonce.transaction(() =>
+      prisma.$transaction(slow, { timeout: 500 }).catch((error) => error.code),
+    );
+    expect([await legs(), code]).toEqual([['a1', 'a2', 'a3', 'a4'], 'P2028']);
   });
 
   it('is refused on a joined pool alone, and if it has connected before', async () => {

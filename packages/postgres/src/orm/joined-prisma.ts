@@ -18,6 +18,7 @@ import { Attempt, type Scope } from '../session/attempt.ts';
 import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 import { connectionForPrisma } from './prisma.ts';
+import { withOwnTimeouts } from './prisma-timeouts.ts';
 
 interface Loaders {
   batchBy(request: object): string | undefined;
@@ -64,7 +65,8 @@ export function joinPrisma(prisma: object): void {
     );
   };
   const { transaction } = engine;
-  engine.transaction = (...args) => inScope(Attempt.scope(), () => transaction.apply(engine, args));
+  const timed = withOwnTimeouts((...args) => transaction.apply(engine, args));
+  engine.transaction = (...args) => inScope(Attempt.scope(), () => timed(...(args as Parameters<typeof timed>)));
   batchByAttempt(loaders, inScope);
   markCallbacks(prisma);
 }

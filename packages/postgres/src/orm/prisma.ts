@@ -5,6 +5,7 @@ import { poolView } from '../pg/pool-view.ts';
 import { Attempt } from '../session/attempt.ts';
 import { isolationLevels } from '../session/transaction-control.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
+import { noTimeouts } from './prisma-timeouts.ts';
 
 /** Returns the connection that Prisma's adapter must use in the current async context, or `null` if it should use its pool. */
 export function connectionForPrisma(): PostgresClient | null {
@@ -29,9 +30,6 @@ export interface PrismaTransactions<Transaction> {
     options: { maxWait: number; timeout: number },
   ): Promise<T>;
 }
-
-/** Turns off Prisma's transaction timeouts, with the longest delay that a timer allows. `maxTransactionMs` already sets a limit. */
-const noTimeouts = { maxWait: 2 ** 31 - 1, timeout: 2 ** 31 - 1 };
 
 /**
  * Runs `work` with a Prisma transaction client that works in the handler's transaction. The adapter of `prisma` must have been
