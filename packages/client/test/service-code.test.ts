@@ -1,4 +1,5 @@
 /** Service code in a handler, case by case. generated-services.test.ts combines these cases at random. */
+import { setImmediate } from 'node:timers/promises';
 import { startPostgres } from '@sendonce/test-services/databases';
 import { Pool, Query } from 'pg';
 import Cursor from 'pg-cursor';
@@ -44,20 +45,30 @@ describe('D3: a rollback', () => {
       await tx.query('SELECT 1 / 0').catch(() => tx.query('ROLLBACK TO SAVEPOINT sp1'));
     });
 
-  it('spares writes and events that came before its own first write', async () => {
+  it('spares others’ writes and events that came before its own first write', async () => {
     const { sendonce, transaction, add, legs, invoices } = await setUp();
-    await sendonce.transaction(({ publish }) =>
-      beside(transaction, ignore, () => Promise.all([add('a', '1'), publish({ topic: 'invoices', value: 'a' })])),
+    await sendonce.transaction(({ client, publish }) =>
+      beside(transaction, ignore, () =>
+        Promise.all([add('a', '1'), publish({ topic: 'invoices', value: 'a' }, { transaction: client })]),
+      ),
     );
     expect([await legs(), await invoices()]).toEqual([['a1'], ['a']]);
   });
 
-  it('fails the attempt if it would undo a write, an event or an unknown function, but not a read', async () => {
+  it('fails the attempt if it would undo another’s write, event or unknown function, but not a read', async () => {
     const { sendonce, transaction, add, has, db, legs } = await setUp();
     const attempt = (other) =>
-      sendonce.transaction(() => beside(transaction, (tx) => add('a', 'undone', tx), other).catch(ignore));
+      sendonce.transaction(({ client }) =>
+        beside(
+          transaction,
+          (tx) => add('a', 'undone', tx),
+          () => other(client),
+        ).catch(ignore),
+      );
     await expect(attempt(() => add('a', '1'))).rejects.toMatchObject(misused);
-    await expect(attempt(() => sendonce.publish(order('a')))).rejects.toMatchObject(misused);
+    await expect(attempt((client) => sendonce.publish(order('a'), { transaction: client }))).rejects.toMatchObject(
+      misused,
+    );
     await expect(attempt(() => db.query("SELECT pg_notify('a', 'b')"))).rejects.toMatchObject(misused);
     await attempt(() => has('a', '1'));
     expect(await legs()).toEqual([]);
@@ -95,12 +106,67 @@ describe('D3: overlapping transactions', () => {
     expect([await one('SELECT sum(n)::int FROM stock'), warnings()]).toEqual([2, []]);
   });
 
-  it('go on if the holder awaits them, and are reported if both then use one table', async () => {
+  it('wait for an idle one that has locked their table, also if their origin is unknown', async () => {
+    const { sendonce, reserve, db, one, warnings } = await setUp();
+    const [locked, sent] = [barrier(2), barrier(2)];
+    const pause = () =>
+      locked()
+        .then(sent)
+        .then(() => outside(() => one('SELECT pg_sleep(0.05)')));
+    const deposit = () => Promise.all([db.query("UPDATE stock SET n = n + 10 WHERE id = 'a'"), sent()]);
+    await sendonce.transaction(() => Promise.all([reserve('a', pause), locked().then(setImmediate).then(deposit)]));
+    expect([await one('SELECT sum(n)::int FROM stock'), warnings()]).toEqual([11, []]);
+  });
+
+  it('go on if the holder awaits them, and are reported if they pass its lock', async () => {
     const { sendonce, reserve, add, legs, said, warnings } = await setUp();
-    await sendonce.transaction(() => reserve('a', () => add('a', '1')));
+    await sendonce.transaction(() => reserve('a', () => add('a', '1').then(() => reserve('b'))));
     expect([await legs(), warnings()]).toEqual([['a1'], []]);
     await sendonce.transaction(() => reserve('a', () => reserve('a')));
     expect(said('SENDONCE_TRANSACTIONS_OVERLAP')).toEqual([expect.stringContaining('both use stock')]);
+    expect(said('SENDONCE_WAIT_EXPIRED')).toEqual([expect.stringContaining('a statement that uses stock, after 1 s')]);
+  });
+
+  it.each([false, true])('are each counted, and with failOnOverlap: %s', async (failOnOverlap) => {
+    const countOverlap = vi.fn();
+    const telemetry = { producerHooks: {}, consumerHooks: {}, dedupHooks: {}, outboxHooks: {}, countOverlap };
+    const { sendonce, reserve, one, said } = await setUp({ failOnOverlap, telemetry });
+    const attempt = (id) => sendonce.transaction(() => reserve(id, () => reserve(id).catch(ignore)).catch(ignore));
+    const codes = await Promise.all([...'ab'].map((id) => attempt(id).then(ignore, ({ code }) => code)));
+    expect([codes, await one('SELECT sum(n)::int FROM stock')]).toEqual(
+      failOnOverlap ? [['TRANSACTIONS_OVERLAP', 'TRANSACTIONS_OVERLAP'], 0] : [[undefined, undefined], 2],
+    );
+    expect([countOverlap.mock.calls.length, said('SENDONCE_TRANSACTIONS_OVERLAP').length]).toEqual([2, 1]);
+  });
+
+  it.each(['read committed', 'serializable'])(
+    'that have read through a function may each make a call, at %s',
+    async (isolationLevel) => {
+      const { handle, transaction, add, pool, legs, warnings } = await setUp({ store: { isolationLevel } });
+      await pool.query("CREATE FUNCTION price(int) RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN $1; END'");
+      const charge = vi.fn();
+      const ship = (line) =>
+        transaction(async (tx) => {
+          for (const _ of [1, 2]) await tx.query('SELECT price(n) FROM stock');
+          await currentContext().call(line, charge);
+          await add('a', line, tx);
+          if (line === '2') await decline();
+        }).catch(({ message }) => expect(message).toBe('declined'));
+      await handle('a', () => Promise.all([...'123'].map(ship)));
+      expect([await legs(), charge.mock.calls.length, warnings()]).toEqual([['a1', 'a3'], 3, []]);
+    },
+  );
+
+  it('above read committed are reported if one writes, after a call, what the other has read', async () => {
+    const { handle, transaction, one, warnings } = await setUp({ store: { isolationLevel: 'repeatable read' } });
+    const count = (line) =>
+      transaction(async (tx) => {
+        const n = await one('SELECT max(n) FROM stock', tx);
+        await currentContext().call(line, ignore);
+        await tx.query('UPDATE stock SET n = $1', [n + 1]);
+      });
+    await handle('a', () => Promise.all([...'12'].map(count)));
+    expect(warnings()).toEqual(['SENDONCE_TRANSACTIONS_OVERLAP']);
   });
 
   it('that have only read and set a tenant may each make a call', async () => {
@@ -143,6 +209,44 @@ describe('D3: settings', () => {
     expect([seen, warnings()]).toEqual([[outer, 'inner pg_monitor a', outer], []]);
   });
 
+  it('are those of the last writing transaction when deferred triggers run', async () => {
+    const { sendonce, transaction, pool, add, one } = await setUp();
+    await pool.query(`CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        INSERT INTO invoices VALUES (NEW.run || ' ' || current_setting('app.tenant')); RETURN NULL; END $$;
+      CREATE CONSTRAINT TRIGGER stamp AFTER INSERT ON legs DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION stamp()`);
+    const under = (setting, work) => transaction((tx) => tx.query(`SET LOCAL ${setting}`).then(() => work(tx)));
+    const write = (on) => on.query('UPDATE stock SET n = 1');
+    const afterwards = {
+      a: ({ publish }) => publish(order('a')),
+      b: () => under("app.tenant = 'reader'", (tx) => tx.query('TABLE stock')),
+      c: () => under("app.tenant = 'undone'", (tx) => write(tx).then(decline)).catch(ignore),
+      d: () => under('lock_timeout = 5000', write),
+      e: ({ client }) => write(client),
+      f: ({ client }) => client.query("SET LOCAL app.tenant = 'own'"),
+    };
+    for (const [id, next] of Object.entries(afterwards))
+      await sendonce.transaction((context) =>
+        under("app.tenant = 'acme'", (tx) => add(id, '1', tx)).then(() => next(context)),
+      );
+    await sendonce.transaction(async ({ client }) => {
+      await client.query("SET LOCAL app.tenant = 'own'");
+      await under("app.tenant = 'acme'", write);
+      await add('g', '1', client);
+    });
+    expect(await one("SELECT string_agg(id, ', ' ORDER BY id) FROM invoices")).toBe(
+      'a acme, b acme, c acme, d acme, e acme, f own, g own',
+    );
+  });
+
+  it('that two connections make alike are no conflict', async () => {
+    const { sendonce, db, warnings } = await setUp();
+    await sendonce.transaction(async () => {
+      const connections = [await db.connect(), await db.connect()];
+      for (const sql of ["SET TIME ZONE 'UTC'", 'SELECT 1']) for (const each of connections) await each.query(sql);
+    });
+    expect(warnings()).toEqual([]);
+  });
+
   it('are reported if they cannot be kept apart', async () => {
     const { sendonce, transaction, db, said } = await setUp();
     await sendonce.transaction(async () => {
@@ -158,23 +262,51 @@ describe('D3: settings', () => {
   });
 });
 
-it.each(['serialization_failure', 'deadlock_detected'])('D3: a caught %s runs the handler again', async (condition) => {
-  const { handle, transaction, add, legs } = await setUp();
-  const codes = [];
-  let runs = 0;
-  await handle('a', async (id) => {
-    const fails = ++runs === 1;
-    for (let isDone = false; !isDone; ) {
-      const booking = transaction((tx) =>
-        fails ? tx.query(`DO $$ BEGIN RAISE ${condition}; END $$`) : add(id, '1', tx),
-      );
-      isDone = await booking.then(
-        () => true,
-        ({ code }) => codes.push(code) > 0 && !code.startsWith('40'),
-      );
-    }
+describe('D3: a caught', () => {
+  const bump = (on, id) => on.query('UPDATE stock SET n = n + 1 WHERE id = $1', [id]);
+  const conflicts = {
+    'serialization failure': (tx, { pool }) => outside(() => bump(pool, 'a')).then(() => bump(tx, 'a')),
+    async deadlock(tx, { pool, one }) {
+      const other = await outside(() => pool.connect());
+      await bump(tx, 'a');
+      await outside(async () => {
+        await other.query("BEGIN; SET LOCAL deadlock_timeout = '1h'").then(() => bump(other, 'b'));
+        void bump(other, 'a').then(() => other.query('ROLLBACK').then(() => other.release()));
+        await until(async () => expect(await one('SELECT count(*)::int FROM pg_locks WHERE NOT granted')).toBe(1));
+      });
+      await tx.query('SET LOCAL deadlock_timeout = 1').then(() => bump(tx, 'b'));
+    },
+  };
+
+  it.each(Object.keys(conflicts))('%s runs the handler again', async (condition) => {
+    const service = await setUp({ store: { isolationLevel: 'repeatable read' } });
+    const { handle, transaction, add, legs } = service;
+    const codes = [];
+    let runs = 0;
+    await handle('a', async (id) => {
+      const fails = ++runs === 1;
+      for (let isDone = false; !isDone && codes.length < 5; ) {
+        const booking = transaction((tx) => (fails ? conflicts[condition](tx, service) : add(id, '1', tx)));
+        isDone = await booking.then(
+          () => true,
+          ({ code }) => codes.push(code) > 0 && !code.startsWith('40'),
+        );
+      }
+    });
+    expect([codes, runs, await legs()]).toEqual([[expect.stringMatching(/^40/), 'TRANSACTION_CLOSED'], 2, ['a1']]);
   });
-  expect([codes, runs, await legs()]).toEqual([[expect.stringMatching(/^40/), 'TRANSACTION_CLOSED'], 2, ['a1']]);
+
+  it('40001 that the application has raised does not, unless the handler then fails', async () => {
+    const { handle, transaction, add, legs } = await setUp();
+    const runs = [];
+    const stale = () => transaction((tx) => tx.query('DO $$ BEGIN RAISE serialization_failure; END $$'));
+    await handle('ab', async (id, { attempt }) => {
+      runs.push(`${id}${attempt}`);
+      if (id === 'a') await stale().catch(() => add(id, '-stale'));
+      else if (runs.filter((run) => run === 'b1').length === 1) await stale().catch(decline);
+    });
+    expect([runs.sort(), await legs()]).toEqual([['a1', 'b1', 'b1'], ['a-stale']]);
+  });
 });
 
 describe('D3: an advisory lock of the session', () => {
@@ -206,6 +338,29 @@ describe('D3: an advisory lock of the session', () => {
     }
     await handle('a', () => locked(ignore));
     expect([await one(`${held} AND objid = 1`), warnings()]).toEqual([0, ['SENDONCE_LOCK_RELEASED']]);
+  });
+
+  it('may precede a call once it is unlocked, unless it has guarded a write', async () => {
+    const { handle, db, pool, add, legs } = await setUp();
+    await pool.query("CREATE FUNCTION clear() RETURNS void LANGUAGE sql AS 'DELETE FROM stock'");
+    const guarded = { a: 'SELECT count(*) FROM stock', b: 'SELECT clear()' };
+    const seen = {};
+    async function handler(id, { call }) {
+      const connection = await db.connect();
+      for (const sql of [
+        `SELECT pg_advisory_lock(ascii('${id}'))`,
+        guarded[id],
+        `SELECT pg_advisory_unlock(ascii('${id}'))`,
+      ])
+        await connection.query(sql);
+      seen[id] = await outside(
+        async () => (await pool.query(`SELECT pg_try_advisory_xact_lock(ascii('${id}')) AS free`)).rows[0].free,
+      );
+      await call('charge', ignore);
+      await add(id, '1');
+    }
+    await handle('ab', handler, { attempts: 1, deadLetterTopic: 'billing.dlq' });
+    expect([await legs(), seen]).toEqual([['a1'], { a: true, b: false }]);
   });
 
   it('that another session holds is not reported', async () => {
@@ -294,6 +449,27 @@ describe('a second joined pool', () => {
     expect(next.warnings()).toEqual(['SENDONCE_JOINED_POOL_DIFFERS']);
   });
 
+  it('does not hold up a handler while a full pooler gives it no connection', async () => {
+    const server = await startPostgres({ own: true });
+    const connectionString = await server.startPgBouncer();
+    const [pool, second] = [0, 1].map(() => new Pool({ connectionString }).on('error', ignore));
+    onTestFinished(() => server.close());
+    onTestFinished(() => Promise.all([pool.end(), second.end()]));
+    const { sendonce, logs } = await start({ postgres: pool, relay: false });
+    // The pooler has five server connections, and each transaction keeps its own until all have used the second pool.
+    const [full, used] = [barrier(5), barrier(5)];
+    const work = ({ client }) =>
+      client
+        .query('SELECT 1')
+        .then(full)
+        .then(() => joined(second).query('SELECT 1'))
+        .then(used);
+    logs.length = 0;
+    await Promise.all(Array.from({ length: 5 }, () => sendonce.transaction(work)));
+    await second.query('SELECT 1');
+    expect(logs).toEqual([]);
+  });
+
   it('is refused on another server, but not behind a pooler', async () => {
     const servers = await Promise.all([startPostgres({ own: true }), startPostgres({ own: true })]);
     const urls = [servers[0].url, await servers[0].startPgBouncer(), servers[1].url];
@@ -336,7 +512,7 @@ describe('sendonce.transaction in a handler', () => {
     expect(versions, 'random UUIDs, and then derived ones').toEqual(['4', '4', '8', '8']);
   });
 
-  it('refuses what is left of it, and what is left of a failed handler', async () => {
+  it('refuses what is left of it, and what is left of a failed handler that uses it', async () => {
     const { sendonce, handle, add, legs } = await setUp();
     const [rolledBack, failed] = [barrier(2), barrier(2)];
     const late = [];
@@ -348,6 +524,7 @@ describe('sendonce.transaction in a handler', () => {
       );
     await handle('a', async (id, { attempt }) => {
       if (attempt === 1) {
+        await sendonce.transaction(ignore);
         after(failed, () => sendonce.transaction(() => add(id, '-of the handler')));
         return decline();
       }
@@ -371,6 +548,22 @@ describe('sendonce.transaction in a handler', () => {
     await Promise.all([failed(), late]);
     expect([await invoices(), said('SENDONCE_ESCAPED_WRITE')]).toEqual([
       ['late'],
+      [expect.stringContaining('had failed')],
+    ]);
+  });
+
+  it('records a failure from a timer, if the handler does not use it otherwise', async () => {
+    const { sendonce, handle, add, legs, said } = await setUp({ rerunHandlers: true });
+    const failed = barrier(2);
+    let late = null;
+    await handle('a', (id, { attempt }) => {
+      late ??= failed().then(() => sendonce.transaction(() => add(id, '-failed')));
+      return attempt === 1 && decline();
+    });
+    await Promise.all([failed(), late]);
+    await sendonce.idle();
+    expect([await legs(), said('SENDONCE_ESCAPED_WRITE')]).toEqual([
+      ['a-failed'],
       [expect.stringContaining('had failed')],
     ]);
   });

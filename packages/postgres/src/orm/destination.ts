@@ -6,6 +6,10 @@
  * silently go to the wrong one. Comparing the two pools' options cannot detect that: a pooler gives the same database another address, and
  * a role can have its own `search_path`. So before the first statement, both connections are asked where they are, once for each pair of
  * pools. Another server or database fails the handler, and another role, `search_path` or `options` causes a warning.
+ *
+ * Behind a full pooler, the joined pool gets no connection until a handler has ended, so a handler that waits for its response waits for
+ * itself. If both pools have the same address, the handler therefore does not wait, since only a warning can follow. Otherwise it waits for
+ * a limited time, and then goes on. In both cases the response is judged when it arrives, and holds for later handlers.
  */
 import { DedupConfigError } from '../model/errors.ts';
 import { onPrimary, type Row } from '../model/statement.ts';
@@ -22,9 +26,11 @@ export interface JoinedPool {
   query(sql: string): Promise<{ readonly rows: readonly Row[] }>;
 }
 
-const timeoutMs = 5_000;
-/** After a pool has failed to respond, the check is skipped for this long, so that it does not delay every handler. */
+/** How long a handler waits for a pool with another address to say what it reaches. */
+const waitMs = 5_000;
+/** After a pool's query has failed, the check is skipped for this long, so that it does not delay every handler. */
 const retryMs = 60_000;
+const otherServer = 'it reaches another server or database';
 
 /** Identifies a connection's destination. All columns are text, so that the application's type parsers do not change them. */
 const selectDestination = `${onPrimary} SELECT pg_catalog.concat(oid, ' ', datname) AS database,
@@ -33,8 +39,10 @@ const selectDestination = `${onPrimary} SELECT pg_catalog.concat(oid, ' ', datna
 FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()`;
 
 interface Comparison {
-  /** The comparison is skipped until this time, which is infinite once the pools are known to reach the same database. */
+  /** The comparison is skipped until this time, which is infinite while a late response is awaited, and once the pools match. */
   nextAtMs: number;
+  /** Whether a late response has shown another server or database. Handlers then wait for the check, whatever the address. */
+  hasMismatched: boolean;
   /** The running query on the joined pool, if any. Handlers that start at the same time share it. */
   pendingQuery: Promise<Row | null> | null;
 }
@@ -67,24 +75,43 @@ async function compare(
   comparison.pendingQuery ??= firstRow(async () => (await pool.query(selectDestination)).rows).finally(() => {
     comparison.pendingQuery = null;
   });
+  const { pendingQuery } = comparison;
   // The destination of sendonce's pool is preferably read on the handler's connection, because that pool may have no other one free. But
   // once the handler has changed a setting, its connection no longer shows the pool's defaults, so another connection is used.
   const own = session.changesSettings
-    ? firstRow(async () => (await database.script(selectDestination, timeoutMs))[0]!)
-    : exec(selectDestination).then(([row]) => row!);
-  const [theirs, ours] = await Promise.all([comparison.pendingQuery, own]);
-  if (theirs === null || ours === null) {
-    comparison.nextAtMs = performance.now() + retryMs;
-    return session.report('destination', 'a pool could not be asked what it reaches');
-  }
-  if (!isSameDatabase(theirs, ours)) throw session.fail(otherDatabase());
-  comparison.nextAtMs = Number.POSITIVE_INFINITY;
+    ? firstRow(async () => (await database.script(selectDestination, waitMs))[0]!)
+    : (await exec(selectDestination))[0]!;
+  const judging = Promise.all([pendingQuery, own]).then(([theirs, ours]) => {
+    const problem =
+      theirs && ours ? differenceOf(theirs, ours, pool, database) : 'a pool could not be asked what it reaches';
+    if (problem === otherServer) comparison.nextAtMs = 0;
+    else comparison.nextAtMs = theirs && ours ? Number.POSITIVE_INFINITY : performance.now() + retryMs;
+    return problem;
+  });
+  const isSameAddress = database.hasAddressOf(pool.options) && !comparison.hasMismatched;
+  const problem = isSameAddress ? undefined : await withTimeout(judging, waitMs, 'a pool').catch(() => undefined);
+  if (problem === otherServer) throw session.fail(otherDatabase());
+  if (problem !== undefined) return report(session, problem);
+  if (!isSameAddress) session.report('unknown-destination', `it has not responded within ${waitMs / 1_000} s`);
+  if (comparison.pendingQuery !== null) comparison.nextAtMs = Number.POSITIVE_INFINITY;
+  void judging.then((late) => {
+    comparison.hasMismatched ||= late === otherServer;
+    report(session, late);
+  });
+}
+
+function report(session: HandlerSession, problem: string | null): void {
+  if (problem !== null) session.report('destination', problem);
+}
+
+/** Describes how the joined pool's destination (`theirs`) differs from that of the handler's connection, or returns `null`. */
+function differenceOf(theirs: Row, ours: Row, pool: JoinedPool, database: PgDatabase<PostgresClient>): string | null {
+  if (!isSameDatabase(theirs, ours)) return otherServer;
   const differences = ['search_path', 'role']
     .filter((name) => theirs[name] !== ours[name])
     .map((name) => `its ${name} is "${theirs[name]}", but they run with "${ours[name]}"`);
-  if (differences.length > 0) session.report('destination', differences.join(', and '));
-  else if ((pool.options?.options ?? '') !== (database.startOptions ?? ''))
-    session.report('destination', 'the pools have different "options"');
+  if (differences.length > 0) return differences.join(', and ');
+  return (pool.options?.options ?? '') === (database.startOptions ?? '') ? null : 'the pools have different "options"';
 }
 
 /**
@@ -104,15 +131,15 @@ function otherDatabase(): DedupConfigError {
 
 function comparisonOf(pool: object, database: object): Comparison {
   const ofPool = comparisons.get(pool) ?? new WeakMap<object, Comparison>();
-  const comparison = ofPool.get(database) ?? { nextAtMs: 0, pendingQuery: null };
+  const comparison = ofPool.get(database) ?? { nextAtMs: 0, hasMismatched: false, pendingQuery: null };
   comparisons.set(pool, ofPool.set(database, comparison));
   return comparison;
 }
 
-/** Resolves to the first row of a query on a pool, or to `null` if the query fails or times out. */
+/** Resolves to the first row of a query on a pool, or to `null` if the query fails. */
 async function firstRow(query: () => Promise<readonly Row[]>): Promise<Row | null> {
   try {
-    return (await withTimeout(Attempt.own(query), timeoutMs, 'a pool'))[0] ?? null;
+    return (await Attempt.own(query))[0] ?? null;
   } catch {
     return null;
   }

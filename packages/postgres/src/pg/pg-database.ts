@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import { isDeepStrictEqual } from 'node:util';
 import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { type Results, resultsOf } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
@@ -145,6 +146,12 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
     return this.#pool.options?.options;
   }
 
+  /** Whether the options of another pool name the same server, database, user and settings. */
+  hasAddressOf(other: object | undefined): boolean {
+    const [ours, theirs] = [this.#pool.options, other].map((options) => addressOf(options ?? {}));
+    return ours !== null && isDeepStrictEqual(ours, theirs);
+  }
+
   get stream(): unknown {
     return this.#pool.options?.stream;
   }
@@ -156,4 +163,11 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
     // between transactions would bypass that, so it is not kept. One `acquire` listener is ours, from `ignoreErrorEvents`.
     return !Object.hasOwn(pool, 'connect') && pool.listenerCount('acquire') <= 1 && pool.listenerCount('release') === 0;
   }
+}
+
+/** Returns the options by which a pool finds its database, or `null` if a `stream` of its own decides that. A URL overrides the others. */
+function addressOf(given: object): unknown[] | null {
+  const { stream, connectionString, host, port, database, user, options } = given as Readonly<Record<string, unknown>>;
+  if (stream !== undefined) return null;
+  return connectionString ? [connectionString, options] : [host, port, database, user, options];
 }
