@@ -11,6 +11,7 @@ const guarantee = [
   'packages/consumer-dedup/test/crash-matrix.long.test.ts',
   'packages/outbox/test/crash-matrix.long.test.ts',
   'packages/client/test/releases.long.test.ts',
+  'packages/client/test/released-services.long.test.ts',
   'tests/simulation/src/consuming/pinned-seeds.long.test.ts',
   'packages/transport-kafka/test/secured.long.test.ts',
   'scripts/docs/getting-started.long.test.ts',

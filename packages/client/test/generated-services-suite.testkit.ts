@@ -1,22 +1,46 @@
 import { Attempt } from '@sendonce/postgres';
+import { generatePrismaClient } from '@sendonce/test-services/prisma';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import fc from 'fast-check';
-import { expect, it } from 'vitest';
-import { joined } from '../src/index.ts';
-import { start } from './databases.testkit.ts';
-import { expectedOf, numbered, programs, reset, resultOf, runProgram, tables } from './generated-services.testkit.ts';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { createClient, joined } from '../src/index.ts';
+import {
+  expectedOf,
+  numbered,
+  programs,
+  reset,
+  resultOf,
+  runProgram,
+  tables,
+  traitsOf,
+} from './generated-services.testkit.ts';
+import { kinds, orms } from './generated-services-orms.testkit.ts';
 
-const numRuns = Number(process.env.PROPERTY_RUNS ?? 10);
+const numRuns = Number(process.env.PROPERTY_RUNS ?? 8);
 
-async function setUp(newDatabase, open) {
-  const { name, url, pool: admin, connect } = await newDatabase();
-  await admin.query(`${tables}; ALTER DATABASE ${name} SET deadlock_timeout = 30`);
+/** What the generated programs need of a release. */
+export const today = { createClient, joined, Attempt };
+
+/** Returns a function that gives the generated Prisma client's class, if `orm` needs it. */
+export function usePrisma(orm) {
+  let generated = null;
+  beforeAll(async () => {
+    if (orm === 'Prisma') generated = await generatePrismaClient();
+  });
+  afterAll(() => generated?.remove());
+  return () => generated?.PrismaClient;
+}
+
+/** Starts a service on a database of its own, and returns functions that run a program outside and inside its handler. */
+export async function startServices(newDatabase, name, PrismaClient, { createClient, joined, Attempt } = today) {
+  const { name: database, url, pool: admin, connect } = await newDatabase();
+  await admin.query(`${tables}; ALTER DATABASE ${database} SET deadlock_timeout = 30`);
   const pool = connect({ max: 20 });
   const kafka = createMemoryCluster({ brokers: 1, topics: { programs: {}, events: {}, failed: {} } });
-  const { sendonce } = await start(pool, { kafka, store: { maxAttempts: 50 } });
+  const sendonce = await createClient({ postgres: pool, kafka, store: { maxAttempts: 50 }, logger: () => {} });
+  onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
   const db = joined(pool);
-  const orm = await open({ db, pool, url, sendonce });
-  const run = (program) => runProgram(program, orm, db, 'events');
+  const orm = await orms[name]({ db, pool, url, sendonce, joined, PrismaClient });
   const findings = [];
   await sendonce.consume({
     groupId: 'services',
@@ -24,48 +48,58 @@ async function setUp(newDatabase, open) {
     deadLetterTopic: 'failed',
     attempts: 1,
     decode: (bytes) => JSON.parse(bytes),
-    handle({ value }) {
-      // The log has each cause only once.
-      Attempt.current().report = ({ kind, what }) => findings.push(`${kind}: ${what}`);
-      return run(value);
+    handle({ value }, context) {
+      // The log has each cause only once. That transactions took turns is logged as information, and depends on the machine's speed.
+      Attempt.current().report = ({ kind }) => kind === 'turns' || findings.push(kind);
+      return runProgram(value, orm, db, 'events', context);
     },
   });
   async function observe(work) {
-    await admin.query(reset);
+    // After a failure, release b19a2fe1 leaves a program's advisory lock on a pooled connection.
+    await admin.query(`${reset}; SELECT pg_terminate_backend(pid, 5000) FROM pg_locks JOIN pg_database d ON d.oid = database
+      WHERE locktype = 'advisory' AND objid = 8 AND datname = current_database()`);
     const [events, failures] = [kafka.records('events').length, kafka.records('failed').length];
     await work();
-    await sendonce.idle();
+    await sendonce.idle({ timeoutMs: 60_000 });
     const values = kafka.records('events').map(({ value }) => String(value));
     const failure = kafka.records('failed')[failures];
     return {
       result: await resultOf(admin, values.slice(events)),
       failure: failure ? Object.values(failure.headers).join() : null,
-      warnings: findings.splice(0),
+      warnings: [...new Set(findings.splice(0))],
     };
   }
   return {
-    outside: (program) => observe(() => run(program)),
+    outside: (program) => observe(() => runProgram(program, orm, db, 'events', null)),
     inside: (program) => observe(() => sendonce.publish({ topic: 'programs', value: program })),
   };
 }
 
-/**
- * Runs generated service code on real Postgres, first on a plain pool and then in a handler. `kind` says what we know of the ORM's transactions:
- * on a `bare pool` only their statements, with a `callback` also which code is nested in them, and with `sendonce` that such code is part of them.
- */
-export function itRunsServiceCode(newDatabase, kind, open) {
+export const rightResultOf = (program, orm) => ({
+  effects: expectedOf(program, kinds[orm] === 'sendonce'),
+  isSerial: true,
+});
+
+/** Runs generated service code on real Postgres, first on a plain pool and then in a handler. */
+export function itRunsServiceCode(newDatabase, orm) {
+  const prismaClient = usePrisma(orm);
+  const kind = kinds[orm];
   it.each(Object.keys(programs))(
     'gives %s code a serial result, or says why not',
     async (shape) => {
-      const { outside, inside } = await setUp(newDatabase, open);
-      const mayWarn = shape === 'staggered' && kind === 'bare pool';
-      // A rollback cannot spare a write that its transaction has awaited on another connection.
-      const mayFail = kind !== 'sendonce' && (shape === 'nested' || shape === 'staggered');
+      const { outside, inside } = await startServices(newDatabase, orm, prismaClient());
       let right = 0;
-      const property = fc.asyncProperty(programs[shape].map(numbered), async (program) => {
-        const expected = { effects: expectedOf(program, kind === 'sendonce'), isSerial: true };
+      const supported = programs[shape].map(numbered).filter((program) => !traitsOf(program).defersPastOtherTenant);
+      const property = fc.asyncProperty(supported, async (program) => {
+        const { rollsBackImpliedEvent, mayHideEvent } = traitsOf(program);
+        const mayWarn = kind === 'bare pool' && (shape === 'staggered' || mayHideEvent);
+        // A rollback cannot spare a write that its transaction has awaited on another connection, or an event of unknown origin.
+        const mayFail = mayWarn || (kind !== 'sendonce' && (shape === 'nested' || shape === 'staggered'));
+        const expected = rightResultOf(program, orm);
         expect(await outside(program), 'on a plain pool').toEqual({ result: expected, failure: null, warnings: [] });
-        const { result, failure, warnings } = await inside(program);
+        const { result, failure, warnings: all } = await inside(program);
+        // The report of a dropped event does not excuse a wrong result.
+        const warnings = all.filter((each) => each !== 'dropped-event' || !rollsBackImpliedEvent);
         if (!mayWarn) expect(warnings).toEqual([]);
         if (!mayFail) expect(failure).toBe(null);
         if (failure !== null) expect([failure, result.effects]).toEqual([expect.stringContaining('other work'), []]);

@@ -5,11 +5,13 @@ import fc from 'fast-check';
 export const tables = `CREATE TABLE entries (id int PRIMARY KEY, tenant text DEFAULT nullif(current_setting('app.tenant', true), ''));
   CREATE TABLE sightings (unit int, counter text, seen int);
   CREATE TABLE stock (id text PRIMARY KEY, n int); CREATE TABLE wallets (LIKE stock INCLUDING ALL); CREATE TABLE seats (LIKE stock INCLUDING ALL);
-  CREATE TABLE quotas (LIKE stock INCLUDING ALL)`;
+  CREATE TABLE quotas (LIKE stock INCLUDING ALL); CREATE TABLE postings (id int); CREATE TABLE stamps (LIKE entries INCLUDING ALL);
+  CREATE FUNCTION stamp() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO stamps VALUES (NEW.id); RETURN NULL; END';
+  CREATE CONSTRAINT TRIGGER stamp AFTER INSERT ON postings DEFERRABLE INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION stamp()`;
 
 /** Each table has its own guard: a row lock, an advisory lock of the transaction, the isolation level, or an advisory lock of a session. */
 const counters = ['stock a', 'stock b', 'wallets a', 'seats a', 'quotas a'];
-export const reset = `DELETE FROM entries; DELETE FROM sightings; ${counters
+export const reset = `DELETE FROM entries; DELETE FROM sightings; DELETE FROM stamps; ${counters
   .map((counter) => counter.split(' '))
   .map(([table, id]) => `INSERT INTO ${table} VALUES ('${id}', 0) ON CONFLICT (id) DO UPDATE SET n = 0`)
   .join(';')}`;
@@ -18,11 +20,14 @@ const step = (kind, fields = {}) => fc.record({ kind: fc.constant(kind), ...fiel
 // The pauses vary the interleaving. No assertion depends on their length.
 const pauseMs = fc.constantFrom(0, 0, 2, 12);
 const end = fc.constantFrom('commit', 'commit', 'commit', 'throw', 'SQL error');
+const tenant = step('tenant', { tenant: fc.constantFrom('acme', 'globex'), style: fc.nat(1) });
+/** An implied publish does not name its transaction. */
+const publish = step('publish', { isImplied: fc.boolean() });
 const simple = [
   { weight: 4, arbitrary: step('count', { counter: fc.constantFrom(...counters), pauseMs, style: fc.nat(1) }) },
   { weight: 3, arbitrary: step('insert') },
-  { weight: 2, arbitrary: step('tenant', { tenant: fc.constantFrom('acme', 'globex'), style: fc.nat(1) }) },
-  { weight: 1, arbitrary: step('publish') },
+  { weight: 2, arbitrary: tenant },
+  { weight: 3, arbitrary: publish },
   { weight: 1, arbitrary: step('read') },
   { weight: 1, arbitrary: step('pause', { pauseMs }) },
 ];
@@ -48,15 +53,56 @@ const branchesOf = (more, startMs, minLength, maxLength, units) =>
     maxLength,
   });
 
+/** A row whose deferred trigger stamps it with the tenant, and transactions around it that mostly have no tenant of their own. */
+const posting = fc.tuple(tenant, step('post'), stepsOf([])).map(([first, post, more]) => ({
+  kind: 'transaction',
+  level: null,
+  steps: [first, post, ...more],
+  end: 'commit',
+}));
+const deferred = fc
+  .tuple(posting, fc.array(fc.oneof(step('plain'), step('event'), unitOf([])), { maxLength: 3 }))
+  .map(([first, more]) => [{ startMs: 0, units: [first, ...more] }]);
+const line = step('transaction', {
+  level: fc.constant(null),
+  steps: fc.array(fc.oneof(step('insert'), publish, step('read')), { minLength: 1, maxLength: 2 }),
+  end,
+});
+
 export const programs = {
   sequential: branchesOf([savepoint], fc.constant(0), 1, 1, 4),
   nested: branchesOf([savepoint, awaited], fc.constant(0), 1, 1, 3),
   parallel: branchesOf([savepoint], fc.constant(0), 2, 4, 1),
   staggered: branchesOf([savepoint, awaited], fc.constantFrom(0, 1, 5, 10), 2, 3, 2),
+  deferred,
+  many: fc
+    .array(line, { minLength: 12, maxLength: 16 })
+    .map((lines) => lines.map((unit) => ({ startMs: 0, units: [unit] }))),
 };
 
 const flat = (steps) => steps.flatMap((each) => [each, ...flat(each.steps ?? [])]);
 const counts = (unit, table) => flat(unit.steps).some(({ counter }) => counter?.startsWith(table));
+
+const unitsOf = (program) => program.flatMap(({ units }) => units);
+const has = ({ steps = [] }, matches) => flat(steps).some(matches);
+const isImplied = (each) => each.isImplied === true;
+const rollsBack = ({ end = 'commit' }) => end !== 'commit';
+
+/** What a program does, as far as that decides which results a handler can give it. */
+export function traitsOf(program) {
+  const units = unitsOf(program);
+  const all = flat(units);
+  const tenants = units.filter((unit) => has(unit, ({ kind }) => kind === 'tenant'));
+  return {
+    /** A transaction or savepoint rolls back after its function has published without naming it. */
+    rollsBackImpliedEvent: all.some((each) => rollsBack(each) && has(each, isImplied)),
+    /** A transaction's function pauses, so that a bare pool may hide where its events come from, and something rolls back. */
+    mayHideEvent:
+      all.some(rollsBack) && units.some((unit) => has(unit, isImplied) && has(unit, ({ kind }) => kind === 'pause')),
+    /** A deferred trigger needs the tenant of one transaction, and a later one has a tenant too. */
+    defersPastOtherTenant: all.some(({ kind }) => kind === 'post') && tenants.length > 1,
+  };
+}
 
 /** Gives each unit and step an ID. */
 export function numbered(program) {
@@ -73,9 +119,9 @@ const ignoreOwnFailure = (error) => {
 
 /**
  * `orm` has `query(sql, values)`, and `transaction(level, work)`, whose `tx` has `query`, `savepoint(work)` and `publish(event)`. `pool` is a
- * joined pool.
+ * joined pool. `context` has the handler's `publish`; outside a handler it is `null`, and each publish in a transaction names that.
  */
-export async function runProgram(program, orm, pool, topic) {
+export async function runProgram(program, orm, pool, topic, context) {
   const insert = (on, id) => on.query('INSERT INTO entries (id) VALUES ($1) ON CONFLICT DO NOTHING', [id]);
   async function count(tx, unit, { counter, pauseMs, style }) {
     const [table, id] = counter.split(' ');
@@ -93,7 +139,8 @@ export async function runProgram(program, orm, pool, topic) {
       else if (kind === 'insert') await tx.query('INSERT INTO entries (id) VALUES ($1)', [id]);
       else if (kind === 'tenant' && each.style === 0) await tx.query(`SET LOCAL app.tenant = '${tenant}'`);
       else if (kind === 'tenant') await tx.query('SELECT set_config($1, $2, true)', ['app.tenant', tenant]);
-      else if (kind === 'publish') await tx.publish({ topic, value: String(id) });
+      else if (kind === 'post') await tx.query('INSERT INTO postings VALUES ($1)', [id]);
+      else if (kind === 'publish') await ((each.isImplied && context) || tx).publish({ topic, value: String(id) });
       else if (kind === 'read') await tx.query('SELECT count(*) FROM pg_am');
       else if (kind === 'pause') await pause(each.pauseMs);
       else if (kind === 'savepoint') await tx.savepoint((sp) => runSteps(sp, unit, each)).catch(ignoreOwnFailure);
@@ -115,6 +162,9 @@ export async function runProgram(program, orm, pool, topic) {
   }
   async function runUnit(unit) {
     if (unit.kind === 'plain') return insert(orm, unit.id);
+    const event = { topic, value: String(unit.id) };
+    if (unit.kind === 'event')
+      return context ? context.publish(event) : orm.transaction(null, (tx) => tx.publish(event));
     if (!counts(unit, 'quotas')) return withRetries(unit);
     const connection = await pool.connect();
     try {
@@ -154,14 +204,19 @@ export function expectedOf(program, isSendonce) {
     }
     return end === 'commit' ? { own, tenant } : { own: [], tenant: outerTenant };
   }
-  for (const unit of program.flatMap(({ units }) => units))
-    effects.push(...(unit.kind === 'plain' ? [`entry ${unit.id} null`] : follow(unit, unit, null).own));
+  for (const unit of unitsOf(program)) {
+    if (unit.kind === 'transaction') {
+      const { own, tenant } = follow(unit, unit, null);
+      effects.push(...own, ...unit.steps.flatMap(({ kind, id }) => (kind === 'post' ? `stamp ${id} ${tenant}` : [])));
+    } else effects.push(unit.kind === 'plain' ? `entry ${unit.id} null` : `event ${unit.id}`);
+  }
   return effects.sort();
 }
 
 /** What a run has left. `isSerial`: each counter was seen at 0, 1, 2 and so on, in one order of the units that fits all counters. */
 export async function resultOf(pool, events) {
   const { rows: entries } = await pool.query('TABLE entries');
+  const { rows: stamps } = await pool.query('TABLE stamps');
   const { rows: sightings } = await pool.query('SELECT * FROM sightings ORDER BY counter, seen');
   const byCounter = [...Map.groupBy(sightings, ({ counter }) => counter).values()];
   const hasNoLostUpdate = byCounter.every((list) => list.every(({ seen }, index) => seen === index));
@@ -172,6 +227,7 @@ export async function resultOf(pool, events) {
     orders = orders.map((order) => order.filter((unit) => unit !== next));
   const effects = [
     ...entries.map(({ id, tenant }) => `entry ${id} ${tenant}`),
+    ...stamps.map(({ id, tenant }) => `stamp ${id} ${tenant}`),
     ...sightings.map(({ unit, counter }) => `unit ${unit} counted ${counter}`),
     ...events.map((id) => `event ${id}`),
   ];

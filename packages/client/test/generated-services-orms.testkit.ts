@@ -1,0 +1,91 @@
+/** The libraries that run generated service code. Each gets the `joined` of the release under test, and a pool `db` that is joined already. */
+import { PrismaPg } from '@prisma/adapter-pg';
+import { sql } from 'drizzle-orm';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { CompiledQuery, Kysely, PostgresDialect } from 'kysely';
+import { DataSource } from 'typeorm';
+import { onTestFinished } from 'vitest';
+
+const prismaLevels = { 'repeatable read': 'RepeatableRead', serializable: 'Serializable' };
+const withSqlState = (error) => {
+  const { originalCode } = error.meta?.driverAdapterError?.cause ?? error.cause ?? {};
+  return Promise.reject(Object.assign(error, { code: originalCode ?? error.code }));
+};
+
+/**
+ * What we know of each library's transactions: on a `bare pool` only their statements, with a `callback` also which code is nested in them, and
+ * with `sendonce` that such code is part of them.
+ */
+export const kinds = {
+  Drizzle: 'bare pool',
+  Kysely: 'bare pool',
+  TypeORM: 'callback',
+  Prisma: 'callback',
+  'sendonce.transaction': 'sendonce',
+};
+
+export const orms = {
+  Drizzle({ db, sendonce }) {
+    const of = (on) => ({
+      async query(text, values = []) {
+        const chunks = text.split(/\$(\d)/).map((part, at) => (at % 2 ? sql`${values[part - 1]}` : sql.raw(part)));
+        return (await on.execute(sql.join(chunks))).rows;
+      },
+      transaction: (isolationLevel, work) => on.transaction((tx) => work(of(tx)), isolationLevel && { isolationLevel }),
+      savepoint: (work) => on.transaction((tx) => work(of(tx))),
+      publish: (event) => sendonce.publish(event, { transaction: on }),
+    });
+    return of(drizzle({ client: db }));
+  },
+  async TypeORM({ url, sendonce, joined }) {
+    const source = joined(await new DataSource({ type: 'postgres', url }).initialize());
+    onTestFinished(() => source.destroy());
+    const of = (on) => ({
+      query: (text, values) => on.query(text, values),
+      transaction: (level, work) => on.transaction(...(level ? [level.toUpperCase()] : []), (tx) => work(of(tx))),
+      savepoint: (work) => on.transaction((tx) => work(of(tx))),
+      publish: (event) => sendonce.publish(event, { transaction: on }),
+    });
+    return of(source);
+  },
+  'sendonce.transaction'({ db, sendonce }) {
+    const query = async (text, values) => (await db.query(text, values)).rows;
+    const transaction = (level, work) =>
+      sendonce.transaction(async ({ publish }) => {
+        if (level) await query(`SET TRANSACTION ISOLATION LEVEL ${level}`);
+        return work({ query, publish, savepoint: (inner) => transaction(null, inner) });
+      });
+    return { query, transaction };
+  },
+  Kysely({ db, sendonce }) {
+    function of(on) {
+      const query = async (text, values) => (await on.executeQuery(CompiledQuery.raw(text, values))).rows;
+      return {
+        query,
+        transaction: (level, work) =>
+          (level ? on.transaction().setIsolationLevel(level) : on.transaction()).execute((tx) => work(of(tx))),
+        async savepoint(work) {
+          await query('SAVEPOINT step');
+          await work(of(on)).catch((error) => query('ROLLBACK TO step').then(() => Promise.reject(error)));
+          await query('RELEASE step');
+        },
+        publish: (event) => sendonce.publish(event, { transaction: on }),
+      };
+    }
+    return of(new Kysely({ dialect: new PostgresDialect({ pool: db }) }));
+  },
+  Prisma({ pool, sendonce, joined, PrismaClient }) {
+    const of = (on) => ({
+      // Prisma cannot read the result of a function that returns void.
+      query: (text, values = []) =>
+        on[text.startsWith('SELECT n') ? '$queryRawUnsafe' : '$executeRawUnsafe'](text, ...values).catch(withSqlState),
+      transaction: (level, work) =>
+        on
+          .$transaction((tx) => work(of(tx)), { isolationLevel: prismaLevels[level], maxWait: 60_000, timeout: 60_000 })
+          .catch(withSqlState),
+      savepoint: (work) => on.$transaction((tx) => work(of(tx))),
+      publish: (event) => sendonce.publish(event, { transaction: on }),
+    });
+    return of(joined(new PrismaClient({ adapter: new PrismaPg(pool) })));
+  },
+};
