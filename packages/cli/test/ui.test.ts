@@ -103,7 +103,7 @@ test('it serves the reports of --json, hides values, and changes nothing without
 });
 
 test('a change affects only the dead letters that it names', async () => {
-  const { ask, json, left } = await start('--allow-changes');
+  const { kafka, ask, json, left } = await start('--allow-changes');
   const discard = 'api/dead-letters/discard?topic=-a.dlq';
   for (const path of [
     discard,
@@ -116,13 +116,14 @@ test('a change affects only the dead letters that it names', async () => {
     error: expect.stringContaining('No dead letter matches'),
   });
   const replay = 'api/dead-letters/replay?topic=-a.dlq&origin=orders:0:1&group=billing';
-  expect(await json(`${replay}&for-group=typo`, 'POST')).toEqual({
-    error: expect.stringMatching(/^Nothing was replayed. Group "typo" has no member/),
+  expect(await json(`${replay}&to=-a.dlq`, 'POST')).toEqual({
+    error: expect.stringMatching(/^Nothing was replayed. Group "billing" has no member and no offsets in "-a.dlq"/),
   });
-  expect(await json(`${replay}&force`, 'POST')).toEqual({
-    message: 'Replayed 1 dead letter.',
-  });
+  expect(await json(`${replay}&for-group=typo`, 'POST')).toEqual({ message: 'Replayed 1 dead letter.' });
   expect(await left()).toBe(deadLetters - 1);
+  kafka.createTopic('other');
+  const forced = 'api/dead-letters/replay?topic=-a.dlq&origin=orders:0:2&to=other&force';
+  expect(await json(forced, 'POST')).toEqual({ message: 'Replayed 1 dead letter.' });
   await json(`${discard}&all`, 'POST');
   expect(await left()).toBe(0);
 });

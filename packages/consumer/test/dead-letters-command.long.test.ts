@@ -339,17 +339,18 @@ test('a replay first names the other groups that read its topic', async () => {
   );
 });
 
-test('a replay for a stopped group warns, since a renamed one keeps its offsets, and one for an unknown group is refused', async () => {
+test('a replay for a stopped or unknown group warns, also while another group reads the topic', async () => {
   const { cluster, ledger, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
   await cluster.untilConsumed('ledger');
   expect((await command('replay dlq --dry-run', environment)).err).not.toContain('--for-group');
   await ledger.close();
-  for (const args of ['replay dlq --for-group ledgr --dry-run', 'replay dlq --for-group ledgr'])
-    expect(await command(args, environment)).toMatchObject({
-      code: 2,
-      err: expect.stringMatching(/"ledgr" has no member.*--for-group.*--force/),
-    });
-  expect((await command('replay dlq --for-group ledgr --dry-run --force', environment)).code).toBe(0);
+  const options = { transport: cluster.transport(), groupId: 'mail', topics: ['payments'], handle() {}, logger };
+  await using _mail = await createConsumer(options);
+  await cluster.untilConsumed('mail');
+  expect(await command('replay dlq --for-group ledgr --dry-run', environment)).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/Warning: Group "ledgr" has no member and no offsets.*--for-group/),
+  });
   expect(await command('replay dlq', environment)).toEqual({
     code: 0,
     out: expect.stringContaining('Replayed 1 of 1'),

@@ -37,7 +37,7 @@ test.for(['in order', 'by key', 'in batches', 'in transactions'])(
       await deadLetter(group, 'misplaced', { 'parked-error-code': 'OTHER_GROUP' });
       for (const groups of [['mail', 'ledger', 'ledger:2'], ['mail']]) {
         for (const id of groups) await deadLetter(group, id);
-        await returnFrom(group, 'dlq', undefined, { force: true });
+        await returnFrom(group, 'dlq');
         await group.until(() => group.committed() === cluster.partition('payments', 0).logEndOffset);
       }
     }, 60_000);
@@ -50,7 +50,7 @@ test('H3: a record that has only copied the headers of a replay is for every gro
   const handled: string[] = [];
   await group.play(async () => {
     await deadLetter(group, 'mail');
-    await returnFrom(group, 'dlq', undefined, { force: true });
+    await returnFrom(group, 'dlq');
     const { value, headers } = (await recordsIn(group))[0]!;
     const producer = await group.producer();
     const replay = { topic: 'payments', value, headers };

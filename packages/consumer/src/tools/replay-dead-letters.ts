@@ -45,7 +45,7 @@ export interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 'transpo
    */
   readonly forGroup?: string | undefined;
   /**
-   * Replays although the messages may reach nobody, or may replace a key's value in a compacted topic.
+   * Replays although the group does not read the topic `to`, or the messages would replace a key's value in a compacted topic.
    * @defaultValue `false`
    */
   readonly force?: boolean | undefined;
@@ -105,7 +105,7 @@ export async function replayDeadLetters(options: ReplayDeadLettersOptions): Prom
   const given = readOptions<Given>('replayDeadLetters', options, readers);
   const { groupId = `${given.topic}.return` } = given;
   const select: RunOptions['select'] = (each) => given.select(deepCopyOf(each));
-  return resolveDeadLetters({ ...given, action: 'replay', groupId, select, acceptsUnusedRetryTopic: true });
+  return resolveDeadLetters({ ...given, action: 'replay', groupId, select });
 }
 
 /** @deprecated Use {@link replayDeadLetters}. */

@@ -104,23 +104,30 @@ test('a later event that the group has yet to handle counts, and one without a k
   });
 });
 
-test.for(groupProtocols)('a replay that would reach nobody resolves nothing (%s protocol)', async (groupProtocol) => {
-  const ledger = new Ledger();
-  await ledger.play(async () => {
-    const consumer = await ledger.start({ groupProtocol });
-    await ledger.publish('a1!');
-    await expect(ledger.replay({ forGroup: 'ledgr' })).rejects.toMatchObject(refusal('"ledgr" has no member and no'));
-    await ledger.start({ groupProtocol, groupId: 'shop', topics: ['prices'] });
-    await expect(ledger.replay({ forGroup: 'shop' })).rejects.toMatchObject(refusal('No member of group "shop"'));
-    await consumer.close();
-    await ledger.start({ groupProtocol, groupId: 'ledger-2', handle() {} });
-    await ledger.until(() => ledger.cluster.committedOffset('ledger-2', 'payments', 0) === 1);
-    for (const to of [undefined, 'ledger.retry-1'])
-      await expect(ledger.replay({ to })).rejects.toMatchObject(refusal('while "ledger-2" reads'));
-    expect(await ledger.replay({ forGroup: 'ledger-2' })).toMatchObject({ returned: 1 });
-    expect(ledger.risks).toEqual([]);
-  });
-});
+test.for(groupProtocols)(
+  'a replay for a group that is not reading runs, with a warning (%s protocol)',
+  async (groupProtocol) => {
+    const ledger = new Ledger();
+    await ledger.play(async () => {
+      const consumer = await ledger.start({ groupProtocol });
+      await ledger.publish('a1!', 'b1!', 'c1!', 'd1!', 'e1!');
+      await ledger.start({ groupProtocol, groupId: 'shop', topics: ['prices'] });
+      await ledger.start({ groupProtocol, groupId: 'analytics', handle() {} });
+      await ledger.until(() => ledger.cluster.committedOffset('analytics', 'payments', 0) === 5);
+      await consumer.close();
+      for (const [value, options, risk] of [
+        ['a1!', {}, '"ledger" has no member, so'],
+        ['b1!', { to: 'ledger.retry-1' }, '"ledger" has no member and no offsets'],
+        ['c1!', { forGroup: 'ledger-2' }, '"ledger-2" has no member and no offsets'],
+        ['d1!', { forGroup: 'shop' }, 'No member of group "shop"'],
+        ['e1!', { forGroup: 'analytics' }, null],
+      ] as const) {
+        expect(await ledger.replay({ ...options, select: only(value) })).toMatchObject({ returned: 1 });
+        expect(ledger.risks).toEqual(risk === null ? [] : [expect.stringContaining(risk)]);
+      }
+    });
+  },
+);
 
 test('a coordinator that is loading or has moved is not taken for a missing group', async () => {
   const ledger = new Ledger();
@@ -141,21 +148,12 @@ test.for(['tutorial', 'redpanda'] as const)(
     const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-group': 'gone' };
     await group.play(async () => {
       await group.send(['a'], 0, { topic: 'dlq', headers });
-      await expect(returnFrom(group, 'dlq')).rejects.toMatchObject(refusal('"gone" has no member'));
+      const warn = vi.fn();
+      await returnFrom(group, 'dlq', undefined, { logger: { info: () => {}, warn } });
+      expect(String(warn.mock.calls)).toContain('"gone" has no member and no offsets');
     }, 60_000);
   },
 );
-
-test('a program may replay for a stopped group that no other has replaced, and gets a warning', async () => {
-  const ledger = new Ledger();
-  await ledger.play(async () => {
-    await using consumer = await ledger.start();
-    await ledger.publish('a1!');
-    await consumer.close();
-    expect(await ledger.replay()).toMatchObject({ returned: 1 });
-    expect(ledger.risks).toEqual([expect.stringContaining('"ledger" has no member')]);
-  });
-});
 
 test.for([true, false])(
   'a refusal for the last dead letter comes before the first is replayed (recording: %s)',
@@ -163,13 +161,14 @@ test.for([true, false])(
     const ledger = new Ledger();
     if (!isRecording) forbidNewTopics(ledger);
     await ledger.play(async () => {
-      const headers = { 'parked-topic': 'payments', 'parked-partition': '0' };
+      const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-group': 'ledger' };
       await ledger.send(numbers(600), 0, { topic: 'dlq', headers });
       await ledger.send(['lost'], 0, { topic: 'dlq', headers: { ...headers, 'parked-group': 'gone' } });
-      await expect(ledger.replay()).rejects.toMatchObject(refusal('set force: true'));
-      expect(await recordsIn(ledger)).toEqual([]);
+      const to = 'ledger.retry-1';
+      await expect(ledger.replay({ to })).rejects.toMatchObject(refusal('set force: true'));
+      expect(await recordsIn(ledger, to)).toEqual([]);
       const select = vi.fn(() => true);
-      expect(await ledger.replay({ force: true, select })).toMatchObject({ returned: 601 });
+      expect(await ledger.replay({ to, force: true, select })).toMatchObject({ returned: 601 });
       expect([select.mock.calls.length, ledger.risks[0]]).toEqual([
         601,
         expect.stringContaining('"gone" has no member'),

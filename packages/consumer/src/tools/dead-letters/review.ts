@@ -1,14 +1,14 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
 import { isForbidden } from '../forbidden.ts';
-import { membersOf, topicsByGroup, topicsOfGroup } from '../topic-groups.ts';
+import { membersOf, topicsOfGroup } from '../topic-groups.ts';
 import type { KafkaAccess } from '../topic-reader.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';
 import { LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
 import { type Risk, risksOfCompaction, risksOfOrder, risksOfRoute, type TargetGroup } from './risks.ts';
-import { type Choice, isRetryTopicOf } from './selector.ts';
+import type { Choice } from './selector.ts';
 
 // A dead letter can be replayed only once, so a run reviews all that it has selected before it replays the first. The replay is refused
 // only if it would evidently be lost or destroy data. Other risks are only reported, since a script that replays to a stopped group, or
@@ -17,11 +17,6 @@ import { type Choice, isRetryTopicOf } from './selector.ts';
 export interface ReviewOptions extends KafkaAccess {
   /** Whether to replay even if the review finds that the replay would be lost or would destroy data. */
   readonly force: boolean;
-  /**
-   * Whether to allow a replay to a stopped group's retry topic in which the group has no offsets. An application may replay from code
-   * before it deploys the group with that retry topic. On the command line, such a replay is more likely a mistake.
-   */
-  readonly acceptsUnusedRetryTopic?: boolean;
   /** Called and awaited once for each combination of group and destination topic, at its first dead letter. */
   readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
 }
@@ -81,41 +76,24 @@ export class Review {
     const risks: Risk[] = [];
     // A route is checked for whether its group will read the replay. A replay that names no group needs no such check, since it is for
     // every group, including those that read the topic only later.
-    for (const {
-      group,
-      target: { topic },
-      origin,
-    } of this.#routes.values())
-      if (group !== null)
-        risks.push(...risksOfRoute(group, topic, await this.#targetGroup(group, topic, origin.topic)));
+    for (const route of this.#routes.values()) {
+      const { group, target } = route;
+      if (group !== null) risks.push(...risksOfRoute(group, route, await this.#targetGroup(group, target.topic)));
+    }
     return risks;
   }
 
-  async #targetGroup(group: string, topic: string, origin: string): Promise<TargetGroup | null> {
+  async #targetGroup(group: string, topic: string): Promise<TargetGroup | null> {
     const access = this.#options;
     const { letters } = this.#topic;
     try {
       const members = await letters.retried(() => membersOf(access, group));
       const hasOffsets = (await letters.retried(() => topicsOfGroup(access, group))).has(topic);
-      const runningReader = members.count > 0 ? null : await this.#runningReader(topic, origin);
-      const isAccepted = access.acceptsUnusedRetryTopic === true && isRetryTopicOf(group, topic);
-      return { members, hasOffsets, isAccepted, runningReader };
+      return { members, hasOffsets };
     } catch (error) {
       if (isForbidden(error)) return null;
       throw error;
     }
-  }
-
-  /**
-   * Returns a running group that has offsets in `topic` or `origin`, or `null`. The result only hints that a stopped group was renamed, so
-   * errors are ignored: a group that cannot be listed or described counts as stopped.
-   */
-  async #runningReader(topic: string, origin: string): Promise<string | null> {
-    const groups = await topicsByGroup(this.#options, topic).catch(() => []);
-    for (const [id, topics] of groups)
-      if ((topics.has(topic) || topics.has(origin)) && (await membersOf(this.#options, id).catch(() => null))?.count)
-        return id;
-    return null;
   }
 
   async #risksOfKeys(): Promise<Risk[]> {

@@ -1,5 +1,7 @@
+import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
 import type { Members } from '../topic-groups.ts';
 import type { KeyEffects } from './later-events.ts';
+import { isRetryTopicOf } from './selector.ts';
 
 /** A reason not to replay. */
 export interface Risk {
@@ -14,39 +16,47 @@ export interface TargetGroup {
   readonly members: Members;
   /** Whether the group has committed offsets in the topic that the replay goes to. */
   readonly hasOffsets: boolean;
-  /** Whether the replay is allowed even if the group is stopped and has no offsets in that topic (see `acceptsUnusedRetryTopic`). */
-  readonly isAccepted: boolean;
-  /** If the target group is stopped: a running group that reads the replay's topic or the original one, and so may be its successor. */
-  readonly runningReader: string | null;
 }
 
 const harm = (text: string): Risk[] => [{ isHarm: true, text }];
 const warning = (text: string): Risk[] => [{ isHarm: false, text }];
 const deadLetters = (count: number): string => `${count} dead letter${count === 1 ? '' : 's'}`;
-const ifRenamed = 'If it was renamed, name the new group with --for-group or forGroup.';
+const ifRenamed = 'If it was renamed or misspelt, name the right group with --for-group or forGroup.';
 
-/** Returns the risks that a replay to `topic` does not reach `group`. `targetGroup` is `null` if this user may not describe the group. */
-export function risksOfRoute(group: string, topic: string, targetGroup: TargetGroup | null): Risk[] {
+/**
+ * Returns the risks that a replay does not reach `group`. `targetGroup` is `null` if this user may not describe the group.
+ *
+ * A group that is not reading the original topic may be in the middle of a deploy, so that is only a warning. Any other topic may belong to
+ * somebody else, and needs evidence that it is the group's.
+ */
+export function risksOfRoute(
+  group: string,
+  { origin, target: { topic } }: ReplayRoute,
+  targetGroup: TargetGroup | null,
+): Risk[] {
   if (targetGroup === null)
     return warning(
       `It is unknown whether group "${group}" reads "${topic}". This user needs DESCRIBE on the group and its topics.`,
     );
-  const { members, hasOffsets, isAccepted, runningReader } = targetGroup;
-  if (members.count > 0 && members.topics !== null)
-    return members.topics.has(topic)
-      ? []
-      : harm(`No member of group "${group}" reads "${topic}", so it would miss its dead letters there.`);
+  const { members, hasOffsets } = targetGroup;
+  const isOriginal = topic === origin.topic;
+  if (members.count > 0 && members.topics !== null) {
+    if (members.topics.has(topic)) return [];
+    const what = `No member of group "${group}" reads "${topic}"`;
+    return isOriginal
+      ? warning(`${what}, so its dead letters wait there until one does.`)
+      : harm(`${what}, so it would miss its dead letters there.`);
+  }
   if (members.count > 0)
-    return hasOffsets ? [] : warning(`Group "${group}" is rebalancing, and has no offsets in "${topic}". Try again.`);
-  if (!hasOffsets && !isAccepted)
-    return harm(
-      `Group "${group}" has no member and no offsets in "${topic}", so it may never read its dead letters there. Start the group first. ${ifRenamed}`,
+    return hasOffsets ? [] : warning(`Group "${group}" is rebalancing, so it is unknown whether it reads "${topic}".`);
+  if (hasOffsets)
+    return warning(
+      `Group "${group}" has no member, so its dead letters wait in "${topic}" until it starts. ${ifRenamed}`,
     );
-  if (runningReader === null)
-    return warning(`Group "${group}" has no member, so nothing shows that it will read "${topic}". ${ifRenamed}`);
-  return harm(
-    `Group "${group}" has no member, while "${runningReader}" reads the same events. Start the group first. ${ifRenamed}`,
-  );
+  const what = `Group "${group}" has no member and no offsets in "${topic}"`;
+  return isOriginal || isRetryTopicOf(group, topic)
+    ? warning(`${what}, so it gets its dead letters only if it starts at an earlier offset. ${ifRenamed}`)
+    : harm(`${what}, so it would miss its dead letters there.`);
 }
 
 /** Returns the risks that replayed events from `topic` are handled after later events of the same key. */
