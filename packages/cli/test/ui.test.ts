@@ -120,6 +120,7 @@ test('a change affects only the dead letters that it names', async () => {
     error: expect.stringMatching(/^Nothing was replayed. Group "billing" has no member and no offsets in "-a.dlq"/),
   });
   expect(await json(`${replay}&for-group=typo`, 'POST')).toEqual({ message: 'Replayed 1 dead letter.' });
+  expect(await json(`${replay}&for-group=billing`, 'POST')).toEqual({ message: 'Replayed 1 dead letter.' });
   expect(await left()).toBe(deadLetters - 1);
   kafka.createTopic('other');
   const forced = 'api/dead-letters/replay?topic=-a.dlq&origin=orders:0:2&to=other&force';

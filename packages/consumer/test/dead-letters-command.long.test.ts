@@ -356,6 +356,15 @@ test('a replay for a stopped or unknown group warns, also while another group re
     out: expect.stringContaining('Replayed 1 of 1'),
     err: expect.stringMatching(/Warning: Group "ledger" has no member.*--for-group/),
   });
+  const repeated = {
+    code: 0,
+    err: expect.stringContaining('Warning: Group "ledger" has not read the earlier replay of 1'),
+  };
+  expect(await command('replay dlq --for-group mail --dry-run', environment)).toMatchObject(repeated);
+  expect(await command('replay dlq --for-group mail', environment)).toMatchObject(repeated);
+  expect((await command('replay dlq --for-group mail', environment)).out).toContain('Replayed 0 of 0');
+  const addressees = cluster.records('payments').map(({ headers }) => headers['sendonce-replay-for']?.slice(9));
+  expect(addressees).toEqual([undefined, 'ledger', 'mail']);
 });
 
 test('a replay behind a later event of its key warns, and a discarded event is not a later one', async () => {

@@ -52,7 +52,7 @@ Actions; messages that a filter leaves out stay in the topic:
     .option('--all', 'list: include resolved messages, and show the state of each')
     .option('--dry-run', 'replay, discard: show the selected messages, and write nothing')
     .option('--to <topic>', 'replay: to a retry topic of the group; default: the original topic')
-    .option('--for-group <id>', 'replay: for this group, as after a rename; default: the one that failed')
+    .option('--for-group <id>', 'replay: for this group, as after a rename; also repeats unread replays')
     .option('--force', 'replay: even if it is refused; discard: every message, without a filter')
     .option('--compression <name>', 'gzip, snappy, lz4 or zstd, for messages that only fit compressed')
     .option(

@@ -58,6 +58,7 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
     const format = (args.isJson ? jsonLines : table)(isAll ? stateIn(isKnown ? resolutions : null) : undefined);
     const onRoute = audienceReporter(access, report);
     const review = resolutions && new Review({ ...args, ...access, onRoute }, topic, resolutions);
+    await review?.reopenUnread();
     const pages = isAll ? topic.letters.pages(await topic.letters.ranges()) : topic.open(resolutions!);
     for await (const page of pages) {
       const choices = await selector.choose(page);

@@ -40,7 +40,8 @@ export interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 'transpo
    */
   readonly to?: string | undefined;
   /**
-   * The group that is to handle the messages, for example after a rename. Other groups skip them.
+   * The group that is to handle the messages, for example after a rename. Other groups skip them. The run also takes the dead letters that
+   * were replayed for a stopped group which has not read them.
    * @defaultValue the group in which each message failed
    */
   readonly forGroup?: string | undefined;
@@ -145,8 +146,8 @@ async function recordOrCopy(run: Run): Promise<void> {
     warn(run.topic.gap);
     run.options.onUncertain?.();
   }
-  await run.unlessStopped(run.choose(resolutions));
-  const recording = new RecordingPass(run, resolutions);
+  const groups = await run.unlessStopped(run.choose(resolutions));
+  const recording = new RecordingPass(run, resolutions, groups);
   try {
     await run.unlessStopped(recording.end());
   } catch (error) {

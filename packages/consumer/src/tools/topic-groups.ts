@@ -10,15 +10,22 @@ import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Coordinator } from '../group/coordinator.ts';
 import { GroupError } from '../group/group-errors.ts';
 import { skipGroupOf } from '../partition/skips.ts';
-import { committedOffsets } from '../partition/start-offsets.ts';
+import { committedOffsets, type GroupOffset } from '../partition/start-offsets.ts';
 import type { KafkaAccess } from './topic-reader.ts';
 
 const concurrentRequests = 16;
 const absentCodes: readonly number[] = [protocolErrorCodes.GROUP_ID_NOT_FOUND, protocolErrorCodes.UNSUPPORTED_VERSION];
 
-/** The topics in which a group has committed offsets. */
-export async function topicsOfGroup({ transport, runtime }: KafkaAccess, groupId: string): Promise<Set<string>> {
-  const offsets = await committedOffsets({ coordinator: new Coordinator(transport, groupId, runtime), groupId }, 'all');
+/** All committed offsets of a group, by partition name. */
+export function offsetsOfGroup(
+  { transport, runtime }: KafkaAccess,
+  groupId: string,
+): Promise<Map<string, GroupOffset>> {
+  return committedOffsets({ coordinator: new Coordinator(transport, groupId, runtime), groupId }, 'all');
+}
+
+/** The topics in which there is one of these offsets. */
+export function topicsOf(offsets: ReadonlyMap<string, GroupOffset>): Set<string> {
   return new Set(Array.from(offsets.values(), ({ topic }) => topic));
 }
 
@@ -78,7 +85,7 @@ export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Prom
   const queue = ids.filter((id) => !id.endsWith(skipGroupOf(''))).values();
   const topics = new Map<string, Set<string>>();
   const work = async (): Promise<void> => {
-    for (const groupId of queue) topics.set(groupId, await topicsOfGroup(access, groupId));
+    for (const groupId of queue) topics.set(groupId, topicsOf(await offsetsOfGroup(access, groupId)));
   };
   await Promise.all(Array.from({ length: concurrentRequests }, work));
   return topics;

@@ -8,6 +8,7 @@ import type { Destination, PartitionProgress, Resolutions } from './resolutions.
 import { createResolutionsTopic, NotRecordable, settingOf } from './resolutions-topic.ts';
 import type { Run } from './run.ts';
 import { type Choice, isSelected } from './selector.ts';
+import type { TargetGroups } from './target-groups.ts';
 
 // Two runs must not replay the same dead letter, and Kafka has no locks, so the order of the resolutions topic decides between them. A
 // transaction first appends its progress record there, and reads the topic back, including uncommitted records. It continues only if its
@@ -26,14 +27,16 @@ class Overtaken extends Error {}
 export class RecordingPass {
   readonly #run: Run;
   readonly #resolutions: Resolutions;
+  readonly #groups: TargetGroups;
   /** For each partition, the offset of the first dead letter that this run leaves open. */
   readonly #firstLeft = new Map<number, number>();
   #hasSelected = false;
   #isRecreated = false;
 
-  constructor(run: Run, resolutions: Resolutions) {
+  constructor(run: Run, resolutions: Resolutions, groups: TargetGroups) {
     this.#run = run;
     this.#resolutions = resolutions;
+    this.#groups = groups;
   }
 
   get hasSelected(): boolean {
@@ -141,7 +144,11 @@ export class RecordingPass {
       const sent = await send(choices.flatMap(({ letter, route }) => (route ? recordBack(letter, route) : [])));
       const letters = choices.map(
         (choice, index) =>
-          [Number(choice.letter.offset), choice.letter.timestamp, destinationOf(choice, sent[index])] as const,
+          [
+            Number(choice.letter.offset),
+            choice.letter.timestamp,
+            destinationOf(choice, sent[index], this.#groups),
+          ] as const,
       );
       const type = action === 'replay' ? 'replayed' : 'discarded';
       const atMs = Math.floor(runtime.wallClockMs());
@@ -169,12 +176,15 @@ function lastCommitted(topic: string, { partition, committed }: PartitionProgres
   };
 }
 
-function destinationOf({ route }: Choice, sent: unknown): Destination | null {
+function destinationOf({ route }: Choice, sent: unknown, groups: TargetGroups): Destination | null {
+  if (route === undefined) return null;
   const known = (field: string): number | null => {
     const number = Number(fieldOf(sent, field) ?? -1);
     return number >= 0 ? number : null;
   };
-  return route
-    ? { topic: route.target.topic, partition: known('partition'), offset: known('offset'), group: route.group }
-    : null;
+  const { group } = route;
+  const { topic, topicId } = route.target;
+  const partition = known('partition');
+  const hadNoOffset = group !== null && partition !== null && groups.hadNoOffset(group, { topic, partition });
+  return { topic, partition, offset: known('offset'), group, topicId, ...(hadNoOffset && { hadNoOffset }) };
 }

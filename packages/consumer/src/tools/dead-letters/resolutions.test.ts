@@ -7,6 +7,8 @@ const values = [
   '{"type":"progress","groupId":"dlq.return","nonce":0.5,"partitions":[{"partition":0,"committed":4,"openFrom":1,"passed":[[0,1]]}],"topicId":"A"}',
   '{"type":"discarded","atMs":20,"partition":0,"letters":[[2,10,null]],"topicId":"A"}',
   '{"type":"replayed","atMs":30,"partition":0,"letters":[[3,10,{"topic":"orders","partition":1,"offset":7,"group":"billing"}]],"topicId":"A"}',
+  '{"type":"replayed","atMs":40,"partition":0,"letters":[[5,12,{"topic":"orders","partition":1,"offset":9,"group":"biling","topicId":"O","hadNoOffset":true}]],"topicId":"A"}',
+  '{"type":"replayed","atMs":50,"partition":0,"letters":[[5,12,{"topic":"orders","partition":1,"offset":11,"group":"billing","topicId":"O"}]],"topicId":"A"}',
   '{"type":"of a later release"}',
 ];
 
@@ -32,6 +34,7 @@ test('stored resolutions count for their own topic and record, beside what an ea
   const replayed = { action: 'replayed', atMs: 30, to: { topic: 'orders', partition: 1, offset: 7, group: 'billing' } };
   expect(read('A', 10, 5)).toEqual([unknown, null, discarded, replayed, unknown, null]);
   expect(read('A', 11, 0)).toEqual([unknown, ...Array(5).fill(null)]);
+  expect(read('A', 12, 0)[5]).toMatchObject({ atMs: 50, to: { offset: 11, group: 'billing' } });
   expect(read('B', 10, 0)).toEqual(Array(6).fill(null));
 });
 

@@ -20,6 +20,10 @@ export interface Destination {
   readonly offset: number | null;
   /** The group that the replay is for, or `null` if it is for every group. */
   readonly group: string | null;
+  /** The ID of `topic`. Earlier releases did not record it, and brokers before Kafka 2.8 have none. */
+  readonly topicId?: string | undefined;
+  /** Present if the group had no committed offset in this partition when the replay was written. */
+  readonly hadNoOffset?: true | undefined;
 }
 
 /**
@@ -66,6 +70,14 @@ interface Progress {
 /** The JSON value of a record in the resolutions topic. `topicId` is the dead-letter topic's; brokers before Kafka 2.8 have none. */
 type Entry = (Batch | Progress) & { readonly topicId?: string | undefined };
 
+interface RecordedLetter {
+  readonly partition: number;
+  readonly offset: number;
+  readonly history: Resolution[];
+}
+
+const letterName = (partition: number, offset: number, timestamp: number): string =>
+  `${partition}:${offset}:${timestamp}`;
 const longestTopicName = 249;
 const tombstonesPerTransaction = 10;
 const unknown: Resolution = { action: 'unknown', atMs: null, to: null };
@@ -87,7 +99,10 @@ export class Resolutions {
   readonly #groupId: string;
   /** The stored batches, by the key of their record in the resolutions topic. */
   readonly #batches = new Map<string, Batch>();
-  readonly #letters = new Map<string, Resolution>();
+  /** Each dead letter's recorded resolutions, oldest first, by `letterName`. It has several if it was replayed again for another group. */
+  readonly #letters = new Map<string, RecordedLetter>();
+  /** The entries of `#letters` that count as open, until another resolution of them is read. */
+  readonly #reopened = new Set<RecordedLetter>();
   /**
    * The offsets that occur in `#letters`, in any partition. A dead letter at another offset has no entry there, which saves decoding it for
    * its timestamp.
@@ -108,9 +123,24 @@ export class Resolutions {
   of(letter: LetterPosition): Resolution | null {
     const { partition } = letter;
     const at = Number(letter.offset);
-    const recorded = this.#offsets.has(at) && this.#letters.get(`${partition}:${at}:${letter.timestamp}`);
-    if (recorded) return recorded;
+    const recorded = this.#recorded(letter);
+    if (recorded) return this.#reopened.has(recorded) ? null : recorded.history.at(-1)!;
     return this.#progress[partition]?.passed.some(([from, to]) => from <= at && at < to) ? unknown : null;
+  }
+
+  /** Returns where a dead letter has been replayed to, oldest first. */
+  destinationsOf(letter: LetterPosition): Destination[] {
+    return this.#recorded(letter)?.history.flatMap(({ to }) => to ?? []) ?? [];
+  }
+
+  /** The destinations of all recorded replays. */
+  get destinations(): Destination[] {
+    return [...this.#letters.values()].flatMap(({ history }) => history.flatMap(({ to }) => to ?? []));
+  }
+
+  /** Makes this object treat a recorded dead letter as open if `isVoid` holds for each of its resolutions. Nothing is stored. */
+  reopen(isVoid: (resolution: Resolution) => boolean): void {
+    for (const recorded of this.#letters.values()) if (recorded.history.every(isVoid)) this.#reopened.add(recorded);
   }
 
   /** The progress of each partition, indexed by partition number. */
@@ -120,7 +150,9 @@ export class Resolutions {
 
   /** For each partition, the range of offsets in which dead letters may still be open. */
   get openRanges(): OffsetRange[] {
-    return this.#ranges.map((range) => ({ ...range, from: this.#progress[range.partition]!.openFrom }));
+    const starts = this.#progress.map(({ openFrom }) => openFrom);
+    for (const { partition, offset } of this.#reopened) starts[partition] = Math.min(offset, starts[partition] ?? 0);
+    return this.#ranges.map((range) => ({ ...range, from: Math.max(range.from, starts[range.partition]!) }));
   }
 
   /** A value that changes whenever more dead letters are resolved. */
@@ -139,7 +171,11 @@ export class Resolutions {
       this.#batches.set(String(key), entry);
       for (const [at, timestamp, to] of entry.letters) {
         this.#offsets.add(at);
-        this.#letters.set(`${entry.partition}:${at}:${timestamp}`, { action: entry.type, atMs: entry.atMs, to });
+        const name = letterName(entry.partition, at, timestamp);
+        const recorded = this.#letters.get(name) ?? { partition: entry.partition, offset: at, history: [] };
+        recorded.history.push({ action: entry.type, atMs: entry.atMs, to });
+        this.#letters.set(name, recorded);
+        this.#reopened.delete(recorded);
       }
     } catch (cause) {
       const what = `Offset ${offset} of topic "${this.#topic}" is not a resolution. Delete its key, and let nothing else write there.`;
@@ -176,12 +212,20 @@ export class Resolutions {
 
   /** Returns the record that stores `batch`, and tombstones for a few earlier batches whose dead letters Kafka has deleted. */
   batchRecords(batch: Batch): MovedRecord[] {
-    const [offset, timestamp] = batch.letters[0]!;
+    const [offset, timestamp, to] = batch.letters[0]!;
+    const name = letterName(batch.partition, offset, timestamp);
+    // A repeated replay needs a key of its own. Otherwise compaction would remove the earlier batch, which may list other dead letters too.
+    const suffix = this.#letters.has(name) ? ` for ${to?.group}` : '';
     const tombstones = [...this.#batches]
       .filter(([, { partition, letters }]) => letters.at(-1)![0] < (this.#ranges[partition]?.from ?? 0))
       .slice(0, tombstonesPerTransaction)
       .map(([key]) => this.#record(key, null));
-    return [this.#record(`${this.topicId ?? ''} ${batch.partition}:${offset}:${timestamp}`, batch), ...tombstones];
+    return [this.#record(`${this.topicId ?? ''} ${name}${suffix}`, batch), ...tombstones];
+  }
+
+  #recorded(letter: LetterPosition): RecordedLetter | undefined {
+    const at = Number(letter.offset);
+    return this.#offsets.has(at) ? this.#letters.get(letterName(letter.partition, at, letter.timestamp)) : undefined;
   }
 
   #record(key: string, entry: Entry | null): MovedRecord {

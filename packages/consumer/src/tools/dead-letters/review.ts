@@ -1,22 +1,24 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
-import { isForbidden } from '../forbidden.ts';
-import { membersOf, topicsOfGroup } from '../topic-groups.ts';
+import { existingTopics } from '../../failure/missing-topics.ts';
 import type { KafkaAccess } from '../topic-reader.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';
 import { LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
-import { type Risk, risksOfCompaction, risksOfOrder, risksOfRoute, type TargetGroup } from './risks.ts';
+import { type Risk, risksOfCompaction, risksOfOrder, risksOfRepeat, risksOfRoute } from './risks.ts';
 import type { Choice } from './selector.ts';
+import { type TargetGroup, TargetGroups } from './target-groups.ts';
+import { isUnread } from './unread-replays.ts';
 
-// A dead letter can be replayed only once, so a run reviews all that it has selected before it replays the first. The replay is refused
-// only if it would evidently be lost or destroy data. Other risks are only reported, since a script that replays to a stopped group, or
+// A replay cannot be taken back, so a run reviews all that it has selected before it replays the first. The replay is refused only if it
+// would evidently go to a wrong topic or destroy data. Other risks are only reported, since a script that replays to a stopped group, or
 // behind later events of the same key, may mean to do so.
 
 export interface ReviewOptions extends KafkaAccess {
   /** Whether to replay even if the review finds that the replay would be lost or would destroy data. */
   readonly force: boolean;
+  readonly forGroup?: string | undefined;
   /** Called and awaited once for each combination of group and destination topic, at its first dead letter. */
   readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
 }
@@ -26,17 +28,37 @@ const risksNamed = 5;
 
 /** Collects the dead letters that a run would replay, and finds the risks of replaying them. */
 export class Review {
+  readonly groups: TargetGroups;
   readonly #options: ReviewOptions;
   readonly #topic: DeadLetterTopic;
+  readonly #resolutions: Resolutions;
   readonly #laterEvents: LaterEvents;
   readonly #routes = new Map<string, ReplayRoute>();
   /** For each destination topic, the number of dead letters with a key whose original topic is a different one. */
   readonly #redirected = new Map<string, number>();
+  /** For each group that has not read its replays, the number of those that the run would repeat. */
+  readonly #repeated = new Map<string, number>();
 
   constructor(options: ReviewOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
     this.#options = options;
     this.#topic = topic;
+    this.#resolutions = resolutions;
     this.#laterEvents = new LaterEvents(options, topic, resolutions);
+    this.groups = new TargetGroups(options, topic.letters);
+  }
+
+  /** With `forGroup`, reopens the dead letters that were replayed only for other groups, which have not read them. See unread-replays.ts. */
+  async reopenUnread(): Promise<void> {
+    const { forGroup, transport, runtime } = this.#options;
+    if (forGroup === undefined) return;
+    const others = this.#resolutions.destinations.filter(({ group }) => group !== null && group !== forGroup);
+    if (others.length === 0) return;
+    const groups = new Map<string, TargetGroup | null>();
+    for (const { group } of others) groups.set(group!, await this.groups.describe(group!));
+    const names = [...new Set(others.map(({ topic }) => topic))];
+    const topics = await this.#topic.letters.retried(() => existingTopics(transport, names));
+    const evidence = { groups, topicIdOf: (topic: string) => topics.get(topic)?.topicId, nowMs: runtime.wallClockMs() };
+    this.#resolutions.reopen((each) => each.to?.group !== forGroup && isUnread(each, evidence));
   }
 
   /** Adds the dead letters that would be replayed to the review, and ignores the other choices. */
@@ -46,6 +68,8 @@ export class Review {
       const { topic } = route.target;
       const isRedirected = topic !== route.origin.topic;
       this.#laterEvents.add(letter, route);
+      for (const { group } of this.#resolutions.destinationsOf(letter))
+        this.#repeated.set(group!, (this.#repeated.get(group!) ?? 0) + 1);
       if (isRedirected && letter.key !== null) this.#redirected.set(topic, (this.#redirected.get(topic) ?? 0) + 1);
       const name = JSON.stringify([topic, route.group, isRedirected]);
       if (this.#routes.has(name)) continue;
@@ -73,27 +97,14 @@ export class Review {
   }
 
   async #risksOfRoutes(): Promise<Risk[]> {
-    const risks: Risk[] = [];
+    const risks = [...this.#repeated].flatMap(([group, count]) => risksOfRepeat(group, count));
     // A route is checked for whether its group will read the replay. A replay that names no group needs no such check, since it is for
     // every group, including those that read the topic only later.
     for (const route of this.#routes.values()) {
-      const { group, target } = route;
-      if (group !== null) risks.push(...risksOfRoute(group, route, await this.#targetGroup(group, target.topic)));
+      const { group } = route;
+      if (group !== null) risks.push(...risksOfRoute(group, route, await this.groups.describe(group)));
     }
     return risks;
-  }
-
-  async #targetGroup(group: string, topic: string): Promise<TargetGroup | null> {
-    const access = this.#options;
-    const { letters } = this.#topic;
-    try {
-      const members = await letters.retried(() => membersOf(access, group));
-      const hasOffsets = (await letters.retried(() => topicsOfGroup(access, group))).has(topic);
-      return { members, hasOffsets };
-    } catch (error) {
-      if (isForbidden(error)) return null;
-      throw error;
-    }
   }
 
   async #risksOfKeys(): Promise<Risk[]> {

@@ -1,7 +1,8 @@
 import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
-import type { Members } from '../topic-groups.ts';
+import { topicsOf } from '../topic-groups.ts';
 import type { KeyEffects } from './later-events.ts';
 import { isRetryTopicOf } from './selector.ts';
+import type { TargetGroup } from './target-groups.ts';
 
 /** A reason not to replay. */
 export interface Risk {
@@ -11,17 +12,11 @@ export interface Risk {
   readonly text: string;
 }
 
-/** What Kafka shows of the group that a replay is for. */
-export interface TargetGroup {
-  readonly members: Members;
-  /** Whether the group has committed offsets in the topic that the replay goes to. */
-  readonly hasOffsets: boolean;
-}
-
 const harm = (text: string): Risk[] => [{ isHarm: true, text }];
 const warning = (text: string): Risk[] => [{ isHarm: false, text }];
 const deadLetters = (count: number): string => `${count} dead letter${count === 1 ? '' : 's'}`;
-const ifRenamed = 'If it was renamed or misspelt, name the right group with --for-group or forGroup.';
+const ifRenamed =
+  'If it was renamed or misspelt, replay them with --for-group or forGroup, which also works after this run.';
 
 /**
  * Returns the risks that a replay does not reach `group`. `targetGroup` is `null` if this user may not describe the group.
@@ -38,7 +33,8 @@ export function risksOfRoute(
     return warning(
       `It is unknown whether group "${group}" reads "${topic}". This user needs DESCRIBE on the group and its topics.`,
     );
-  const { members, hasOffsets } = targetGroup;
+  const { members, offsets } = targetGroup;
+  const hasOffsets = topicsOf(offsets).has(topic);
   const isOriginal = topic === origin.topic;
   if (members.count > 0 && members.topics !== null) {
     if (members.topics.has(topic)) return [];
@@ -57,6 +53,13 @@ export function risksOfRoute(
   return isOriginal || isRetryTopicOf(group, topic)
     ? warning(`${what}, so it gets its dead letters only if it starts at an earlier offset. ${ifRenamed}`)
     : harm(`${what}, so it would miss its dead letters there.`);
+}
+
+/** Returns the risk of replaying `count` dead letters whose earlier replay `group` has not read. */
+export function risksOfRepeat(group: string, count: number): Risk[] {
+  return warning(
+    `Group "${group}" has not read the earlier replay of ${deadLetters(count)}, which this run repeats for another group. If "${group}" starts, both handle the events.`,
+  );
 }
 
 /** Returns the risks that replayed events from `topic` are handled after later events of the same key. */

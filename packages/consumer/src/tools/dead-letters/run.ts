@@ -15,6 +15,7 @@ import { DeadLetterTopic } from './dead-letter-topic.ts';
 import type { Resolutions } from './resolutions.ts';
 import { Review, type ReviewOptions } from './review.ts';
 import { type Choice, countsWith, noCounts, type ReturnedCounts, type Selection, Selector } from './selector.ts';
+import type { TargetGroups } from './target-groups.ts';
 
 /** The part of a transactional producer that `replayDeadLetters` uses. */
 export interface ReturningProducer {
@@ -82,12 +83,13 @@ export class Run {
 
   /**
    * Applies `select` to all open dead letters and reviews their replay, so that a refusal comes before the first transaction. The run then
-   * resolves only the dead letters that were chosen here.
+   * resolves only the dead letters that were chosen here. Returns the groups that the review has described.
    */
-  async choose(resolutions: Resolutions): Promise<void> {
+  async choose(resolutions: Resolutions): Promise<TargetGroups> {
     const { options, topic, observer } = this;
     const selector = new Selector(options, { ...options, onSelected: undefined });
     const review = new Review(options, topic, resolutions);
+    await review.reopenUnread();
     for await (const page of topic.open(resolutions)) {
       const choices = (await selector.choose(page)).filter(({ count }) => count !== 'left');
       for (const { letter } of choices) {
@@ -98,6 +100,7 @@ export class Run {
     }
     await review.settle(options.onRisk ?? ((risk) => observer.warn(risk, 'SENDONCE_REPLAY_RISK')));
     this.#hasChosen = true;
+    return review.groups;
   }
 
   /** Stops the run: no further request starts, and a transaction that is not yet committing is aborted. */
