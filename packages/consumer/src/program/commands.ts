@@ -57,7 +57,7 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
     if (!isKnown) context.onIncomplete();
     const format = (args.isJson ? jsonLines : table)(isAll ? stateIn(isKnown ? resolutions : null) : undefined);
     const onRoute = audienceReporter(access, report);
-    const review = resolutions && new Review({ ...args, ...access, onRoute }, topic, resolutions);
+    const review = resolutions && new Review({ ...args, ...access, onRoute, onLongCheck: report }, topic, resolutions);
     await review?.reopenUnread();
     const pages = isAll ? topic.letters.pages(await topic.letters.ranges()) : topic.open(resolutions!);
     for await (const page of pages) {
@@ -123,6 +123,7 @@ export async function resolve(args: Arguments, context: CommandContext): Promise
       onSelected,
       onProgress,
       onRisk: riskReporter(context),
+      onLongCheck: context.report,
       onUncertain: context.onIncomplete,
     };
     const counts = await resolveDeadLetters({ ...args, ...access, ...reports, producer, logger });

@@ -1,4 +1,4 @@
-import { fieldOf, messageOf } from '@sendonce/kafka-protocol/common';
+import { messageOf } from '@sendonce/kafka-protocol/common';
 import { failedGroupOf, firstPositionOf, type ReplayRoute } from '../../failure/dead-letter-record.ts';
 import { firstPositionIn } from '../../failure/earlier-positions.ts';
 import type { LogPosition } from '../../model/deduplicator.ts';
@@ -19,10 +19,12 @@ export interface KeyEffects {
   /** The number of dead letters that would be handled after a later event of the same key. */
   late: number;
   /**
-   * The number of dead letters whose replay may change their key's current value, if the topic is compacted: the key's last record would
-   * then hold another event than it does now, or the key has no record now.
+   * The number of dead letters whose replay would change their key's current value, if the topic is compacted: the key's last record would
+   * then hold another event than it does now, or the key has been deleted.
    */
   replacing: number;
+  /** The number of dead letters for which that is unknown, because their key's last record was not read or has expired. */
+  possiblyReplacing: number;
   /** The number of dead letters for which the later records could not all be read. */
   unchecked: number;
   /** Why the later records of the `unchecked` dead letters could not be read, or `null` if `unchecked` is 0. */
@@ -54,6 +56,15 @@ interface PartitionHistory extends TopicPartition {
 
 /** The most offsets that one review reads in total, so that it ends in reasonable time however long the topics are. */
 const maxOffsetsRead = 2_000_000;
+/** A read of more offsets than this in one partition is announced, since it delays the replay noticeably. */
+const offsetsReadQuietly = 10_000;
+/** How many times a persistent error is retried, which outlasts a leader election. A slow response is no error, and does not count. */
+const maxRetries = 40;
+
+export interface CheckOptions extends KafkaAccess {
+  /** Receives a line that says why the check takes a while. */
+  readonly onLongCheck?: ((line: string) => void) | undefined;
+}
 
 /**
  * Returns the offset at which an event was first published. If its topic has been recreated since, returns -1, because the event then
@@ -67,7 +78,7 @@ const eventName = (group: string | null, { topic, partition, offset }: LogPositi
 
 /** Looks for the later events of the keys that a run would replay. */
 export class LaterEvents {
-  readonly #access: KafkaAccess;
+  readonly #access: CheckOptions;
   readonly #topic: DeadLetterTopic;
   readonly #resolutions: Resolutions;
   /** The keys to replay in each original partition, by the partition's name. */
@@ -75,7 +86,7 @@ export class LaterEvents {
   #offsetsLeft = maxOffsetsRead;
   #unhandled: ReadonlySet<string> | undefined;
 
-  constructor(access: KafkaAccess, topic: DeadLetterTopic, resolutions: Resolutions) {
+  constructor(access: CheckOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
     this.#access = access;
     this.#topic = topic;
     this.#resolutions = resolutions;
@@ -101,20 +112,30 @@ export class LaterEvents {
   async effects(): Promise<Map<string, KeyEffects>> {
     const byTopic = new Map<string, KeyEffects>();
     for (const [topic, partitions] of Map.groupBy(this.#partitions.values(), (each) => each.topic)) {
-      const effects: KeyEffects = { late: 0, replacing: 0, unchecked: 0, reason: null };
+      const effects: KeyEffects = { late: 0, replacing: 0, possiblyReplacing: 0, unchecked: 0, reason: null };
       byTopic.set(topic, effects);
-      const reader = new TopicReader(this.#access, topic);
+      const reader = this.#readerOf(topic);
       let ranges: Promise<OffsetRange[]> | undefined;
       for (const partition of partitions) {
         ranges ??= reader.ranges();
         const coverage = await this.#read(reader, ranges, partition).catch((error: unknown): Coverage => {
-          if (fieldOf(error, 'code') !== 'TOPIC_UNKNOWN' && !isForbidden(error)) throw error;
+          this.#access.signal?.throwIfAborted();
           return { from: 0, cutShort: isForbidden(error) ? 'This user needs READ on it.' : messageOf(error) };
         });
         for (const history of partition.keys.values()) count(effects, history, coverage);
       }
     }
     return byTopic;
+  }
+
+  /** Returns a reader that gives up on a persistent error. The replay itself does not read the topic, so it need not wait for a repair. */
+  #readerOf(topic: string): TopicReader {
+    let retries = 0;
+    const onRetry = (error: unknown): void => {
+      if (++retries > maxRetries) throw error;
+      this.#access.onRetry?.(error);
+    };
+    return new TopicReader({ ...this.#access, onRetry }, topic);
   }
 
   async #read(reader: TopicReader, ranges: Promise<OffsetRange[]>, partition: PartitionHistory): Promise<Coverage> {
@@ -124,6 +145,10 @@ export class LaterEvents {
     const from = Math.min(Math.max(range.from, partition.from), range.to);
     const to = Math.min(range.to, from + this.#offsetsLeft);
     this.#offsetsLeft -= to - from;
+    if (to - from > offsetsReadQuietly)
+      this.#access.onLongCheck?.(
+        `Reading ${to - from} records of ${nameOf(range)}, to look for later events of the same keys.`,
+      );
     const historyOf = (key: Buffer | null): KeyHistory | undefined =>
       key === null ? undefined : partition.keys.get(key.toString('latin1'));
     const keep = ({ key }: Pick<ConsumerMessage, 'key'>): boolean => historyOf(key) !== undefined;
@@ -181,5 +206,8 @@ function count(
       effects.reason ??= cutShort ?? 'Kafka has deleted records that followed them.';
     }
   }
-  if (cutShort !== null || lastInLog !== replays.at(-1)!.offset) effects.replacing += replays.length;
+  const { offset: last } = replays.at(-1)!;
+  // A key without a record was deleted by a tombstone, unless the log's start has passed its event.
+  if (cutShort !== null || (lastInLog === null && last < from)) effects.possiblyReplacing += replays.length;
+  else if (lastInLog !== last) effects.replacing += replays.length;
 }

@@ -151,6 +151,61 @@ test('a replay to a compacted topic is refused, unless it leaves the last record
   });
 });
 
+const failing = (ledger: Ledger, api: 'fetch' | 'listOffsets', code: keyof typeof protocolErrorCodes): unknown =>
+  ledger.cluster.faults.injectError(protocolErrorCodes[code], { api, topic: 'payments', times: 100_000 });
+
+test.for<[string, (ledger: Ledger) => unknown]>([
+  ['this user may not read it', (ledger) => failing(ledger, 'fetch', 'TOPIC_AUTHORIZATION_FAILED')],
+  ['its records stay unreadable', (ledger) => failing(ledger, 'fetch', 'CORRUPT_MESSAGE')],
+  ['a partition stays without a leader', (ledger) => failing(ledger, 'listOffsets', 'LEADER_NOT_AVAILABLE')],
+  ['retention has removed the event', (ledger) => ledger.cluster.partition('payments', 0).deleteRecordsBefore(1)],
+])('a replay to a compacted topic only warns if %s', async ([, change]) => {
+  const ledger = new Ledger({ configs: { 'cleanup.policy': 'compact,delete' } });
+  await ledger.play(async () => {
+    const consumer = await ledger.start();
+    await ledger.publish('a1!');
+    await consumer.close();
+    change(ledger);
+    expect(await ledger.replay()).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toContainEqual(expect.stringContaining('"payments" is compacted, and it is unknown whether'));
+  });
+});
+
+test('a replay to a compacted retry topic of the group only warns', async () => {
+  const ledger = new Ledger();
+  const to = 'ledger.retry-2';
+  ledger.cluster.createTopic(to, compacted);
+  await ledger.play(async () => {
+    await ledger.start({ topics: ['payments', to] });
+    await ledger.publish('a1!');
+    expect(await ledger.replay({ to })).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toEqual([expect.stringContaining(`"${to}" is compacted`)]);
+  });
+});
+
+test('a group that cannot be described does not prevent its replay', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    await ledger.start();
+    await ledger.publish('a1!');
+    ledger.cluster.faults.injectError(protocolErrorCodes.UNKNOWN_SERVER_ERROR, { api: 'describeGroups', times: 100 });
+    expect(await ledger.replay()).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toEqual([expect.stringMatching(/unknown whether group "ledger" reads.*UNKNOWN_SERVER_ERROR/)]);
+  });
+});
+
+test('a check that has many records to read says so', async () => {
+  const ledger = new Ledger();
+  const info = vi.fn();
+  const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-offset': '0' };
+  await ledger.play(async () => {
+    await ledger.send(numbers(10_001));
+    await ledger.send(['0'], 0, { topic: 'dlq', key: 'a', headers });
+    await ledger.replay({ logger: { info, warn: () => {} } });
+  });
+  expect(String(info.mock.calls)).toContain('Reading 10001 records of payments-0');
+});
+
 test('a check that lacks a right is reported as unknown', async () => {
   const ledger = new Ledger();
   const { TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED } = protocolErrorCodes;

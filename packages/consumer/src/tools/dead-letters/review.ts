@@ -1,13 +1,12 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
 import { existingTopics } from '../../failure/missing-topics.ts';
-import type { KafkaAccess } from '../topic-reader.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';
-import { LaterEvents } from './later-events.ts';
+import { type CheckOptions, LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
-import { type Risk, risksOfCompaction, risksOfOrder, risksOfRepeat, risksOfRoute } from './risks.ts';
-import type { Choice } from './selector.ts';
+import { type Replacements, type Risk, risksOfCompaction, risksOfOrder, risksOfRepeat, risksOfRoute } from './risks.ts';
+import { type Choice, isRetryTopicOf } from './selector.ts';
 import { type TargetGroup, TargetGroups } from './target-groups.ts';
 import { isUnread } from './unread-replays.ts';
 
@@ -15,7 +14,7 @@ import { isUnread } from './unread-replays.ts';
 // would evidently go to a wrong topic or destroy data. Other risks are only reported, since a script that replays to a stopped group, or
 // behind later events of the same key, may mean to do so.
 
-export interface ReviewOptions extends KafkaAccess {
+export interface ReviewOptions extends CheckOptions {
   /** Whether to replay even if the review finds that the replay would be lost or would destroy data. */
   readonly force: boolean;
   readonly forGroup?: string | undefined;
@@ -35,7 +34,7 @@ export class Review {
   readonly #laterEvents: LaterEvents;
   readonly #routes = new Map<string, ReplayRoute>();
   /** For each destination topic, the number of dead letters with a key whose original topic is a different one. */
-  readonly #redirected = new Map<string, number>();
+  readonly #redirected = new Map<string, Replacements>();
   /** For each group that has not read its replays, the number of those that the run would repeat. */
   readonly #repeated = new Map<string, number>();
 
@@ -53,8 +52,11 @@ export class Review {
     if (forGroup === undefined) return;
     const others = this.#resolutions.destinations.filter(({ group }) => group !== null && group !== forGroup);
     if (others.length === 0) return;
-    const groups = new Map<string, TargetGroup | null>();
-    for (const { group } of others) groups.set(group!, await this.groups.describe(group!));
+    const groups = new Map<string, TargetGroup>();
+    for (const groupId of new Set(others.map(({ group }) => group!))) {
+      const group = await this.groups.describe(groupId);
+      if (typeof group === 'object') groups.set(groupId, group);
+    }
     const names = [...new Set(others.map(({ topic }) => topic))];
     const topics = await this.#topic.letters.retried(() => existingTopics(transport, names));
     const evidence = { groups, topicIdOf: (topic: string) => topics.get(topic)?.topicId, nowMs: runtime.wallClockMs() };
@@ -70,7 +72,7 @@ export class Review {
       this.#laterEvents.add(letter, route);
       for (const { group } of this.#resolutions.destinationsOf(letter))
         this.#repeated.set(group!, (this.#repeated.get(group!) ?? 0) + 1);
-      if (isRedirected && letter.key !== null) this.#redirected.set(topic, (this.#redirected.get(topic) ?? 0) + 1);
+      if (isRedirected && letter.key !== null) this.#countRedirected(route);
       const name = JSON.stringify([topic, route.group, isRedirected]);
       if (this.#routes.has(name)) continue;
       this.#routes.set(name, route);
@@ -96,6 +98,13 @@ export class Review {
     ]);
   }
 
+  #countRedirected({ group, target: { topic } }: ReplayRoute): void {
+    const counts = this.#redirected.get(topic) ?? { replacing: 0, possiblyReplacing: 0 };
+    this.#redirected.set(topic, counts);
+    // A retry topic holds no current values. At worst, the replay replaces a retry of the same key that is still waiting there.
+    counts[isRetryTopicOf(group, topic) ? 'possiblyReplacing' : 'replacing']++;
+  }
+
   async #risksOfRoutes(): Promise<Risk[]> {
     const risks = [...this.#repeated].flatMap(([group, count]) => risksOfRepeat(group, count));
     // A route is checked for whether its group will read the replay. A replay that names no group needs no such check, since it is for
@@ -110,10 +119,12 @@ export class Review {
   async #risksOfKeys(): Promise<Risk[]> {
     const effects = await this.#laterEvents.effects();
     const risks = [...effects].flatMap(([topic, each]) => risksOfOrder(topic, each));
-    for (const topic of new Set(Array.from(this.#routes.values(), ({ target }) => target.topic))) {
-      const count = (effects.get(topic)?.replacing ?? 0) + (this.#redirected.get(topic) ?? 0);
-      if (count === 0) continue;
-      risks.push(...risksOfCompaction(topic, await settingOf(this.#options.transport, topic, 'cleanup.policy'), count));
+    const targets = new Set(Array.from(this.#routes.values(), ({ target }) => target.topic));
+    for (const [topic, counts] of [...effects, ...this.#redirected]) {
+      if (!targets.has(topic) || counts.replacing + counts.possiblyReplacing === 0) continue;
+      risks.push(
+        ...risksOfCompaction(topic, await settingOf(this.#options.transport, topic, 'cleanup.policy'), counts),
+      );
     }
     return risks;
   }

@@ -19,7 +19,7 @@ const ifRenamed =
   'If it was renamed or misspelt, replay them with --for-group or forGroup, which also works after this run.';
 
 /**
- * Returns the risks that a replay does not reach `group`. `targetGroup` is `null` if this user may not describe the group.
+ * Returns the risks that a replay does not reach `group`. If the group could not be described, `targetGroup` says why.
  *
  * A group that is not reading the original topic may be in the middle of a deploy, so that is only a warning. Any other topic may belong to
  * somebody else, and needs evidence that it is the group's.
@@ -27,12 +27,10 @@ const ifRenamed =
 export function risksOfRoute(
   group: string,
   { origin, target: { topic } }: ReplayRoute,
-  targetGroup: TargetGroup | null,
+  targetGroup: TargetGroup | string,
 ): Risk[] {
-  if (targetGroup === null)
-    return warning(
-      `It is unknown whether group "${group}" reads "${topic}". This user needs DESCRIBE on the group and its topics.`,
-    );
+  if (typeof targetGroup === 'string')
+    return warning(`It is unknown whether group "${group}" reads "${topic}". ${targetGroup}`);
   const { members, offsets } = targetGroup;
   const hasOffsets = topicsOf(offsets).has(topic);
   const isOriginal = topic === origin.topic;
@@ -70,14 +68,27 @@ export function risksOfOrder(topic: string, { late, unchecked, reason }: KeyEffe
   return [...(late > 0 ? warning(`${overtaken} ${advice}`) : []), ...(unchecked > 0 ? warning(unknown) : [])];
 }
 
+/** How many replays to a topic would replace their key's last record there, and for how many that is unknown. */
+export type Replacements = Pick<KeyEffects, 'replacing' | 'possiblyReplacing'>;
+
 /**
- * Returns the risk that `count` replays replace their keys' current values, if `topic` is compacted. `policy` is its `cleanup.policy`, or
- * `null` if that cannot be read.
+ * Returns the risk that replays replace their keys' current values, if `topic` is compacted. `policy` is its `cleanup.policy`, or `null` if
+ * that cannot be read.
  */
-export function risksOfCompaction(topic: string, policy: string | null, count: number): Risk[] {
-  const effect = `${deadLetters(count)} may replace the current value of the same key for every reader.`;
-  const advice = 'Replay to a retry topic of the group, with --to or the option to.';
+export function risksOfCompaction(
+  topic: string,
+  policy: string | null,
+  { replacing, possiblyReplacing }: Replacements,
+): Risk[] {
+  const letters = deadLetters(replacing + possiblyReplacing);
+  const effect = 'replace the current value of the same key for every reader.';
   if (policy === null)
-    return warning(`If "${topic}" is compacted, ${effect} This user needs DESCRIBE_CONFIGS on it to check that.`);
-  return policy.includes('compact') ? harm(`Topic "${topic}" is compacted, so ${effect} ${advice}`) : [];
+    return warning(
+      `If "${topic}" is compacted, ${letters} may ${effect} This user needs DESCRIBE_CONFIGS on it to check that.`,
+    );
+  if (!policy.includes('compact')) return [];
+  const advice = 'Replay to a retry topic of the group, with --to or the option to.';
+  return replacing > 0
+    ? harm(`Topic "${topic}" is compacted, so ${letters} may ${effect} ${advice}`)
+    : warning(`Topic "${topic}" is compacted, and it is unknown whether ${letters} would ${effect}`);
 }

@@ -88,7 +88,7 @@ export class Run {
   async choose(resolutions: Resolutions): Promise<TargetGroups> {
     const { options, topic, observer } = this;
     const selector = new Selector(options, { ...options, onSelected: undefined });
-    const review = new Review(options, topic, resolutions);
+    const review = new Review({ onLongCheck: (line) => observer.info(line), ...options }, topic, resolutions);
     await review.reopenUnread();
     for await (const page of topic.open(resolutions)) {
       const choices = (await selector.choose(page)).filter(({ count }) => count !== 'left');

@@ -1,3 +1,4 @@
+import { messageOf } from '@sendonce/kafka-protocol/common';
 import { nameOf, type TopicPartition } from '../../model/topic-partition.ts';
 import type { GroupOffset } from '../../partition/start-offsets.ts';
 import { isForbidden } from '../forbidden.ts';
@@ -15,7 +16,7 @@ export interface TargetGroup {
 export class TargetGroups {
   readonly #access: KafkaAccess;
   readonly #reader: TopicReader;
-  readonly #groups = new Map<string, TargetGroup | null>();
+  readonly #groups = new Map<string, TargetGroup | string>();
 
   /** `reader` only retries the requests. */
   constructor(access: KafkaAccess, reader: TopicReader) {
@@ -23,25 +24,26 @@ export class TargetGroups {
     this.#reader = reader;
   }
 
-  /** Returns `null` if this user may not describe the group. */
-  async describe(groupId: string): Promise<TargetGroup | null> {
+  /** If the group cannot be described, returns a sentence that says why. */
+  async describe(groupId: string): Promise<TargetGroup | string> {
     if (!this.#groups.has(groupId)) this.#groups.set(groupId, await this.#request(groupId));
     return this.#groups.get(groupId)!;
   }
 
   /** Whether the group was described, and had no offset in this partition then. */
   hadNoOffset(groupId: string, partition: TopicPartition): boolean {
-    return this.#groups.get(groupId)?.offsets.has(nameOf(partition)) === false;
+    const group = this.#groups.get(groupId);
+    return typeof group === 'object' && !group.offsets.has(nameOf(partition));
   }
 
-  async #request(groupId: string): Promise<TargetGroup | null> {
+  async #request(groupId: string): Promise<TargetGroup | string> {
     try {
       // The members are read first, so that the offsets include the last commit of a member that has just left.
       const members = await this.#reader.retried(() => membersOf(this.#access, groupId));
       return { members, offsets: await this.#reader.retried(() => offsetsOfGroup(this.#access, groupId)) };
     } catch (error) {
-      if (isForbidden(error)) return null;
-      throw error;
+      this.#access.signal?.throwIfAborted();
+      return isForbidden(error) ? 'This user needs DESCRIBE on the group and its topics.' : messageOf(error);
     }
   }
 }

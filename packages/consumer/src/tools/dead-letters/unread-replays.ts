@@ -16,8 +16,8 @@ const offsetRetentionMs = 7 * 24 * 3_600_000;
 
 /** What Kafka shows now of the groups and topics that earlier replays went to. */
 export interface ReplayEvidence {
-  /** By group ID. A group that could not be described is `null`. */
-  readonly groups: ReadonlyMap<string, TargetGroup | null>;
+  /** By group ID. A group that could not be described is missing. */
+  readonly groups: ReadonlyMap<string, TargetGroup>;
   readonly topicIdOf: (topic: string) => string | undefined;
   readonly nowMs: number;
 }
