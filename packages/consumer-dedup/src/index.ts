@@ -114,6 +114,7 @@ export type {
   NextOffset,
   StoredOffset,
   StoredRecord,
+  StoreWarner,
   TransactionSettings,
   TransactionStore,
 } from './model/store.ts';

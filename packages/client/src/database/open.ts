@@ -53,7 +53,8 @@ export async function openDatabases(
   log: Log,
 ): Promise<Databases> {
   const inRedis = redis && redisStore({ ...(storeOptions as object), client: redis });
-  const redisProbe = redis ? new Probe('Redis', async () => redis.call('PING')) : null;
+  inRedis?.warnThrough?.((code, message) => log(message, { code }));
+  const redisProbe = inRedis ? new Probe('Redis', () => inRedis.ping!()) : null;
   if (postgres === undefined) return { postgres: null, redisProbe, store: inRedis ?? null };
 
   if (isPool(postgres)) observePool(postgres);

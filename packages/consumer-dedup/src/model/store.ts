@@ -100,6 +100,9 @@ export interface Announcement {
   readonly atMs: number;
 }
 
+/** Logs a store's warning. `code` is one of the documented warning codes. */
+export type StoreWarner = (code: string, message: string) => void;
+
 /**
  * A store in which the claim and the effect are separate steps (rule D4). All times are by the
  * store's clock. Each call returns one entry per request, in order, and rejects if the store is
@@ -117,6 +120,10 @@ export interface LeaseStore {
    * after a rejection.
    */
   open(): Promise<void>;
+  /** Resolves if the store can be used. The client's `health()` calls this every second for its Redis store. */
+  ping?(): Promise<void>;
+  /** Tells the store where to log its warnings from now on. The deduplicator calls this before `open`. */
+  warnThrough?(warner: StoreWarner): void;
   /**
    * Reports whether a namespace has keys in format 1, which an earlier release wrote without a topic or tenant. The deduplicator calls this
    * after `open`, then about once a minute. A store without this method is assumed to have no such keys.

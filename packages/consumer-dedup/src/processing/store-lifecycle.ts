@@ -103,6 +103,7 @@ export class StoreLifecycle {
   async #open(): Promise<void> {
     const { retentionMs, storeTimeoutMs } = this.#settings;
     const store = this.#store;
+    if (store.kind === 'lease') store.warnThrough?.((code, message) => warn(this.#settings, code, message));
     const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
     const warnings = await withTimeout(opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
       (cause: unknown) => {

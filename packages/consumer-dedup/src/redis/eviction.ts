@@ -6,9 +6,8 @@ import type { RedisNode } from './client.ts';
  * policy even where a hosting service has disabled `CONFIG`.
  */
 export async function refuseEviction(nodes: readonly RedisNode[]): Promise<void> {
-  for (const node of nodes) {
-    const info = String(await node.call('INFO', 'memory'));
-    const policy = /^maxmemory_policy:(\S+)/m.exec(info)?.[1];
+  for (const info of await Promise.all(nodes.map((node) => node.call('INFO', 'memory')))) {
+    const policy = /^maxmemory_policy:(\S+)/m.exec(String(info))?.[1];
     if (policy === 'noeviction') continue;
     throw new StoreSetupError(
       policy === undefined

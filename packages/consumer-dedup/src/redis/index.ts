@@ -6,12 +6,22 @@ import { LegacyKeySearch } from '../legacy/redis-search.ts';
 import { DedupConfigError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
 import { flag, flagOrAuto, strayCharacterWarning } from '../model/option-values.ts';
-import type { Announcement, ClaimRequest, LeaseStore, LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
+import type {
+  Announcement,
+  ClaimRequest,
+  LeaseStore,
+  LegacyKeysAnswer,
+  LegacyKeysQuery,
+  StoreWarner,
+} from '../model/store.ts';
 import { announce } from './announcements.ts';
 import { ignoredKeyPrefix, keyHead, leaseHead, type RedisClient, withoutKeyPrefix } from './client.ts';
 import { withoutCommand } from './client-errors.ts';
 import { refuseEviction } from './eviction.ts';
+import { FailoverClient } from './failover-client.ts';
 import { RedisLeases } from './leases.ts';
+import { sentinelWarning } from './sentinel.ts';
+import { canDuplicate } from './spare-connection.ts';
 
 export type { RedisArgument, RedisClient, RedisNode } from './client.ts';
 
@@ -81,24 +91,33 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   readonly kind = 'lease';
   readonly name = 'redis';
   readonly #client: RedisClient;
+  /** What the store sends its commands through. Its `callBuffer` does not add ioredis's `keyPrefix`. */
+  readonly #plain: RedisClient;
   readonly #prefix: string;
   readonly #allowEviction: boolean;
   readonly #legacy: LegacyKeySearch;
   readonly #searchesUnprefixed: boolean;
   readonly #writesUnprefixed: boolean;
   readonly #unprefixed: Map<string, Unprefixed>;
+  #warn: StoreWarner = (code, message) => warn({}, code, message);
 
   constructor(client: RedisClient, prefix: string, options: RedisStoreOptions) {
     const keyPrefix = client.options?.keyPrefix ?? '';
     const wanted = flagOrAuto('unprefixedKeys', options.unprefixedKeys);
     const byDefault = wanted === true && keyPrefix !== '' ? 'write' : 'ignore';
     const unprefixed = new Map<string, Unprefixed>();
-    const plain = withoutKeyPrefix(client);
+    const plain = canDuplicate(client)
+      ? new FailoverClient(client, {
+          probeKey: `${leaseHead(keyPrefix + prefix)}probe:`,
+          warn: (message) => this.#warn('SENDONCE_REDIS_STALE_CONNECTION', message),
+        })
+      : withoutKeyPrefix(client);
     super(new RedisLeases(plain, keyPrefix + prefix), new RedisLeases(plain, prefix), (namespace) => {
       const use = unprefixed.get(namespace) ?? byDefault;
       return use === 'ignore' ? () => noAliases : (request) => [unprefixedAlias(request, use === 'write')];
     });
     this.#client = client;
+    this.#plain = plain;
     this.#prefix = prefix;
     this.#allowEviction = flag('allowEviction', options.allowEviction);
     this.#legacy = new LegacyKeySearch(plain, keyPrefix + prefix, { keyHead, leaseHead });
@@ -108,13 +127,24 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   }
 
   async open(): Promise<void> {
+    const plain = this.#plain;
     try {
-      // The PING also makes a Cluster client discover its nodes, which the eviction check needs.
-      await this.#client.call('PING');
-      if (!this.#allowEviction) await refuseEviction(this.#client.nodes?.('master') ?? [this.#client]);
+      // A Cluster client discovers its nodes, which the eviction check needs, during the PING. For another client that check is enough.
+      if (plain.isCluster || this.#allowEviction) await plain.call('PING');
+      if (!this.#allowEviction) await refuseEviction(plain.nodes?.('master') ?? [plain]);
     } catch (error) {
       throw withoutCommand(error);
     }
+    const warning = sentinelWarning(this.#client);
+    if (warning !== null) this.#warn('SENDONCE_WEAK_GUARANTEES', warning);
+  }
+
+  async ping(): Promise<void> {
+    await (this.#plain instanceof FailoverClient ? this.#plain.ping() : this.#plain.call('PING'));
+  }
+
+  warnThrough(warner: StoreWarner): void {
+    this.#warn = warner;
   }
 
   async findLegacyKeys(query: LegacyKeysQuery): Promise<LegacyKeysAnswer> {
@@ -133,7 +163,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
 
   announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {
     const prefix = (this.#client.options?.keyPrefix ?? '') + this.#prefix;
-    return announce(withoutKeyPrefix(this.#client), prefix, namespace, entry, keepMs);
+    return announce(this.#plain, prefix, namespace, entry, keepMs);
   }
 
   async #findUnprefixed(query: LegacyKeysQuery): Promise<readonly string[]> {
@@ -147,7 +177,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
     // Write unprefixed keys only if the installed ioredis is a version with which earlier releases omitted the prefix. With any other
     // version, the keys that were found may belong to an application that has no `keyPrefix`. If we wrote such keys too, that application
     // would skip its own messages as duplicates of ours.
-    const writes = await ignoredKeyPrefix(this.#client);
+    const writes = await ignoredKeyPrefix(this.#plain);
     this.#unprefixed.set(namespace, writes ? 'write' : 'read');
     const sideBySide = writes ? '' : ' Set unprefixedKeys: true while consumers with such an ioredis still run.';
     return [

@@ -1,3 +1,4 @@
+export { type ManagedRedis, startManagedRedis } from './managed-redis.ts';
 export { startPgpool } from './pgpool.ts';
 export { type PostgresOptions, type PostgresService, startPostgres } from './postgres.ts';
 export { type PostgresVersion, postgresVersions } from './postgres-versions.ts';

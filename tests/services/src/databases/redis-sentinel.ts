@@ -20,6 +20,8 @@ export interface RedisSentinelService {
   cutReplication(): Promise<void>;
   /** Kills the primary (SIGKILL), and resolves when the sentinels have made the replica the primary. */
   failOver(): Promise<void>;
+  /** Asks for a planned failover, and resolves when the replica is the primary. The former one still accepts writes for some seconds. */
+  switchOver(): Promise<void>;
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
@@ -72,6 +74,14 @@ export async function startRedisSentinel(): Promise<RedisSentinelService> {
   await until('the sentinels to know one another', async () =>
     (await Promise.all(sentinels.map(knowsAll))).every(Boolean),
   );
+  const untilPromoted = (): Promise<void> =>
+    until('the replica to be the primary', async () => {
+      const [address, role] = await Promise.all([
+        sentinels[0]!.call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', primaryName) as Promise<string[]>,
+        replica.info('replication'),
+      ]);
+      return address[1] === String(replicaPort) && role.includes('role:master');
+    });
   const close = async (): Promise<void> => {
     for (const client of [primary, replica, ...sentinels]) client.disconnect();
     await Promise.all(processes.map((one) => one.end('SIGKILL')));
@@ -96,13 +106,14 @@ export async function startRedisSentinel(): Promise<RedisSentinelService> {
     async failOver() {
       primary.disconnect();
       await primaryProcess.end('SIGKILL');
-      await until('the replica to be the primary', async () => {
-        const [address, role] = await Promise.all([
-          sentinels[0]!.call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', primaryName) as Promise<string[]>,
-          replica.info('replication'),
-        ]);
-        return address[1] === String(replicaPort) && role.includes('role:master');
-      });
+      await untilPromoted();
+    },
+    async switchOver() {
+      // A sentinel refuses until it has checked the replica.
+      await until('a sentinel to accept', () =>
+        sentinels[0]!.call('SENTINEL', 'FAILOVER', primaryName).then(Boolean, () => false),
+      );
+      await untilPromoted();
     },
     close,
     [Symbol.asyncDispose]: close,

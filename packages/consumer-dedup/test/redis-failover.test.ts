@@ -1,0 +1,166 @@
+import { type ManagedRedis, startManagedRedis } from '@sendonce/test-services/databases';
+import { Redis, type RedisOptions } from 'ioredis';
+import OldestRedis from 'ioredis-oldest';
+import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import { createDeduplicator } from '../src/index.ts';
+import { FailoverClient } from '../src/redis/failover-client.ts';
+import { redisStore } from '../src/redis/index.ts';
+import type { Ioredis } from '../src/redis/spare-connection.ts';
+import { messageOf } from '../src/testing/messages.ts';
+
+const versions = { newest: Redis, oldest: OldestRedis as unknown as typeof Redis };
+const waiting = { timeout: 30_000, interval: 10 };
+const silenceMs = 50;
+
+let redis: ManagedRedis;
+beforeEach(async () => {
+  redis = await startManagedRedis();
+});
+afterEach(() => redis[Symbol.asyncDispose]());
+
+function connect(options: RedisOptions = {}, version: keyof typeof versions = 'newest', url = redis.url): Redis {
+  const client = new versions[version](url, options as never).on('error', () => {});
+  onTestFinished(() => client.disconnect());
+  return client;
+}
+
+function deduplicatorOf(client: Redis) {
+  const warnings: string[] = [];
+  const store = redisStore({ client });
+  const dedup = createDeduplicator({ store, namespace: 'n', logger: ({ message }) => void warnings.push(message) });
+  const statusOf = async (key: string, handler: () => unknown = () => {}) =>
+    (await dedup.process(messageOf(key), handler)).status;
+  return { store, dedup, statusOf, warnings };
+}
+
+/** The store's connection alone, which lets a test shorten the silence. */
+async function failoverClientOf(client: Redis) {
+  const warn = vi.fn();
+  await client.ping();
+  return { warn, failover: new FailoverClient(client as unknown as Ioredis, { probeKey: 'probe', warn, silenceMs }) };
+}
+
+async function failOver(formerPrimary: 'demoted' | 'vanished'): Promise<void> {
+  await redis.promote(formerPrimary);
+  redis.moveAddress();
+}
+
+it.for(['newest', 'oldest'] as const)(
+  'D4: a handler that runs during a failover is marked on the new primary, and the client is left alone (%s ioredis)',
+  async (version) => {
+    const client = connect({ keyPrefix: 'shop:' }, version);
+    await client.select(2);
+    const id = await client.client('ID');
+    const { statusOf, warnings } = deduplicatorOf(client);
+    expect([await statusOf('a'), await statusOf('b', () => failOver('demoted'))]).toEqual(['processed', 'processed']);
+    expect(await Promise.all(['a', 'b', 'c'].map((key) => statusOf(key)))).toEqual([
+      'duplicate',
+      'duplicate',
+      'processed',
+    ]);
+    expect(await deduplicatorOf(connect({ keyPrefix: 'shop:', db: 2 })).statusOf('c')).toBe('duplicate');
+    expect(warnings).toEqual([expect.stringContaining('reconnectOnError')]);
+    expect([await client.client('ID'), redis.connections.accepted]).toEqual([id, 3]);
+    await client.quit();
+    await expect.poll(() => redis.connections.open, waiting).toBe(1);
+  },
+);
+
+it('D6: while the address leads to a replica, messages and ping fail with the remedy, and few connections are tried', async () => {
+  const { store, dedup, statusOf } = deduplicatorOf(connect());
+  await statusOf('a');
+  await redis.promote('demoted');
+  const startMs = performance.now();
+  for (let tries = 0; tries < 20; tries++)
+    expect(await dedup.process(messageOf('b'), () => {})).toMatchObject({ status: 'failed', reason: 'store' });
+  await expect(store.ping!()).rejects.toThrow(/READONLY.*primary's address/);
+  expect(redis.connections.accepted).toBeLessThanOrEqual(2 + (performance.now() - startMs) / 1_000);
+  redis.moveAddress();
+  await vi.waitFor(() => store.ping!(), waiting);
+  expect(await statusOf('b')).toBe('processed');
+});
+
+it('D4: a second failover is followed too', async () => {
+  const { statusOf } = deduplicatorOf(connect());
+  await statusOf('before');
+  await failOver('demoted');
+  expect(await statusOf('a')).toBe('processed');
+  // The client's own connection reaches the primary again, but the store's does not.
+  await failOver('demoted');
+  await expect.poll(() => statusOf('b'), waiting).toBe('processed');
+  expect([await statusOf('a'), redis.connections.accepted]).toEqual(['duplicate', 3]);
+  await expect.poll(() => redis.connections.open, waiting).toBe(2);
+});
+
+it('a client with reconnectOnError recovers by itself, without a warning or another connection', async () => {
+  const reconnectOnError = ({ message }: Error) => message.includes('READONLY') && 2;
+  const { statusOf, warnings } = deduplicatorOf(connect({ reconnectOnError, socketTimeout: 30_000 }));
+  expect(await statusOf('a', () => failOver('demoted'))).toBe('processed');
+  expect([warnings, redis.connections]).toEqual([[], { accepted: 2, open: 1 }]);
+});
+
+it.for(['newest', 'oldest'] as const)(
+  'a command for a vanished primary is answered by the new one, also if the address moves late (%s ioredis)',
+  async (version) => {
+    const client = connect({}, version);
+    const { failover, warn } = await failoverClientOf(client);
+    await redis.promote('vanished');
+    const answered = failover.call('SET', 'key', 'value');
+    await expect.poll(() => redis.connections.accepted, waiting).toBeGreaterThan(2);
+    redis.moveAddress();
+    expect(await answered).toBe('OK');
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('socketTimeout')]]);
+    client.disconnect();
+    await expect.poll(() => redis.connections.open, waiting).toBe(0);
+  },
+);
+
+it("ioredis's commandTimeout does not hide a vanished primary", async () => {
+  const client = connect();
+  const { failover, warn } = await failoverClientOf(client);
+  await failOver('vanished');
+  client.options.commandTimeout = 1;
+  await expect(failover.call('PING')).rejects.toThrow('timed out');
+  client.options.commandTimeout = undefined;
+  await vi.waitFor(() => expect(warn).toHaveBeenCalled(), waiting);
+  expect(await failover.call('PING')).toBe('PONG');
+});
+
+it('a slow Redis is reached after a failover, although a spare needs longer than the first may take', async () => {
+  const { failover } = await failoverClientOf(connect());
+  await failOver('vanished');
+  redis.latencyMs = 2 * silenceMs;
+  expect(await failover.call('SET', 'key', 'value')).toBe('OK');
+});
+
+it('the store returns to the client when its spare breaks', async () => {
+  const client = connect();
+  const { failover } = await failoverClientOf(client);
+  await failOver('demoted');
+  await failover.call('SET', 'key', 'value');
+  await connect({}, 'newest', redis.serverUrls[1]).client('KILL', 'ID', Number(await failover.call('CLIENT', 'ID')));
+  expect(await failover.call('CLIENT', 'ID')).toBe(await client.client('ID'));
+});
+
+it.for(['newest', 'oldest'] as const)('a slow or paused Redis is not taken for dead (%s ioredis)', async (version) => {
+  const { failover, warn } = await failoverClientOf(connect({}, version));
+  redis.latencyMs = 4 * silenceMs;
+  for (const count of [1, 2, 3]) expect(await failover.call('INCR', 'count')).toBe(count);
+  redis.latencyMs = 0;
+  await connect({}, 'newest', redis.serverUrls[0]).call('CLIENT', 'PAUSE', 6 * silenceMs, 'WRITE');
+  expect(await failover.call('INCR', 'count')).toBe(4);
+  expect(redis.connections.accepted).toBeGreaterThan(1);
+  await expect.poll(() => redis.connections.open, waiting).toBe(1);
+  expect(warn).not.toHaveBeenCalled();
+});
+
+it('a response that came after commandTimeout is not taken for silence', async () => {
+  const client = connect();
+  const { failover, warn } = await failoverClientOf(client);
+  client.options.commandTimeout = 1;
+  redis.latencyMs = 10;
+  await expect(failover.call('PING')).rejects.toThrow('timed out');
+  client.options.commandTimeout = undefined;
+  await expect.poll(() => redis.connections, waiting).toEqual({ accepted: 2, open: 1 });
+  expect(warn).not.toHaveBeenCalled();
+});
