@@ -1,7 +1,7 @@
 import type { DedupStore } from '@sendonce/consumer-dedup';
 import { pgliteStore, postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { type RedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { createOutbox, type Outbox, type OutboxOptions } from '@sendonce/outbox';
 import { observePGlite, observePool, type Transactions } from '@sendonce/postgres';
 import { mergedOutboxHooks } from '../model/hooks.ts';
@@ -54,7 +54,8 @@ export async function openDatabases(
 ): Promise<Databases> {
   const inRedis = redis && redisStore({ ...(storeOptions as object), client: redis });
   inRedis?.warnThrough?.((code, message) => log(message, { code }));
-  const redisProbe = inRedis ? new Probe('Redis', () => inRedis.ping!()) : null;
+  const isConnected = (): boolean => fieldOf(redis, 'status') === 'ready';
+  const redisProbe = inRedis ? new Probe('Redis', () => inRedis.ping!(), isConnected) : null;
   if (postgres === undefined) return { postgres: null, redisProbe, store: inRedis ?? null };
 
   if (isPool(postgres)) observePool(postgres);

@@ -9,18 +9,22 @@ export interface DatabaseHealth {
 
 const intervalMs = 1_000;
 export const probeTimeoutMs = 5_000;
+/** How long a check may take over an open connection, where the server may only be slow. It equals the default `storeTimeoutMs`. */
+const connectedTimeoutMs = 30_000;
 
 /** Checks a database in the background, so that `health()` need not wait. */
 export class Probe {
   readonly #name: string;
   readonly #check: () => Promise<unknown>;
+  readonly #isConnected: () => boolean;
   #reason: string | null = null;
   #stop: (() => void) | null = null;
   #isClosed = false;
 
-  constructor(name: string, check: () => Promise<unknown>) {
+  constructor(name: string, check: () => Promise<unknown>, isConnected: () => boolean = () => false) {
     this.#name = name;
     this.#check = check;
+    this.#isConnected = isConnected;
   }
 
   health(): DatabaseHealth {
@@ -33,16 +37,26 @@ export class Probe {
       () => null,
       (error: unknown) => `${this.#name} is unavailable: ${reasonOf(error)}`,
     );
-    const timeout = `${this.#name} has not responded for ${probeTimeoutMs / 1_000} s, or no connection is free.`;
+    const giveUp = (afterMs: number): void => {
+      this.#reason = `${this.#name} has not responded for ${afterMs / 1_000} s, or no connection is free.`;
+    };
     const reason = await new TimeLimit(probeTimeoutMs).wait(checking);
-    this.#reason = reason === undefined ? timeout : reason;
+    if (reason !== undefined) this.#reason = reason;
+    else if (!this.#isConnected()) giveUp(probeTimeoutMs);
+    else this.#schedule(runtime, connectedTimeoutMs - probeTimeoutMs, () => giveUp(connectedTimeoutMs));
     // The next check is scheduled only when this one has ended, or checks would queue up in the pool during an outage.
     void checking.then((late) => {
       this.#reason = late;
-      if (this.#isClosed) return;
-      const timer = runtime.schedule(intervalMs, () => void this.start(runtime));
-      this.#stop = () => runtime.cancel(timer);
+      this.#schedule(runtime, intervalMs, () => void this.start(runtime));
     });
+  }
+
+  /** Replaces the probe's one timer. */
+  #schedule(runtime: Runtime, delayMs: number, task: () => void): void {
+    this.#stop?.();
+    if (this.#isClosed) return;
+    const timer = runtime.schedule(delayMs, task);
+    this.#stop = () => runtime.cancel(timer);
   }
 
   close(): void {

@@ -28,7 +28,7 @@ export class LeaseKeeper {
     this.#settings = settings;
     this.#claims = claims;
     this.#heldUntilMs = claimSentMs + settings.leaseMs;
-    this.#timer = this.#schedule();
+    this.#timer = this.#schedule(claimSentMs);
   }
 
   get signal(): AbortSignal {
@@ -40,11 +40,12 @@ export class LeaseKeeper {
     clearTimeout(this.#timer);
   }
 
-  #schedule(): NodeJS.Timeout {
-    const untilEndMs = Math.max(0, this.#heldUntilMs - performance.now());
+  /** The next renewal is due a while after the last request was sent, so that a slow response to the claim does not postpone it. */
+  #schedule(sentMs: number): NodeJS.Timeout {
+    const dueMs = Math.min(sentMs + this.#settings.leaseMs / renewalsPerLease, this.#heldUntilMs);
     // A renewal that fails, for whatever reason, is repeated until the lease expires.
     const renew = (): void => void this.#renew().catch(() => {});
-    const timer = setTimeoutAfterIo(Math.min(this.#settings.leaseMs / renewalsPerLease, untilEndMs), renew);
+    const timer = setTimeoutAfterIo(Math.max(0, Math.ceil(dueMs - performance.now())), renew);
     // Renewals alone must not keep the process alive; only the handler's own work should.
     return timer.unref();
   }
@@ -54,7 +55,7 @@ export class LeaseKeeper {
     const sentMs = performance.now();
     if (sentMs >= this.#heldUntilMs) return this.#lose(this.#claims.filter(({ isFinished }) => !isFinished));
     // The next renewal is scheduled first, because the response to this one may never come.
-    this.#timer = this.#schedule();
+    this.#timer = this.#schedule(sentMs);
     const responses = await this.#operations.renew(this.#claims);
     this.#lose(this.#claims.filter(({ isFinished }, index) => responses[index] !== true && !isFinished));
     this.#heldUntilMs = Math.max(this.#heldUntilMs, sentMs + this.#settings.leaseMs);
