@@ -339,22 +339,32 @@ test('a replay first names the other groups that read its topic', async () => {
   );
 });
 
-test('a replay for a stopped group warns, since a renamed one keeps its offsets, and one for an unknown group is refused', async () => {
+test('a replay for a stopped or unknown group warns, also while another group reads the topic', async () => {
   const { cluster, ledger, environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
   await cluster.untilConsumed('ledger');
   expect((await command('replay dlq --dry-run', environment)).err).not.toContain('--for-group');
   await ledger.close();
-  for (const args of ['replay dlq --for-group ledgr --dry-run', 'replay dlq --for-group ledgr'])
-    expect(await command(args, environment)).toMatchObject({
-      code: 2,
-      err: expect.stringMatching(/"ledgr" has no member.*--for-group.*--force/),
-    });
-  expect((await command('replay dlq --for-group ledgr --dry-run --force', environment)).code).toBe(0);
+  const options = { transport: cluster.transport(), groupId: 'mail', topics: ['payments'], handle() {}, logger };
+  await using _mail = await createConsumer(options);
+  await cluster.untilConsumed('mail');
+  expect(await command('replay dlq --for-group ledgr --dry-run', environment)).toMatchObject({
+    code: 0,
+    err: expect.stringMatching(/Warning: Group "ledgr" has no member and no offsets.*--for-group/),
+  });
   expect(await command('replay dlq', environment)).toEqual({
     code: 0,
     out: expect.stringContaining('Replayed 1 of 1'),
     err: expect.stringMatching(/Warning: Group "ledger" has no member.*--for-group/),
   });
+  const repeated = {
+    code: 0,
+    err: expect.stringContaining('Warning: Group "ledger" has not read the earlier replay of 1'),
+  };
+  expect(await command('replay dlq --for-group mail --dry-run', environment)).toMatchObject(repeated);
+  expect(await command('replay dlq --for-group mail', environment)).toMatchObject(repeated);
+  expect((await command('replay dlq --for-group mail', environment)).out).toContain('Replayed 0 of 0');
+  const addressees = cluster.records('payments').map(({ headers }) => headers['sendonce-replay-for']?.slice(9));
+  expect(addressees).toEqual([undefined, 'ledger', 'mail']);
 });
 
 test('a replay behind a later event of its key warns, and a discarded event is not a later one', async () => {

@@ -40,12 +40,13 @@ export interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 'transpo
    */
   readonly to?: string | undefined;
   /**
-   * The group that is to handle the messages, for example after a rename. Other groups skip them.
+   * The group that is to handle the messages, for example after a rename. Other groups skip them. The run also takes the dead letters that
+   * were replayed for a stopped group which has not read them.
    * @defaultValue the group in which each message failed
    */
   readonly forGroup?: string | undefined;
   /**
-   * Replays although the messages may reach nobody, or may replace a key's value in a compacted topic.
+   * Replays although the group does not read the topic `to`, or the messages would replace a key's value in a compacted topic.
    * @defaultValue `false`
    */
   readonly force?: boolean | undefined;
@@ -105,7 +106,7 @@ export async function replayDeadLetters(options: ReplayDeadLettersOptions): Prom
   const given = readOptions<Given>('replayDeadLetters', options, readers);
   const { groupId = `${given.topic}.return` } = given;
   const select: RunOptions['select'] = (each) => given.select(deepCopyOf(each));
-  return resolveDeadLetters({ ...given, action: 'replay', groupId, select, acceptsUnusedRetryTopic: true });
+  return resolveDeadLetters({ ...given, action: 'replay', groupId, select });
 }
 
 /** @deprecated Use {@link replayDeadLetters}. */
@@ -145,8 +146,8 @@ async function recordOrCopy(run: Run): Promise<void> {
     warn(run.topic.gap);
     run.options.onUncertain?.();
   }
-  await run.unlessStopped(run.choose(resolutions));
-  const recording = new RecordingPass(run, resolutions);
+  const groups = await run.unlessStopped(run.choose(resolutions));
+  const recording = new RecordingPass(run, resolutions, groups);
   try {
     await run.unlessStopped(recording.end());
   } catch (error) {

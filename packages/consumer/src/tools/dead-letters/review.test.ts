@@ -1,59 +1,10 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { expect, test, vi } from 'vitest';
-import { type ConsumerMessage, type ReplayDeadLettersOptions, retryThenDeadLetter } from '../../index.ts';
 import { forbidNewTopics, recordsIn, returnFrom } from '../../testkit/dead-letters.testkit.ts';
+import { compacted, Ledger, only } from '../../testkit/replayed-ledger.testkit.ts';
 import { groupProtocols, numbers, SimulatedGroup } from '../../testkit/simulated-group.testkit.ts';
 
-const compacted = { configs: { 'cleanup.policy': 'compact', 'delete.retention.ms': 0 } };
 const refusal = (text: string) => ({ code: 'CONFIG', fields: ['force'], message: expect.stringContaining(text) });
-const only =
-  (...values: string[]) =>
-  ({ value }: ConsumerMessage): boolean =>
-    values.includes(String(value));
-
-/** The group `ledger`, which dead-letters the values in `failing`. A value's first letter is its key. */
-class Ledger extends SimulatedGroup {
-  readonly failing = new Set<string>();
-  readonly risks: string[] = [];
-
-  constructor(payments = {}) {
-    super(1, { profile: 'kafka-4', topics: { payments, dlq: {}, 'ledger.retry-1': {}, prices: compacted } });
-  }
-
-  async start(options = {}) {
-    const consumer = await this.consume({
-      handle: ({ value }) => (this.failing.has(String(value)) ? Promise.reject(new Error('no')) : undefined),
-      onFailure: retryThenDeadLetter({ attempts: 1, producer: await this.producer(), topic: 'dlq' }),
-      ...options,
-    });
-    await consumer.ready();
-    return consumer;
-  }
-
-  /** A value that ends in `!` fails. */
-  async publish(...values: string[]): Promise<void> {
-    for (const value of values) {
-      if (value.endsWith('!')) this.failing.add(value);
-      await this.send([value], 0, { key: value[0] });
-    }
-    await this.settle();
-  }
-
-  settle(): Promise<void> {
-    return this.until(() => this.committed() === this.cluster.partition('payments', 0).logEndOffset);
-  }
-
-  replay(options: Partial<ReplayDeadLettersOptions> = {}) {
-    this.risks.length = 0;
-    const logger = { info: () => {}, warn: (line: string) => void this.risks.push(line) };
-    return returnFrom(this, 'dlq', undefined, { logger, ...options });
-  }
-
-  /** How many dead letters the last replay reported as late. */
-  get late(): number {
-    return Number(/(\d+) dead letters? from "payments" would run after later/.exec(this.risks.join())?.[1] ?? 0);
-  }
-}
 
 test.for([
   [['a1!', 'a2', 'b1!', 'c1', 'c2!'], 1],
@@ -104,23 +55,30 @@ test('a later event that the group has yet to handle counts, and one without a k
   });
 });
 
-test.for(groupProtocols)('a replay that would reach nobody resolves nothing (%s protocol)', async (groupProtocol) => {
-  const ledger = new Ledger();
-  await ledger.play(async () => {
-    const consumer = await ledger.start({ groupProtocol });
-    await ledger.publish('a1!');
-    await expect(ledger.replay({ forGroup: 'ledgr' })).rejects.toMatchObject(refusal('"ledgr" has no member and no'));
-    await ledger.start({ groupProtocol, groupId: 'shop', topics: ['prices'] });
-    await expect(ledger.replay({ forGroup: 'shop' })).rejects.toMatchObject(refusal('No member of group "shop"'));
-    await consumer.close();
-    await ledger.start({ groupProtocol, groupId: 'ledger-2', handle() {} });
-    await ledger.until(() => ledger.cluster.committedOffset('ledger-2', 'payments', 0) === 1);
-    for (const to of [undefined, 'ledger.retry-1'])
-      await expect(ledger.replay({ to })).rejects.toMatchObject(refusal('while "ledger-2" reads'));
-    expect(await ledger.replay({ forGroup: 'ledger-2' })).toMatchObject({ returned: 1 });
-    expect(ledger.risks).toEqual([]);
-  });
-});
+test.for(groupProtocols)(
+  'a replay for a group that is not reading runs, with a warning (%s protocol)',
+  async (groupProtocol) => {
+    const ledger = new Ledger();
+    await ledger.play(async () => {
+      const consumer = await ledger.start({ groupProtocol });
+      await ledger.publish('a1!', 'b1!', 'c1!', 'd1!', 'e1!');
+      await ledger.start({ groupProtocol, groupId: 'shop', topics: ['prices'] });
+      await ledger.start({ groupProtocol, groupId: 'analytics', handle() {} });
+      await ledger.until(() => ledger.cluster.committedOffset('analytics', 'payments', 0) === 5);
+      await consumer.close();
+      for (const [value, options, risk] of [
+        ['a1!', {}, '"ledger" has no member, so'],
+        ['b1!', { to: 'ledger.retry-1' }, '"ledger" has no member and no offsets'],
+        ['c1!', { forGroup: 'ledger-2' }, '"ledger-2" has no member and no offsets'],
+        ['d1!', { forGroup: 'shop' }, 'No member of group "shop"'],
+        ['e1!', { forGroup: 'analytics' }, null],
+      ] as const) {
+        expect(await ledger.replay({ ...options, select: only(value) })).toMatchObject({ returned: 1 });
+        expect(ledger.risks).toEqual(risk === null ? [] : [expect.stringContaining(risk)]);
+      }
+    });
+  },
+);
 
 test('a coordinator that is loading or has moved is not taken for a missing group', async () => {
   const ledger = new Ledger();
@@ -141,21 +99,12 @@ test.for(['tutorial', 'redpanda'] as const)(
     const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-group': 'gone' };
     await group.play(async () => {
       await group.send(['a'], 0, { topic: 'dlq', headers });
-      await expect(returnFrom(group, 'dlq')).rejects.toMatchObject(refusal('"gone" has no member'));
+      const warn = vi.fn();
+      await returnFrom(group, 'dlq', undefined, { logger: { info: () => {}, warn } });
+      expect(String(warn.mock.calls)).toContain('"gone" has no member and no offsets');
     }, 60_000);
   },
 );
-
-test('a program may replay for a stopped group that no other has replaced, and gets a warning', async () => {
-  const ledger = new Ledger();
-  await ledger.play(async () => {
-    await using consumer = await ledger.start();
-    await ledger.publish('a1!');
-    await consumer.close();
-    expect(await ledger.replay()).toMatchObject({ returned: 1 });
-    expect(ledger.risks).toEqual([expect.stringContaining('"ledger" has no member')]);
-  });
-});
 
 test.for([true, false])(
   'a refusal for the last dead letter comes before the first is replayed (recording: %s)',
@@ -163,13 +112,14 @@ test.for([true, false])(
     const ledger = new Ledger();
     if (!isRecording) forbidNewTopics(ledger);
     await ledger.play(async () => {
-      const headers = { 'parked-topic': 'payments', 'parked-partition': '0' };
+      const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-group': 'ledger' };
       await ledger.send(numbers(600), 0, { topic: 'dlq', headers });
       await ledger.send(['lost'], 0, { topic: 'dlq', headers: { ...headers, 'parked-group': 'gone' } });
-      await expect(ledger.replay()).rejects.toMatchObject(refusal('set force: true'));
-      expect(await recordsIn(ledger)).toEqual([]);
+      const to = 'ledger.retry-1';
+      await expect(ledger.replay({ to })).rejects.toMatchObject(refusal('set force: true'));
+      expect(await recordsIn(ledger, to)).toEqual([]);
       const select = vi.fn(() => true);
-      expect(await ledger.replay({ force: true, select })).toMatchObject({ returned: 601 });
+      expect(await ledger.replay({ to, force: true, select })).toMatchObject({ returned: 601 });
       expect([select.mock.calls.length, ledger.risks[0]]).toEqual([
         601,
         expect.stringContaining('"gone" has no member'),
@@ -199,6 +149,61 @@ test('a replay to a compacted topic is refused, unless it leaves the last record
     expect(await ledger.replay({ select: only('a1!'), to: 'ledger.retry-1' })).toMatchObject({ returned: 1 });
     expect(await ledger.replay({ force: true })).toMatchObject({ returned: 1 });
   });
+});
+
+const failing = (ledger: Ledger, api: 'fetch' | 'listOffsets', code: keyof typeof protocolErrorCodes): unknown =>
+  ledger.cluster.faults.injectError(protocolErrorCodes[code], { api, topic: 'payments', times: 100_000 });
+
+test.for<[string, (ledger: Ledger) => unknown]>([
+  ['this user may not read it', (ledger) => failing(ledger, 'fetch', 'TOPIC_AUTHORIZATION_FAILED')],
+  ['its records stay unreadable', (ledger) => failing(ledger, 'fetch', 'CORRUPT_MESSAGE')],
+  ['a partition stays without a leader', (ledger) => failing(ledger, 'listOffsets', 'LEADER_NOT_AVAILABLE')],
+  ['retention has removed the event', (ledger) => ledger.cluster.partition('payments', 0).deleteRecordsBefore(1)],
+])('a replay to a compacted topic only warns if %s', async ([, change]) => {
+  const ledger = new Ledger({ configs: { 'cleanup.policy': 'compact,delete' } });
+  await ledger.play(async () => {
+    const consumer = await ledger.start();
+    await ledger.publish('a1!');
+    await consumer.close();
+    change(ledger);
+    expect(await ledger.replay()).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toContainEqual(expect.stringContaining('"payments" is compacted, and it is unknown whether'));
+  });
+});
+
+test('a replay to a compacted retry topic of the group only warns', async () => {
+  const ledger = new Ledger();
+  const to = 'ledger.retry-2';
+  ledger.cluster.createTopic(to, compacted);
+  await ledger.play(async () => {
+    await ledger.start({ topics: ['payments', to] });
+    await ledger.publish('a1!');
+    expect(await ledger.replay({ to })).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toEqual([expect.stringContaining(`"${to}" is compacted`)]);
+  });
+});
+
+test('a group that cannot be described does not prevent its replay', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    await ledger.start();
+    await ledger.publish('a1!');
+    ledger.cluster.faults.injectError(protocolErrorCodes.UNKNOWN_SERVER_ERROR, { api: 'describeGroups', times: 100 });
+    expect(await ledger.replay()).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toEqual([expect.stringMatching(/unknown whether group "ledger" reads.*UNKNOWN_SERVER_ERROR/)]);
+  });
+});
+
+test('a check that has many records to read says so', async () => {
+  const ledger = new Ledger();
+  const info = vi.fn();
+  const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-offset': '0' };
+  await ledger.play(async () => {
+    await ledger.send(numbers(10_001));
+    await ledger.send(['0'], 0, { topic: 'dlq', key: 'a', headers });
+    await ledger.replay({ logger: { info, warn: () => {} } });
+  });
+  expect(String(info.mock.calls)).toContain('Reading 10001 records of payments-0');
 });
 
 test('a check that lacks a right is reported as unknown', async () => {

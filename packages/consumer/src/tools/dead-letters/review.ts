@@ -1,27 +1,23 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
-import { isForbidden } from '../forbidden.ts';
-import { membersOf, topicsByGroup, topicsOfGroup } from '../topic-groups.ts';
-import type { KafkaAccess } from '../topic-reader.ts';
+import { existingTopics } from '../../failure/missing-topics.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';
-import { LaterEvents } from './later-events.ts';
+import { type CheckOptions, LaterEvents } from './later-events.ts';
 import type { Resolutions } from './resolutions.ts';
 import { settingOf } from './resolutions-topic.ts';
-import { type Risk, risksOfCompaction, risksOfOrder, risksOfRoute, type TargetGroup } from './risks.ts';
+import { type Replacements, type Risk, risksOfCompaction, risksOfOrder, risksOfRepeat, risksOfRoute } from './risks.ts';
 import { type Choice, isRetryTopicOf } from './selector.ts';
+import { type TargetGroup, TargetGroups } from './target-groups.ts';
+import { isUnread } from './unread-replays.ts';
 
-// A dead letter can be replayed only once, so a run reviews all that it has selected before it replays the first. The replay is refused
-// only if it would evidently be lost or destroy data. Other risks are only reported, since a script that replays to a stopped group, or
+// A replay cannot be taken back, so a run reviews all that it has selected before it replays the first. The replay is refused only if it
+// would evidently go to a wrong topic or destroy data. Other risks are only reported, since a script that replays to a stopped group, or
 // behind later events of the same key, may mean to do so.
 
-export interface ReviewOptions extends KafkaAccess {
+export interface ReviewOptions extends CheckOptions {
   /** Whether to replay even if the review finds that the replay would be lost or would destroy data. */
   readonly force: boolean;
-  /**
-   * Whether to allow a replay to a stopped group's retry topic in which the group has no offsets. An application may replay from code
-   * before it deploys the group with that retry topic. On the command line, such a replay is more likely a mistake.
-   */
-  readonly acceptsUnusedRetryTopic?: boolean;
+  readonly forGroup?: string | undefined;
   /** Called and awaited once for each combination of group and destination topic, at its first dead letter. */
   readonly onRoute?: ((route: ReplayRoute) => Promise<void>) | undefined;
 }
@@ -31,17 +27,40 @@ const risksNamed = 5;
 
 /** Collects the dead letters that a run would replay, and finds the risks of replaying them. */
 export class Review {
+  readonly groups: TargetGroups;
   readonly #options: ReviewOptions;
   readonly #topic: DeadLetterTopic;
+  readonly #resolutions: Resolutions;
   readonly #laterEvents: LaterEvents;
   readonly #routes = new Map<string, ReplayRoute>();
   /** For each destination topic, the number of dead letters with a key whose original topic is a different one. */
-  readonly #redirected = new Map<string, number>();
+  readonly #redirected = new Map<string, Replacements>();
+  /** For each group that has not read its replays, the number of those that the run would repeat. */
+  readonly #repeated = new Map<string, number>();
 
   constructor(options: ReviewOptions, topic: DeadLetterTopic, resolutions: Resolutions) {
     this.#options = options;
     this.#topic = topic;
+    this.#resolutions = resolutions;
     this.#laterEvents = new LaterEvents(options, topic, resolutions);
+    this.groups = new TargetGroups(options, topic.letters);
+  }
+
+  /** With `forGroup`, reopens the dead letters that were replayed only for other groups, which have not read them. See unread-replays.ts. */
+  async reopenUnread(): Promise<void> {
+    const { forGroup, transport, runtime } = this.#options;
+    if (forGroup === undefined) return;
+    const others = this.#resolutions.destinations.filter(({ group }) => group !== null && group !== forGroup);
+    if (others.length === 0) return;
+    const groups = new Map<string, TargetGroup>();
+    for (const groupId of new Set(others.map(({ group }) => group!))) {
+      const group = await this.groups.describe(groupId);
+      if (typeof group === 'object') groups.set(groupId, group);
+    }
+    const names = [...new Set(others.map(({ topic }) => topic))];
+    const topics = await this.#topic.letters.retried(() => existingTopics(transport, names));
+    const evidence = { groups, topicIdOf: (topic: string) => topics.get(topic)?.topicId, nowMs: runtime.wallClockMs() };
+    this.#resolutions.reopen((each) => each.to?.group !== forGroup && isUnread(each, evidence));
   }
 
   /** Adds the dead letters that would be replayed to the review, and ignores the other choices. */
@@ -51,7 +70,9 @@ export class Review {
       const { topic } = route.target;
       const isRedirected = topic !== route.origin.topic;
       this.#laterEvents.add(letter, route);
-      if (isRedirected && letter.key !== null) this.#redirected.set(topic, (this.#redirected.get(topic) ?? 0) + 1);
+      for (const { group } of this.#resolutions.destinationsOf(letter))
+        this.#repeated.set(group!, (this.#repeated.get(group!) ?? 0) + 1);
+      if (isRedirected && letter.key !== null) this.#countRedirected(route);
       const name = JSON.stringify([topic, route.group, isRedirected]);
       if (this.#routes.has(name)) continue;
       this.#routes.set(name, route);
@@ -77,54 +98,33 @@ export class Review {
     ]);
   }
 
+  #countRedirected({ group, target: { topic } }: ReplayRoute): void {
+    const counts = this.#redirected.get(topic) ?? { replacing: 0, possiblyReplacing: 0 };
+    this.#redirected.set(topic, counts);
+    // A retry topic holds no current values. At worst, the replay replaces a retry of the same key that is still waiting there.
+    counts[isRetryTopicOf(group, topic) ? 'possiblyReplacing' : 'replacing']++;
+  }
+
   async #risksOfRoutes(): Promise<Risk[]> {
-    const risks: Risk[] = [];
+    const risks = [...this.#repeated].flatMap(([group, count]) => risksOfRepeat(group, count));
     // A route is checked for whether its group will read the replay. A replay that names no group needs no such check, since it is for
     // every group, including those that read the topic only later.
-    for (const {
-      group,
-      target: { topic },
-      origin,
-    } of this.#routes.values())
-      if (group !== null)
-        risks.push(...risksOfRoute(group, topic, await this.#targetGroup(group, topic, origin.topic)));
-    return risks;
-  }
-
-  async #targetGroup(group: string, topic: string, origin: string): Promise<TargetGroup | null> {
-    const access = this.#options;
-    const { letters } = this.#topic;
-    try {
-      const members = await letters.retried(() => membersOf(access, group));
-      const hasOffsets = (await letters.retried(() => topicsOfGroup(access, group))).has(topic);
-      const runningReader = members.count > 0 ? null : await this.#runningReader(topic, origin);
-      const isAccepted = access.acceptsUnusedRetryTopic === true && isRetryTopicOf(group, topic);
-      return { members, hasOffsets, isAccepted, runningReader };
-    } catch (error) {
-      if (isForbidden(error)) return null;
-      throw error;
+    for (const route of this.#routes.values()) {
+      const { group } = route;
+      if (group !== null) risks.push(...risksOfRoute(group, route, await this.groups.describe(group)));
     }
-  }
-
-  /**
-   * Returns a running group that has offsets in `topic` or `origin`, or `null`. The result only hints that a stopped group was renamed, so
-   * errors are ignored: a group that cannot be listed or described counts as stopped.
-   */
-  async #runningReader(topic: string, origin: string): Promise<string | null> {
-    const groups = await topicsByGroup(this.#options, topic).catch(() => []);
-    for (const [id, topics] of groups)
-      if ((topics.has(topic) || topics.has(origin)) && (await membersOf(this.#options, id).catch(() => null))?.count)
-        return id;
-    return null;
+    return risks;
   }
 
   async #risksOfKeys(): Promise<Risk[]> {
     const effects = await this.#laterEvents.effects();
     const risks = [...effects].flatMap(([topic, each]) => risksOfOrder(topic, each));
-    for (const topic of new Set(Array.from(this.#routes.values(), ({ target }) => target.topic))) {
-      const count = (effects.get(topic)?.replacing ?? 0) + (this.#redirected.get(topic) ?? 0);
-      if (count === 0) continue;
-      risks.push(...risksOfCompaction(topic, await settingOf(this.#options.transport, topic, 'cleanup.policy'), count));
+    const targets = new Set(Array.from(this.#routes.values(), ({ target }) => target.topic));
+    for (const [topic, counts] of [...effects, ...this.#redirected]) {
+      if (!targets.has(topic) || counts.replacing + counts.possiblyReplacing === 0) continue;
+      risks.push(
+        ...risksOfCompaction(topic, await settingOf(this.#options.transport, topic, 'cleanup.policy'), counts),
+      );
     }
     return risks;
   }

@@ -1,5 +1,8 @@
-import type { Members } from '../topic-groups.ts';
+import type { ReplayRoute } from '../../failure/dead-letter-record.ts';
+import { topicsOf } from '../topic-groups.ts';
 import type { KeyEffects } from './later-events.ts';
+import { isRetryTopicOf } from './selector.ts';
+import type { TargetGroup } from './target-groups.ts';
 
 /** A reason not to replay. */
 export interface Risk {
@@ -9,43 +12,51 @@ export interface Risk {
   readonly text: string;
 }
 
-/** What Kafka shows of the group that a replay is for. */
-export interface TargetGroup {
-  readonly members: Members;
-  /** Whether the group has committed offsets in the topic that the replay goes to. */
-  readonly hasOffsets: boolean;
-  /** Whether the replay is allowed even if the group is stopped and has no offsets in that topic (see `acceptsUnusedRetryTopic`). */
-  readonly isAccepted: boolean;
-  /** If the target group is stopped: a running group that reads the replay's topic or the original one, and so may be its successor. */
-  readonly runningReader: string | null;
-}
-
 const harm = (text: string): Risk[] => [{ isHarm: true, text }];
 const warning = (text: string): Risk[] => [{ isHarm: false, text }];
 const deadLetters = (count: number): string => `${count} dead letter${count === 1 ? '' : 's'}`;
-const ifRenamed = 'If it was renamed, name the new group with --for-group or forGroup.';
+const ifRenamed =
+  'If it was renamed or misspelt, replay them with --for-group or forGroup, which also works after this run.';
 
-/** Returns the risks that a replay to `topic` does not reach `group`. `targetGroup` is `null` if this user may not describe the group. */
-export function risksOfRoute(group: string, topic: string, targetGroup: TargetGroup | null): Risk[] {
-  if (targetGroup === null)
-    return warning(
-      `It is unknown whether group "${group}" reads "${topic}". This user needs DESCRIBE on the group and its topics.`,
-    );
-  const { members, hasOffsets, isAccepted, runningReader } = targetGroup;
-  if (members.count > 0 && members.topics !== null)
-    return members.topics.has(topic)
-      ? []
-      : harm(`No member of group "${group}" reads "${topic}", so it would miss its dead letters there.`);
+/**
+ * Returns the risks that a replay does not reach `group`. If the group could not be described, `targetGroup` says why.
+ *
+ * A group that is not reading the original topic may be in the middle of a deploy, so that is only a warning. Any other topic may belong to
+ * somebody else, and needs evidence that it is the group's.
+ */
+export function risksOfRoute(
+  group: string,
+  { origin, target: { topic } }: ReplayRoute,
+  targetGroup: TargetGroup | string,
+): Risk[] {
+  if (typeof targetGroup === 'string')
+    return warning(`It is unknown whether group "${group}" reads "${topic}". ${targetGroup}`);
+  const { members, offsets } = targetGroup;
+  const hasOffsets = topicsOf(offsets).has(topic);
+  const isOriginal = topic === origin.topic;
+  if (members.count > 0 && members.topics !== null) {
+    if (members.topics.has(topic)) return [];
+    const what = `No member of group "${group}" reads "${topic}"`;
+    return isOriginal
+      ? warning(`${what}, so its dead letters wait there until one does.`)
+      : harm(`${what}, so it would miss its dead letters there.`);
+  }
   if (members.count > 0)
-    return hasOffsets ? [] : warning(`Group "${group}" is rebalancing, and has no offsets in "${topic}". Try again.`);
-  if (!hasOffsets && !isAccepted)
-    return harm(
-      `Group "${group}" has no member and no offsets in "${topic}", so it may never read its dead letters there. Start the group first. ${ifRenamed}`,
+    return hasOffsets ? [] : warning(`Group "${group}" is rebalancing, so it is unknown whether it reads "${topic}".`);
+  if (hasOffsets)
+    return warning(
+      `Group "${group}" has no member, so its dead letters wait in "${topic}" until it starts. ${ifRenamed}`,
     );
-  if (runningReader === null)
-    return warning(`Group "${group}" has no member, so nothing shows that it will read "${topic}". ${ifRenamed}`);
-  return harm(
-    `Group "${group}" has no member, while "${runningReader}" reads the same events. Start the group first. ${ifRenamed}`,
+  const what = `Group "${group}" has no member and no offsets in "${topic}"`;
+  return isOriginal || isRetryTopicOf(group, topic)
+    ? warning(`${what}, so it gets its dead letters only if it starts at an earlier offset. ${ifRenamed}`)
+    : harm(`${what}, so it would miss its dead letters there.`);
+}
+
+/** Returns the risk of replaying `count` dead letters whose earlier replay `group` has not read. */
+export function risksOfRepeat(group: string, count: number): Risk[] {
+  return warning(
+    `Group "${group}" has not read the earlier replay of ${deadLetters(count)}, which this run repeats for another group. If "${group}" starts, both handle the events.`,
   );
 }
 
@@ -57,14 +68,27 @@ export function risksOfOrder(topic: string, { late, unchecked, reason }: KeyEffe
   return [...(late > 0 ? warning(`${overtaken} ${advice}`) : []), ...(unchecked > 0 ? warning(unknown) : [])];
 }
 
+/** How many replays to a topic would replace their key's last record there, and for how many that is unknown. */
+export type Replacements = Pick<KeyEffects, 'replacing' | 'possiblyReplacing'>;
+
 /**
- * Returns the risk that `count` replays replace their keys' current values, if `topic` is compacted. `policy` is its `cleanup.policy`, or
- * `null` if that cannot be read.
+ * Returns the risk that replays replace their keys' current values, if `topic` is compacted. `policy` is its `cleanup.policy`, or `null` if
+ * that cannot be read.
  */
-export function risksOfCompaction(topic: string, policy: string | null, count: number): Risk[] {
-  const effect = `${deadLetters(count)} may replace the current value of the same key for every reader.`;
-  const advice = 'Replay to a retry topic of the group, with --to or the option to.';
+export function risksOfCompaction(
+  topic: string,
+  policy: string | null,
+  { replacing, possiblyReplacing }: Replacements,
+): Risk[] {
+  const letters = deadLetters(replacing + possiblyReplacing);
+  const effect = 'replace the current value of the same key for every reader.';
   if (policy === null)
-    return warning(`If "${topic}" is compacted, ${effect} This user needs DESCRIBE_CONFIGS on it to check that.`);
-  return policy.includes('compact') ? harm(`Topic "${topic}" is compacted, so ${effect} ${advice}`) : [];
+    return warning(
+      `If "${topic}" is compacted, ${letters} may ${effect} This user needs DESCRIBE_CONFIGS on it to check that.`,
+    );
+  if (!policy.includes('compact')) return [];
+  const advice = 'Replay to a retry topic of the group, with --to or the option to.';
+  return replacing > 0
+    ? harm(`Topic "${topic}" is compacted, so ${letters} may ${effect} ${advice}`)
+    : warning(`Topic "${topic}" is compacted, and it is unknown whether ${letters} would ${effect}`);
 }
