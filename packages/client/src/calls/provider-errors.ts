@@ -2,14 +2,10 @@
 
 import { UnprocessableError } from '@sendonce/consumer';
 import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { hasLostConnection, showsDoubt, showsInterruption, showsRefusal, statusOf } from './error-shapes.ts';
 
 const maxErrors = 1_000;
 const longestRetryAfterMs = 3_600_000;
-/** The statuses of a refused request: any 4xx but 408 (timeout) and 409 (conflict with a running request), 503, and SMTP's 550 to 554. */
-const refusingStatus = /^(4(?!08|09)\d\d|503|55[0-4])$/;
-const neverConnected = /^(ECONNREFUSED|ENOTFOUND|EAI_AGAIN|UND_ERR_CONNECT_TIMEOUT)$/;
-const brokenConnection = /^(ECONNRESET|EPIPE|UND_ERR_SOCKET)$/;
-const interruption = new RegExp(`time_?d?_?out|abort|ConnectionError|^504$|${brokenConnection.source}`, 'i');
 
 /** Returns the error, its causes and the members of aggregates, the nearest first. It does not look inside an error that `isOpaque`. */
 export function errorsIn(error: unknown, isOpaque: (error: unknown) => boolean = () => false): unknown[] {
@@ -43,17 +39,8 @@ export function retryAfterMsOf(error: unknown): number {
 }
 
 /** Whether the error shows that the provider has not acted. After any other error, the call's outcome is unknown. */
-export function isRefusal(error: unknown, seen: Set<unknown> = new Set()): boolean {
-  const stated = fieldOf(error, 'hadEffect');
-  if (typeof stated === 'boolean') return !stated;
-  if (seen.add(error).size > maxErrors || matches(brokenConnection, fieldOf(error, 'code'))) return false;
-  const inner = innerErrorsOf(error).filter((each) => !seen.has(each));
-  const areRefusals = (errors: unknown[]): boolean => errors.every((each) => isRefusal(each, seen));
-  const status = statusOf(error);
-  if (status === undefined && !hasNeverConnected(error)) return inner.length > 0 && areRefusals(inner);
-  // A refusing status counts only if the inner errors are refusals too, since an application may wrap a lost response in a 503 of its own.
-  // Inner values without a stack are ignored: they are parts of a response's body, and not errors.
-  return (status === undefined || refusingStatus.test(String(status))) && areRefusals(inner.filter(hasStack));
+export function isRefusal(error: unknown): boolean {
+  return evidenceIn(error, new Set()) === 'refusal';
 }
 
 /**
@@ -61,36 +48,25 @@ export function isRefusal(error: unknown, seen: Set<unknown> = new Set()): boole
  * in history.ts). An error that is missed here is still reported as an unknown outcome, so the patterns need not be complete.
  */
 export function wasInterrupted(error: unknown): boolean {
-  const signsOf = (each: unknown): unknown[] => [
-    ...['code', 'name', 'type'].map((name) => fieldOf(each, name)),
-    fieldOf(fieldOf(each, 'constructor'), 'name'),
-    statusOf(each),
-  ];
-  return errorsIn(error).some(
-    (each) => fieldOf(each, 'hadEffect') === true || signsOf(each).some((sign) => matches(interruption, sign)),
-  );
+  return errorsIn(error).some((each) => fieldOf(each, 'hadEffect') === true || showsInterruption(each));
 }
 
-function hasNeverConnected(error: unknown): boolean {
-  // Stripe's SDK keeps only the error of its last try, in `detail`. If it has retried, an earlier try may have connected.
-  if (matches(/was retried/, fieldOf(error, 'message'))) return false;
-  return [error, fieldOf(error, 'detail')].some(
-    (each) => matches(neverConnected, fieldOf(each, 'code')) || fieldOf(each, 'syscall') === 'connect',
-  );
-}
+/** What an error and those inside it show: that the provider has not acted, that it may have, or neither. */
+type Evidence = 'refusal' | 'doubt' | 'nothing';
 
-/** Returns the error's HTTP or SMTP status, from whichever field its client library uses. */
-function statusOf(error: unknown): number | undefined {
-  const response = fieldOf(error, 'response');
-  return [
-    ...['status', 'statusCode'].flatMap((name) => [fieldOf(error, name), fieldOf(response, name)]),
-    fieldOf(error, 'responseCode'),
-    fieldOf(fieldOf(error, '$metadata'), 'httpStatusCode'),
-  ].find((each) => typeof each === 'number');
-}
-
-function matches(pattern: RegExp, value: unknown): boolean {
-  return (typeof value === 'string' || typeof value === 'number') && pattern.test(String(value));
+function evidenceIn(error: unknown, seen: Set<unknown>): Evidence {
+  const stated = fieldOf(error, 'hadEffect');
+  if (typeof stated === 'boolean') return stated ? 'doubt' : 'refusal';
+  if (seen.add(error).size > maxErrors || hasLostConnection(error)) return 'doubt';
+  const inner = innerErrorsOf(error).filter((each) => !seen.has(each));
+  const evidenceOf = (errors: unknown[]): Evidence[] => errors.map((each) => evidenceIn(each, seen));
+  // An application may wrap a lost response in a 503 of its own, so an inner error that shows a doubt outweighs a refusal. Inner values
+  // without a stack are ignored: they are parts of a response's body, and not errors.
+  if (showsRefusal(error)) return evidenceOf(inner.filter(hasStack)).includes('doubt') ? 'doubt' : 'refusal';
+  if (statusOf(error) !== undefined) return 'doubt';
+  const found = evidenceOf(inner);
+  if (found.length > 0 && found.every((each) => each === 'refusal')) return 'refusal';
+  return found.includes('doubt') || showsDoubt(error) ? 'doubt' : 'nothing';
 }
 
 function hasStack(value: unknown): boolean {
