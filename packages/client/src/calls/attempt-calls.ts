@@ -9,7 +9,7 @@ import type { GroupCalls } from './group-calls.ts';
 import { CallHistory, type Outcome } from './history.ts';
 import { errorsIn, retriableIn, retryAfterMsOf } from './provider-errors.ts';
 import { ReplayOrder } from './replay-order.ts';
-import { after, type Request, send } from './request.ts';
+import { after, type Request, type RequestListener, send } from './request.ts';
 import { decodeResult, encodeResult } from './result.ts';
 
 // The sequence of one `call`. history.ts explains what is recorded and what a rerun replays, and why.
@@ -17,7 +17,8 @@ import { decodeResult, encodeResult } from './result.ts';
 // 2. If the records were read before the handler started and hold an outcome for the call, `#replay` delivers it, and that is all.
 // 3. Otherwise `records.during` suspends the handler's transaction, so that no connection is held while the provider responds (see
 //    packages/postgres/src/transaction/suspension.ts). It reads the records if necessary, and they may hold an outcome after all.
-// 4. `#make` stores that the call starts. If another consumer has changed the event's records, that write fails and the handler runs again.
+// 4. `#make` waits for an earlier run's function that still has time (left-running.ts), and stores that the call starts. If a late result
+//    or another consumer has changed the event's records, that write fails and the handler runs again.
 // 5. `send` runs the call's function with the idempotency key and the timeout.
 // 6. `#record` stores the result, and the handler gets the stored JSON, so that every run sees the same value. If the function throws, the
 //    handler gets its error, unless that would hide an earlier request that may have acted (`#mustWithhold`).
@@ -42,7 +43,7 @@ export type Thrown = { readonly error: unknown };
 
 const validName = /^[^\p{Cc}\p{Cs}]{1,128}$/u;
 const optionReaders = {
-  timeoutMs: duration(30_000, { minMs: 1, maxMs: 2 ** 31 - 1 }),
+  timeoutMs: optional(duration(1, { minMs: 1, maxMs: 2 ** 31 - 1 })),
   maxWaitMs: optional(duration(0, { maxMs: Number.POSITIVE_INFINITY })),
 };
 const firstRecordBackoffMs = 50;
@@ -256,9 +257,11 @@ export class AttemptCalls {
   async #make(call: OneCall): Promise<Outcome> {
     const { name } = call;
     const { abandoned, longestDelayMs } = this.#host;
-    const { runtime } = this.#group.settings;
+    const { leftRunning, settings } = this.#group;
+    const { runtime } = settings;
     const history = this.#history!;
     const idempotencyKey = this.#keyOf(name);
+    if (leftRunning.has(idempotencyKey)) await leftRunning.wait(idempotencyKey, abandoned);
     abandoned.throwIfAborted();
     try {
       const states = history.start(name, runtime.wallClockMs());
@@ -276,15 +279,18 @@ export class AttemptCalls {
       history.succeed(name, late);
       return { result: late };
     }
+    if (leftRunning.has(idempotencyKey))
+      this.#group.reportOverlap(name, idempotencyKey, this.#claim?.eventKey, this.#host);
     let returned: unknown;
     try {
-      const onLateResult = (late: unknown): void => void this.#keepLate(call, idempotencyKey, late);
-      returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, runtime, onLateResult));
+      const listener = this.#listenerFor(call, idempotencyKey);
+      returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, runtime, listener));
     } catch (error) {
       if (abandoned.aborted) throw abandoned.reason;
       if (this.#mustWithhold(call, error)) {
         history.undoStart(name);
         this.#retryAfterMs = retryAfterMsOf(error);
+        this.#fault ??= { error: this.#waiting(name, error, true) };
         throw error;
       }
       history.fail(name, error);
@@ -294,6 +300,19 @@ export class AttemptCalls {
     const result = this.#records === null ? json : await this.#record(call, json, this.#records);
     history.succeed(name, result);
     return { result };
+  }
+
+  #listenerFor(call: OneCall, idempotencyKey: string): RequestListener {
+    return {
+      onSlow: () => {
+        call.description = `The call "${call.name}" has not returned, and ignores its signal`;
+        this.#group.logSlow(call.name, this.#claim?.eventKey, this.#host);
+      },
+      onLeftRunning: (running, deadlineMs) =>
+        this.#group.leftRunning.add(idempotencyKey, running, deadlineMs, (late) =>
+          this.#keepLate(call, idempotencyKey, late),
+        ),
+    };
   }
 
   /** Keeps a result that arrived after the call had timed out. Never rejects: if the result cannot be kept, the outcome stays unknown. */
@@ -374,8 +393,8 @@ export class AttemptCalls {
     return this.#fault.error;
   }
 
-  #waiting(name: string, cause: unknown): Error {
-    const error = waiting(name, cause);
+  #waiting(name: string, cause: unknown, isInDoubt = false): Error {
+    const error = waiting(name, cause, isInDoubt);
     this.#host.markAsOutage(error, this.#retryAfterMs);
     return error;
   }

@@ -17,9 +17,20 @@ export function timedOut(name: string, timeoutMs: number, options: ErrorOptions 
   });
 }
 
+/** Creates the error of a call whose function has ignored its signal, and is no longer awaited. */
+export function stillRunning(name: string, timeoutMs: number | undefined, limitMs: number): SendonceError {
+  const limit =
+    timeoutMs === undefined ? `${limitMs} ms, the limit without a timeoutMs` : `its timeoutMs (${timeoutMs})`;
+  return new SendonceError(
+    `The call "${name}" took longer than ${limit}. Its function ignores the signal and is still running, so another request may overlap it.`,
+    { code: 'CALL_TIMEOUT', retriable: true },
+  );
+}
+
 /** Creates the error that a run of the handler fails with when its message must wait for a provider or for Postgres. */
-export function waiting(name: string, cause: unknown): SendonceError {
-  return new SendonceError(`The call "${name}" has to wait, and is tried again`, {
+export function waiting(name: string, cause: unknown, isInDoubt = false): SendonceError {
+  const why = isInDoubt ? ', since an earlier request may have had an effect' : '';
+  return new SendonceError(`The call "${name}" has to wait, and is tried again${why}`, {
     code: 'CALL_WAITING',
     retriable: true,
     cause,

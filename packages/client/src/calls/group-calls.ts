@@ -5,6 +5,8 @@ import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
 import type { CallTelemetry } from '../model/call.ts';
 import type { Log } from '../model/log.ts';
 import type { CallHistory, UnsettledCall } from './history.ts';
+import { LeftRunning } from './left-running.ts';
+import { defaultLimitMs } from './request.ts';
 
 export interface CallSettings {
   readonly groupId: string;
@@ -25,6 +27,7 @@ const maxLateResults = 1_000;
  */
 export class GroupCalls {
   readonly settings: CallSettings;
+  readonly leftRunning: LeftRunning;
   readonly #firstTries = new Map<string, number>();
   /**
    * Results that arrived after their timeout, by idempotency key, for a consumer without Postgres. The handler's next run takes its result
@@ -38,6 +41,7 @@ export class GroupCalls {
 
   constructor(settings: CallSettings) {
     this.settings = settings;
+    this.leftRunning = new LeftRunning(settings.runtime);
   }
 
   /** Derives a call's idempotency key from the message, for a handler whose message no deduplicator has claimed. */
@@ -99,6 +103,25 @@ export class GroupCalls {
     );
   }
 
+  /** Says why an event takes so long. This is no warning, since the function may well succeed. */
+  logSlow(name: string, eventKey: string | undefined, host: HandlerHost): void {
+    const { groupId, log } = this.settings;
+    const { topic, partition } = host.messages[0]!;
+    log(
+      `The call "${name}" of group "${groupId}" for ${eventOf(eventKey, host)} ignores its signal. It is awaited for up to ${defaultLimitMs / 60_000} minutes, so that it is not sent twice. Set its timeoutMs to change that.`,
+      { groupId, topic, partition },
+    );
+  }
+
+  reportOverlap(name: string, idempotencyKey: string, eventKey: string | undefined, host: HandlerHost): void {
+    const { groupId, log } = this.settings;
+    const { topic, partition } = host.messages[0]!;
+    log(
+      `Group "${groupId}" has made the call "${name}" for ${eventOf(eventKey, host)} again while an earlier request was still running. A provider that does not get the idempotency key ${idempotencyKey} may have acted twice. Pass it that key and the signal, or raise the call's timeoutMs.`,
+      { code: 'SENDONCE_CALL_OVERLAP', groupId, topic, partition },
+    );
+  }
+
   reportUnsettled(
     { name, hasResult }: UnsettledCall,
     idempotencyKey: string,
@@ -106,15 +129,19 @@ export class GroupCalls {
     host: HandlerHost,
   ): void {
     const { groupId, log, telemetry } = this.settings;
-    const { topic, partition, offset } = host.messages[0]!;
-    const event = `${eventKey === undefined ? '' : `${JSON.stringify(eventKey)} `}at offset ${offset} of ${topic}-${partition}`;
+    const { topic, partition } = host.messages[0]!;
     const what = hasResult
       ? `without reaching the call "${name}" or awaiting its result, although it has succeeded`
       : `although the outcome of the call "${name}" is unknown: it was interrupted, or its error shows no refusal`;
     log(
-      `Group "${groupId}" has handled the event ${event} ${what}. Check what the provider did for the idempotency key ${idempotencyKey}.`,
+      `Group "${groupId}" has handled ${eventOf(eventKey, host)} ${what}. Check what the provider did for the idempotency key ${idempotencyKey}.`,
       { code: 'SENDONCE_CALL_UNSETTLED', groupId, topic, partition },
     );
     telemetry?.countUnsettledCall?.(groupId);
   }
+}
+
+function eventOf(eventKey: string | undefined, { messages }: HandlerHost): string {
+  const { topic, partition, offset } = messages[0]!;
+  return `the event ${eventKey === undefined ? '' : `${JSON.stringify(eventKey)} `}at offset ${offset} of ${topic}-${partition}`;
 }

@@ -1,54 +1,78 @@
-import { RunningItems, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import { RunningItems, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { CallContext } from '../model/call.ts';
-import { timedOut } from './errors.ts';
+import { stillRunning, timedOut } from './errors.ts';
 import { isPermanent } from './provider-errors.ts';
+
+// How long a call's function is awaited.
+//
+// Many SDKs take neither a signal nor an idempotency key. Nothing can stop such a function, and a second request beside it has a second
+// effect. But a function that never ends must not block its partition for ever. So there are three moments:
+// 1. After `timeoutMs`, or when the consumer gives up the partition, the signal aborts.
+// 2. `graceMs` later, the call fails if the application has set `timeoutMs`, or if the partition is gone.
+// 3. Otherwise the function is awaited until `defaultLimitMs` after its start, since the application has not said how long it may take.
+//
+// A function that is no longer awaited is "left running". left-running.ts keeps its result, and decides when the next request may start.
 
 export interface Request {
   readonly name: string;
-  readonly timeoutMs: number;
+  /** The application's timeout, or `undefined` if it has set none. */
+  readonly timeoutMs: number | undefined;
   work(context: CallContext): unknown;
 }
 
+export interface RequestListener {
+  /** The function has ignored its signal, and is still awaited. */
+  onSlow(): void;
+  /** The function is no longer awaited. `deadlineMs` is the monotonic time until which it would have been, had the partition stayed. */
+  onLeftRunning(running: Promise<unknown>, deadlineMs: number): void;
+}
+
+const defaultTimeoutMs = 30_000;
 /** How long a call's function may take to end after its signal has aborted. */
 const graceMs = 2_000;
+export const defaultLimitMs = 300_000;
 
-/**
- * Runs a call's function, and rejects if it has not ended `graceMs` after its signal aborted. Many SDKs take no signal, so a result may
- * still arrive after that, and is passed to `onLateResult`.
- */
+/** Runs a call's function, and rejects if it fails or is left running. */
 export async function send(
-  { name, timeoutMs, work }: Request,
+  { name, timeoutMs: ownTimeoutMs, work }: Request,
   idempotencyKey: string,
   abandoned: AbortSignal,
   runtime: Runtime,
-  onLateResult: (result: unknown) => void,
+  listener: RequestListener,
 ): Promise<unknown> {
+  const timeoutMs = ownTimeoutMs ?? defaultTimeoutMs;
+  const limitMs = ownTimeoutMs === undefined ? defaultLimitMs : ownTimeoutMs + graceMs;
+  const deadlineMs = runtime.monotonicMs() + limitMs;
   const controller = new AbortController();
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
-  let grace: TimerHandle | undefined;
-  let isOverdue = false;
-  const stop = after(timeoutMs, abandoned, runtime, () => {
-    grace = runtime.schedule(graceMs, () => {
-      isOverdue = true;
-      reject(controller.signal.reason);
+  let running: Promise<unknown>;
+  let isLeftRunning = false;
+  const leave = (): void => {
+    isLeftRunning = true;
+    listener.onLeftRunning(running, deadlineMs);
+    reject(abandoned.aborted ? abandoned.reason : stillRunning(name, ownTimeoutMs, limitMs));
+  };
+  let stop = after(timeoutMs, abandoned, runtime, () => {
+    const grace = runtime.schedule(graceMs, () => {
+      if (ownTimeoutMs !== undefined || abandoned.aborted) return leave();
+      stop = after(limitMs - timeoutMs - graceMs, abandoned, runtime, leave);
+      listener.onSlow();
     });
+    stop = () => runtime.cancel(grace);
     controller.abort(abandoned.aborted ? abandoned.reason : timedOut(name, timeoutMs));
   });
   try {
-    Promise.resolve(work(contextOf(idempotencyKey, controller))).then(
-      (result) => (isOverdue ? onLateResult(result) : resolve(result)),
-      reject,
-    );
+    running = Promise.resolve(work(contextOf(idempotencyKey, controller)));
+    running.then(resolve, reject);
     return await promise;
   } catch (cause) {
     const { aborted, reason } = controller.signal;
     // Each library throws its own error for an aborted request, so an error after our timeout is wrapped in `CALL_TIMEOUT`.
-    throw !aborted || abandoned.aborted || cause === reason || isPermanent(cause)
+    throw !aborted || isLeftRunning || abandoned.aborted || cause === reason || isPermanent(cause)
       ? cause
       : timedOut(name, timeoutMs, { cause });
   } finally {
     stop();
-    if (grace !== undefined) runtime.cancel(grace);
   }
 }
 

@@ -15,7 +15,7 @@ export interface CallContext {
 export interface CallOptions {
   /**
    * How long the call may run before its `signal` aborts. The call fails at most two seconds later, with an unknown outcome, and is tried
-   * again as after an error with `retriable: true`.
+   * again as after an error with `retriable: true`. Without this option, a function that ignores its signal is awaited for five minutes.
    * @defaultValue `30_000`
    */
   readonly timeoutMs?: number | undefined;

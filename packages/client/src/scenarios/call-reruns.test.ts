@@ -114,9 +114,10 @@ describe('a caught failure', () => {
       .fn(() => 'first')
       .mockRejectedValueOnce(reset)
       .mockRejectedValueOnce(new Unavailable());
-    const { deliver, reports } = await serve(withFallback(first, () => false, { maxWaitMs }));
+    const { deliver, reports, failures } = await serve(withFallback(first, () => false, { maxWaitMs }));
     await deliver();
     expect([await idsIn(db, 'invoices'), reports().length]).toEqual([[booked], reported]);
+    expect(failures.some(({ error }) => error.message.includes('may have had an effect'))).toBe(booked === 'first');
   });
 
   it('of a call that is made again after another is replayed before its result', async () => {
