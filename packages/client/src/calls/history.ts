@@ -81,7 +81,7 @@ interface Entry {
   readonly startedAtMs: number;
   /**
    * The step (the position among the starts and ends of the event's calls) at which this call's latest request started. `rethrow` uses it
-   * to find the calls that followed a failure, and resets it to 0 when the next run need not reach this call.
+   * to find the calls that followed a failure. It is reset to 0 when the next run need not reach this call.
    */
   startStep: number;
   /** The step (the position among the starts and ends of the event's calls) at which the handler first got this call's result. */
@@ -144,6 +144,13 @@ export class CallHistory {
           hadOtherPayload: true,
         });
       }
+    }
+    // A result that has replaced a stored failure (see `#add`) takes the handler off the branch that followed that failure.
+    for (const { name, failures } of this.#entries.values()) {
+      const replaced = found.get(name)!.isOfOtherPayload
+        ? undefined
+        : found.get(name)!.state?.failures[failures.length];
+      if (replaced !== undefined) this.#allowSkippingAfter(replaced.step);
     }
     if (previous !== null) for (const earlier of previous.#entries.values()) this.#takeOverFailures(earlier);
   }
@@ -280,8 +287,8 @@ export class CallHistory {
       if (failure.step < (doubtful?.failure.step ?? 0)) continue;
       for (const later of entry.failures) later.isStored &&= later.step < failure.step;
       // The next run retries this call. If that succeeds, the handler rightly skips the calls that followed the failure, such as a
-      // compensation. Resetting their `startStep` keeps the check above from taking that for `CALL_MISUSED`.
-      for (const later of entries) if (later.startStep > failure.step) later.startStep = 0;
+      // compensation.
+      this.#allowSkippingAfter(failure.step);
     }
     // Decides which failures that are only in memory the next run retries instead of replaying them: those of a call whose failure was
     // rethrown, and all retriable ones, since their provider may recover while the event waits for another provider.
@@ -290,6 +297,15 @@ export class CallHistory {
         !failure.isStored && (retriableIn(failure.error) !== null || rethrown.some((each) => each.entry === entry));
     }
     return rethrown.map(({ entry: { name, startedAtMs }, failure }) => ({ name, startedAtMs, error: failure.error }));
+  }
+
+  /** Keeps `rethrow` from failing with `CALL_MISUSED` because a run has not reached a call that started after this step. */
+  #allowSkippingAfter(step: number): void {
+    for (const later of this.#entries.values()) {
+      if (later.startStep <= step) continue;
+      later.startStep = 0;
+      later.isChanged = true;
+    }
   }
 
   /**

@@ -369,6 +369,27 @@ describe('a function that ignores its signal', () => {
     expect([await idsIn(db, 'invoices'), work.mock.calls.length, reports()]).toEqual([['paid'], 1, []]);
   });
 
+  it('has its late result used instead of its fallback, and the failure of a parallel call is still tried again', async () => {
+    const response = Promise.withResolvers();
+    const mail = vi.fn().mockRejectedValueOnce(new Unavailable());
+    const fallBack = async (call) => {
+      await call('second', () => 'second');
+      response.resolve('first');
+      await until(async () => expect(await records()).toContain('first succeeded'));
+    };
+    const handle = async (_, { call, client }) => {
+      const mailing = call('mail', mail);
+      const charging = call('first', () => response.promise, { timeoutMs: 1 }).catch(() => fallBack(call));
+      await Promise.allSettled([mailing, charging]);
+      await Promise.all([call('log', () => 1), mailing]);
+      await invoice(client, await charging);
+    };
+    const { deliver, deadLetters, reports } = await serve(handle, { runtime });
+    await deliver();
+    expect([deadLetters(), await idsIn(db, 'invoices'), mail.mock.calls.length]).toEqual([[], ['first'], 2]);
+    expect(reports()).toEqual([expect.stringContaining('"second"')]);
+  });
+
   it('has its late result used without a database too', async () => {
     const { deliver, booked } = await serveHung(
       (error, response) => response.resolve('paid') ?? Promise.reject(error),
