@@ -261,7 +261,7 @@ export class AttemptCalls {
     const { runtime } = settings;
     const history = this.#history!;
     const idempotencyKey = this.#keyOf(name);
-    if (leftRunning.has(idempotencyKey)) await leftRunning.wait(idempotencyKey, abandoned);
+    if (leftRunning.isRunning(idempotencyKey)) await leftRunning.wait(idempotencyKey, abandoned);
     abandoned.throwIfAborted();
     try {
       const states = history.start(name, runtime.wallClockMs());
@@ -274,17 +274,29 @@ export class AttemptCalls {
       history.undoStart(name);
       throw error;
     }
-    const late = this.#group.takeLateResult(idempotencyKey);
-    if (late !== undefined) {
-      history.succeed(name, late);
-      return { result: late };
+    let json = leftRunning.takeResult(idempotencyKey);
+    if (json === undefined) {
+      const outcome = await this.#send(call, idempotencyKey);
+      if ('error' in outcome) return outcome;
+      json = outcome.result;
     }
-    if (leftRunning.has(idempotencyKey))
+    const result = this.#records === null ? json : await this.#record(call, json, this.#records);
+    history.succeed(name, result);
+    return { result };
+  }
+
+  /** Runs the call's function, and notes a failure in the history. */
+  async #send(call: OneCall, idempotencyKey: string): Promise<Outcome> {
+    const { name } = call;
+    const { abandoned } = this.#host;
+    const { leftRunning, settings } = this.#group;
+    const history = this.#history!;
+    if (leftRunning.isRunning(idempotencyKey))
       this.#group.reportOverlap(name, idempotencyKey, this.#claim?.eventKey, this.#host);
     let returned: unknown;
     try {
       const listener = this.#listenerFor(call, idempotencyKey);
-      returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, runtime, listener));
+      returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, settings.runtime, listener));
     } catch (error) {
       if (abandoned.aborted) throw abandoned.reason;
       if (this.#mustWithhold(call, error)) {
@@ -296,10 +308,7 @@ export class AttemptCalls {
       history.fail(name, error);
       return { error };
     }
-    const json = encodeResult(name, returned);
-    const result = this.#records === null ? json : await this.#record(call, json, this.#records);
-    history.succeed(name, result);
-    return { result };
+    return { result: encodeResult(name, returned) };
   }
 
   #listenerFor(call: OneCall, idempotencyKey: string): RequestListener {
@@ -309,8 +318,11 @@ export class AttemptCalls {
         this.#group.logSlow(call.name, this.#claim?.eventKey, this.#host);
       },
       onLeftRunning: (running, deadlineMs) =>
-        this.#group.leftRunning.add(idempotencyKey, running, deadlineMs, (late) =>
-          this.#keepLate(call, idempotencyKey, late),
+        this.#group.leftRunning.add(
+          idempotencyKey,
+          running,
+          deadlineMs,
+          (late) => void this.#keepLate(call, idempotencyKey, late),
         ),
     };
   }
@@ -319,8 +331,10 @@ export class AttemptCalls {
   async #keepLate(call: OneCall, idempotencyKey: string, returned: unknown): Promise<void> {
     try {
       const json = encodeResult(call.name, returned);
-      if (this.#records === null) this.#group.keepLateResult(idempotencyKey, json);
-      else await this.#record(call, json, this.#records, true);
+      this.#group.leftRunning.keepResult(idempotencyKey, json);
+      if (this.#records === null) return;
+      await this.#record(call, json, this.#records, true);
+      this.#group.leftRunning.takeResult(idempotencyKey);
     } catch {}
   }
 

@@ -18,22 +18,16 @@ export interface CallSettings {
 }
 
 const maxRememberedWaits = 10_000;
-const maxLateResults = 1_000;
 
 /**
  * The state that all calls of one consumer share. It logs their warnings, and carries caught failures from one run of a handler to the
  * next. Without a deduplicator it also derives the calls' idempotency keys, and without Postgres it keeps in memory when each call was
- * first tried, and the results that arrived after a timeout.
+ * first tried.
  */
 export class GroupCalls {
   readonly settings: CallSettings;
   readonly leftRunning: LeftRunning;
   readonly #firstTries = new Map<string, number>();
-  /**
-   * Results that arrived after their timeout, by idempotency key, for a consumer without Postgres. The handler's next run takes its result
-   * from here. Otherwise a function that always outlasts its timeout would be repeated for ever.
-   */
-  readonly #lateResults = new Map<string, string | null>();
   /** For each message, the last run of its handler, if that run caught failures and did not commit. */
   readonly #previousRuns = new WeakMap<object, { readonly attempt: number; readonly history: CallHistory }>();
   #readKey: ReturnType<typeof callKeyReader> | undefined;
@@ -64,21 +58,6 @@ export class GroupCalls {
     const firstMs = tries.get(idempotencyKey)!;
     if (tries.size > maxRememberedWaits) tries.delete(tries.keys().next().value!);
     return firstMs;
-  }
-
-  keepLateResult(idempotencyKey: string, json: string | null): void {
-    const results = this.#lateResults.set(idempotencyKey, json);
-    if (results.size > maxLateResults) results.delete(results.keys().next().value!);
-  }
-
-  /**
-   * Removes and returns a late result. Returns `undefined` if there is none, since `null` is the result of a function that returned
-   * nothing.
-   */
-  takeLateResult(idempotencyKey: string): string | null | undefined {
-    const json = this.#lateResults.get(idempotencyKey);
-    this.#lateResults.delete(idempotencyKey);
-    return json;
   }
 
   /** Remembers the history of a run that has not committed, so that a rerun can replay the failures that it caught. */
