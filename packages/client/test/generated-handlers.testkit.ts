@@ -1,7 +1,7 @@
 /** Random handlers, and the provider and interruptions that they meet. */
 import { setImmediate } from 'node:timers/promises';
 import fc from 'fast-check';
-import { currentContext, joined, outside } from '../src/index.ts';
+import { CallClock } from '../src/testkit/call-clock.testkit.ts';
 
 const kindOf = (kind, fields = {}) => fc.record({ kind: fc.constant(kind), ...fields });
 
@@ -17,15 +17,53 @@ const oddFields = fc.record(
   { requiredKeys: [] },
 );
 
+const providerError = (fields) => Object.assign(new Error('from the provider'), { isProviders: true, ...fields });
+const ofSendGrid = { code: 400, response: { headers: {}, body: {} } };
+
+/** The errors of requests that had no effect. */
+const refusals = {
+  unavailable: () => ({ status: 503, retriable: true }),
+  refused: () => ({ status: 402, retriable: false }),
+  'refused by SendGrid': () => ofSendGrid,
+  'refused by SMTP': () => ({ code: 'EAUTH', responseCode: 535, command: 'AUTH PLAIN' }),
+  'refused by gRPC': () => ({ code: 3, message: '3 INVALID_ARGUMENT: no' }),
+  'refused with a cause': () => ({ status: 400, cause: new Error('invalid address') }),
+};
+const plainRefusals = { 'refused without a sign': () => ({}) };
+
+/** The errors of requests that had an effect. */
+const losses = {
+  reset: () => ({ code: 'ECONNRESET', retriable: true }),
+  'reset behind a 503': () => ({ status: 503, retriable: true, cause: providerError({ code: 'ECONNRESET' }) }),
+  'half a body behind a 503': () => ({ status: 503, retriable: true, cause: new SyntaxError('Unexpected end') }),
+};
+const disguisedLosses = { 'disguised as a refusal': () => ({ status: 400, cause: new Error('no response') }) };
+
+/** Functions that ignore their signal, and succeed after `takesMs` of virtual time. */
+const slowInTime = [
+  { takesMs: 31_000 },
+  { takesMs: 35_000 },
+  { takesMs: 299_000 },
+  { takesMs: 400_000, timeoutMs: 600_000 },
+  { takesMs: 11_000, timeoutMs: 10_000 },
+];
+const tooSlow = [{ takesMs: 301_000 }, { takesMs: 13_000, timeoutMs: 10_000 }];
+
 /** In a tame case the handler depends on its calls alone, and no response or process is lost. Then nothing may need a report. */
-function caseOf(isTame, mayCrash) {
+function caseOf(isTame, { mayCrash, mayDisguise = false }) {
   const wild = (...values) => (isTame ? [] : values);
   const failure = fc.oneof(
-    { weight: 12, arbitrary: fc.constantFrom('unavailable', 'refused', ...wild('timeout', 'reset')) },
+    { weight: 8, arbitrary: fc.constantFrom('unavailable', 'refused', ...wild('timeout', 'reset')) },
+    {
+      weight: 4,
+      arbitrary: fc.constantFrom(...Object.keys(refusals), ...wild(...Object.keys(losses))),
+    },
+    { weight: 3, arbitrary: fc.constantFrom(...slowInTime, ...wild(...tooSlow)) },
     ...wild(
       { weight: 4, arbitrary: fc.record({ odd: oddFields, retriable: fc.boolean() }) },
-      // These ignore their signal, and take two seconds each.
-      { weight: 1, arbitrary: fc.constantFrom('never', 'late') },
+      { weight: 1, arbitrary: fc.constantFrom({ hangs: true }, { hangs: true, timeoutMs: 10_000 }) },
+      { weight: 2, arbitrary: fc.constantFrom(...Object.keys(plainRefusals)) },
+      ...(mayDisguise ? [{ weight: 1, arbitrary: fc.constantFrom(...Object.keys(disguisedLosses)) }] : []),
     ),
   );
   const request = fc.record({
@@ -56,6 +94,7 @@ function caseOf(isTame, mayCrash) {
     audit: fc.constantFrom(null, 'outside', ...wild('escaping')),
     /** Whether it runs at repeatable read, and first reads a row that changes during each request. */
     hasConflicts: fc.boolean(),
+    publishesFirst: fc.boolean(),
     block,
     /** One for each of the first runs: at that point of it, or else at its end. */
     interruptions: fc.array(
@@ -68,10 +107,11 @@ function caseOf(isTame, mayCrash) {
   });
 }
 
-export const cases = ({ mayCrash }) => fc.oneof(caseOf(true, mayCrash), caseOf(false, mayCrash));
+export const cases = (options) => fc.oneof(caseOf(true, options), caseOf(false, options));
 
 const earlyReturn = Symbol('return');
-const providerError = (fields) => Object.assign(new Error('from the provider'), { isProviders: true, ...fields });
+/** After this many runs, an event counts as endless, and its handler returns at once so that the test can end. */
+const maxRuns = 30;
 const caught = (error) => (error.isProviders || error.code === 'CALL_TIMEOUT' ? error : Promise.reject(error));
 
 async function allOf(promises) {
@@ -88,6 +128,14 @@ export class GeneratedEvent {
   ledger = new Map();
   /** Requests for a result that a run had been given already. */
   repeats = [];
+  /** For each request that started while another of its call was running: the call's name, and what that other one was like. */
+  overlaps = [];
+  /** The failures that its requests have met. */
+  met = new Set();
+  /** The calls that were running when their process died. */
+  cutOff = new Set();
+  /** Whether a run has waited for a function that never ends, until its process was killed. */
+  hasHung = false;
   /** Whether a run has stopped where its process is to die. */
   awaitsCrash = false;
   /** Those that have run its handler. */
@@ -96,12 +144,18 @@ export class GeneratedEvent {
   #requests = new Map();
   /** How many requests of each call fail, unless all do. */
   #failing = new Map();
+  /** The requests whose functions have not ended. */
+  #running = new Set();
+  /** The calls that have not settled. */
+  #pending = new Set();
+  #clocks = new Map();
   #attempts = new Set();
   #runs = 0;
   #crashes = 0;
 
-  /** `touch` changes the row that the handler reads. */
-  constructor(id, generated, touch) {
+  /** `touch` changes the row that the handler reads. `sdk` is the client package, of this or of an earlier release. */
+  constructor(id, generated, touch, sdk) {
+    this.sdk = sdk;
     this.id = id;
     this.generated = generated;
     this.touch = touch;
@@ -114,13 +168,40 @@ export class GeneratedEvent {
     );
   }
 
+  get isEndless() {
+    return this.#runs > maxRuns;
+  }
+
   noteCrash() {
+    for (const { name } of this.#pending) this.cutOff.add(name);
+    this.#pending.clear();
+    this.#running.clear();
     this.#crashes++;
     this.awaitsCrash = false;
   }
 
+  /** Each call of each member has its own time, so that a slow one does not make the others time out. */
+  #clockOf(call) {
+    if (!this.#clocks.has(call)) this.#clocks.set(call, new CallClock());
+    return this.#clocks.get(call);
+  }
+
+  #noteRequest(request) {
+    const { name, failure, pool } = request;
+    this.#requests.set(name, (this.#requests.get(name) ?? 0) + 1);
+    this.met.add(failure);
+    if (this.#received.has(name)) this.repeats.push(name);
+    for (const other of [...this.#running].filter((each) => each.name === name)) {
+      this.overlaps.push({ name, failure: other.failure, isOfSameMember: other.pool === pool });
+      other.overtaken.resolve();
+    }
+    this.#running.add(request);
+  }
+
   async handle(context, pool) {
-    const { way, audit, hasConflicts } = this.generated;
+    if (this.isEndless) return;
+    const { way, audit, hasConflicts, publishesFirst } = this.generated;
+    const { currentContext, joined, outside } = this.sdk;
     const { call, publish } = way === 'client' ? context : currentContext();
     const hasTransaction = hasConflicts || way === 'joined transaction';
     const client = way === 'client' ? context.client : hasTransaction ? await joined(pool).connect() : joined(pool);
@@ -143,32 +224,40 @@ export class GeneratedEvent {
     };
     const make = async (name, { failures, turns, otherwise }) => {
       const failure = failures[this.#requests.get(name) ?? 0] ?? otherwise;
-      const ended = Promise.withResolvers();
+      const request = { name, failure, pool, overtaken: Promise.withResolvers() };
+      const clock = this.#clockOf(`${pool.options.application_name} ${name}`);
       this.#failing.set(name, failures.length);
-      const provider = async ({ idempotencyKey, signal }) => {
-        this.#requests.set(name, (this.#requests.get(name) ?? 0) + 1);
-        if (this.#received.has(name)) this.repeats.push(name);
+      const respond = async ({ idempotencyKey, signal }) => {
         await point({ isInProvider: true });
         for (let turn = 0; turn < turns; turn++) await setImmediate();
         if (hasConflicts) await this.touch();
-        if (failure === 'unavailable') throw providerError({ status: 503, retriable: true });
-        if (failure === 'refused') throw providerError({ status: 402, retriable: false });
+        const refusal = typeof failure === 'string' && { ...refusals, ...plainRefusals }[failure];
+        if (refusal) throw providerError(refusal());
         this.ledger.set(idempotencyKey, name);
         await point({ isInProvider: true });
-        if (failure === 'reset') throw providerError({ code: 'ECONNRESET', retriable: true });
+        const loss = typeof failure === 'string' && { ...losses, ...disguisedLosses }[failure];
+        if (loss) throw providerError(loss());
         if (failure?.odd) throw providerError({ ...failure.odd, retriable: failure.retriable });
-        if (failure === 'never') await new Promise(() => {});
-        if (failure === 'late') return ended.promise.then(() => name);
-        if (failure === 'timeout' && !signal.aborted)
-          await new Promise((resolve) => signal.addEventListener('abort', resolve));
-        signal.throwIfAborted();
+        if (failure === 'timeout') await clock.pass(30_000).then(() => signal.throwIfAborted());
+        if (failure?.hangs) {
+          await clock.pass(Number.POSITIVE_INFINITY);
+          if (this.#pending.has(request)) Object.assign(this, { hasHung: true, awaitsCrash: true });
+          await new Promise(() => {});
+        }
+        if (failure?.takesMs) await clock.pass(failure.takesMs);
+        // A function that is no longer awaited ends at once, or only when the next request has started.
+        if (!this.#pending.has(request) && turns % 2 === 1) await request.overtaken.promise;
         return name;
       };
-      const options = ['timeout', 'never', 'late'].includes(failure) ? { timeoutMs: 1 } : {};
+      const provider = (given) => {
+        this.#noteRequest(request);
+        return respond(given).finally(() => this.#running.delete(request));
+      };
+      this.#pending.add(request);
       try {
-        results.push(await call(name, provider, options));
+        results.push(await clock.run(() => call(name, provider, { timeoutMs: failure?.timeoutMs })));
       } finally {
-        ended.resolve();
+        this.#pending.delete(request);
       }
       this.#received.add(name);
       return name;
@@ -200,13 +289,15 @@ export class GeneratedEvent {
       }
     };
     await block('', this.generated.block).catch((error) => error === earlyReturn || Promise.reject(error));
+    const publishInvoice = () => publish({ topic: 'invoices', key: this.id, value: results });
+    if (publishesFirst) await publishInvoice();
     await client.query('INSERT INTO booked VALUES ($1, $2)', [this.id, results]);
     if (hasTransaction) await client.query('COMMIT');
     const auditSql = `INSERT INTO audit_${this.id} DEFAULT VALUES`;
     if (audit !== null)
       await (audit === 'outside' ? outside(() => joined(pool).query(auditSql)) : pool.query(auditSql));
     await point();
-    await publish({ topic: 'invoices', key: this.id, value: results });
+    if (!publishesFirst) await publishInvoice();
     await point({ isLast: true });
   }
 }
