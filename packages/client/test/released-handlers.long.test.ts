@@ -28,7 +28,8 @@ const conflicts = [
   {
     name: 'a function that outlasts its timeoutMs, or five minutes, is taken to hang',
     isCause: (failure) => failure?.takesMs > (failure?.timeoutMs === undefined ? 300_000 : failure.timeoutMs + 2_000),
-    flaws: ['second request beside a slow one', 'difference'],
+    // Its late result restarts the handler, which may then neither reach a fallback again nor have stored that fallback's refusal.
+    flaws: ['second request beside a slow one', 'difference', 'false report'],
   },
   {
     name: 'a refusing status is believed if its cause shows nothing',
