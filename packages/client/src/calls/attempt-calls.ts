@@ -158,6 +158,7 @@ export class AttemptCalls {
     });
     this.#retryAfterMs = retryAfterMs;
     if (waits === undefined) return null;
+    if (waits.fallback !== null) return this.#waiting(waits.fallback.name, waits.fallback.error, true);
     // Logs and `health()` show an error's chain of causes, and an aggregate's own message names no provider. So the provider's error
     // replaces an aggregate as the cause.
     const hasAggregate = errorsIn(thrown).some((each) => Array.isArray(fieldOf(each, 'errors')));

@@ -105,6 +105,14 @@ interface Entry {
 
 export type Outcome = { readonly error: unknown } | { readonly result: string | null };
 
+export interface RethrownFailure {
+  readonly name: string;
+  readonly error: unknown;
+  readonly startedAtMs: number;
+  /** The later call that the next run retries instead of this one, because it may have had an effect. */
+  readonly fallback: { readonly name: string; readonly error: unknown } | null;
+}
+
 /** A call that may have had an effect, but whose result the handler has not received. */
 export interface UnsettledCall {
   readonly name: string;
@@ -263,7 +271,7 @@ export class CallHistory {
    * @throws {SendonceError} `CALL_MISUSED` if an earlier run caught such a failure and went on to a call that succeeded or was interrupted,
    * and this run has not reached that call. Retrying the failed call could then cause a second effect.
    */
-  rethrow(error: unknown): { readonly name: string; readonly error: unknown; readonly startedAtMs: number }[] {
+  rethrow(error: unknown): RethrownFailure[] {
     const entries = [...this.#entries.values()];
     const failures = entries
       .flatMap((entry) => entry.failures.slice(0, entry.delivered).map((failure) => ({ entry, failure })))
@@ -296,7 +304,15 @@ export class CallHistory {
       failure.needsRetry =
         !failure.isStored && (retriableIn(failure.error) !== null || rethrown.some((each) => each.entry === entry));
     }
-    return rethrown.map(({ entry: { name, startedAtMs }, failure }) => ({ name, startedAtMs, error: failure.error }));
+    return rethrown.map(({ entry: { name, startedAtMs }, failure }) => ({
+      name,
+      startedAtMs,
+      error: failure.error,
+      fallback:
+        doubtful && failure.isStored && failure.step < doubtful.failure.step
+          ? { name: doubtful.entry.name, error: doubtful.failure.error }
+          : null,
+    }));
   }
 
   /** Keeps `rethrow` from failing with `CALL_MISUSED` because a run has not reached a call that started after this step. */

@@ -96,13 +96,14 @@ describe('a caught failure', () => {
   it('stays although rethrown while the fallback may have acted', async () => {
     const first = vi.fn().mockRejectedValueOnce(new Unavailable());
     const second = vi.fn().mockRejectedValueOnce(Object.assign(new Unavailable(), { code: 'ECONNRESET' }));
-    const { deliver, reports } = await serve((_, { call }) =>
+    const { deliver, reports, failures } = await serve((_, { call }) =>
       call('first', first).catch((one) =>
         call('second', second).catch((two) => Promise.reject(new AggregateError([one, two]))),
       ),
     );
     await deliver();
     expect([first.mock.calls.length, second.mock.calls.length, reports()]).toEqual([1, 2, []]);
+    expect(failures[0].error.message).toMatch(/"second" has to wait.*may have had an effect/);
   });
 
   it.each([
