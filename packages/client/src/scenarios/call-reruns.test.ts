@@ -96,13 +96,14 @@ describe('a caught failure', () => {
   it('stays although rethrown while the fallback may have acted', async () => {
     const first = vi.fn().mockRejectedValueOnce(new Unavailable());
     const second = vi.fn().mockRejectedValueOnce(Object.assign(new Unavailable(), { code: 'ECONNRESET' }));
-    const { deliver, reports } = await serve((_, { call }) =>
+    const { deliver, reports, failures } = await serve((_, { call }) =>
       call('first', first).catch((one) =>
         call('second', second).catch((two) => Promise.reject(new AggregateError([one, two]))),
       ),
     );
     await deliver();
     expect([first.mock.calls.length, second.mock.calls.length, reports()]).toEqual([1, 2, []]);
+    expect(failures[0].error.message).toMatch(/"second" has to wait.*may have had an effect/);
   });
 
   it.each([
@@ -114,9 +115,10 @@ describe('a caught failure', () => {
       .fn(() => 'first')
       .mockRejectedValueOnce(reset)
       .mockRejectedValueOnce(new Unavailable());
-    const { deliver, reports } = await serve(withFallback(first, () => false, { maxWaitMs }));
+    const { deliver, reports, failures } = await serve(withFallback(first, () => false, { maxWaitMs }));
     await deliver();
     expect([await idsIn(db, 'invoices'), reports().length]).toEqual([[booked], reported]);
+    expect(failures.some(({ error }) => error.message.includes('may have had an effect'))).toBe(booked === 'first');
   });
 
   it('of a call that is made again after another is replayed before its result', async () => {
@@ -366,6 +368,27 @@ describe('a function that ignores its signal', () => {
     });
     await deliver();
     expect([await idsIn(db, 'invoices'), work.mock.calls.length, reports()]).toEqual([['paid'], 1, []]);
+  });
+
+  it('has its late result used instead of its fallback, and the failure of a parallel call is still tried again', async () => {
+    const response = Promise.withResolvers();
+    const mail = vi.fn().mockRejectedValueOnce(new Unavailable());
+    const fallBack = async (call) => {
+      await call('second', () => 'second');
+      response.resolve('first');
+      await until(async () => expect(await records()).toContain('first succeeded'));
+    };
+    const handle = async (_, { call, client }) => {
+      const mailing = call('mail', mail);
+      const charging = call('first', () => response.promise, { timeoutMs: 1 }).catch(() => fallBack(call));
+      await Promise.allSettled([mailing, charging]);
+      await Promise.all([call('log', () => 1), mailing]);
+      await invoice(client, await charging);
+    };
+    const { deliver, deadLetters, reports } = await serve(handle, { runtime });
+    await deliver();
+    expect([deadLetters(), await idsIn(db, 'invoices'), mail.mock.calls.length]).toEqual([[], ['first'], 2]);
+    expect(reports()).toEqual([expect.stringContaining('"second"')]);
   });
 
   it('has its late result used without a database too', async () => {
