@@ -111,7 +111,7 @@ describe('call', () => {
     ['with a statement', true],
     ['without one', false],
   ])('ends as a duplicate if another consumer commits the key meanwhile, %s', async (_, writes) => {
-    const { sendonce, admin } = await setUp();
+    const { sendonce, admin, warnings } = await setUp();
     const slow = Promise.withResolvers<string>();
     const outcomes = [];
     const work = vi.fn().mockReturnValueOnce(slow.promise).mockReturnValue('quick');
@@ -140,6 +140,34 @@ describe('call', () => {
     expect(await idsIn(admin, 'invoices')).toEqual(writes ? ['quick'] : []);
     expect((await admin.query(`TABLE ${calls}`)).rows, 'the late result is not left as unsettled').toEqual([]);
     expect(work.mock.calls[1][0].idempotencyKey).toBe(work.mock.calls[0][0].idempotencyKey);
+    expect(warnings()).toContain('SENDONCE_CALL_OVERLAP');
+  });
+
+  it('is reported once if two consumers’ requests overlap, although their results are equal', async () => {
+    const one = await setUp();
+    const other = await start({ postgres: one.admin, kafka: one.kafka });
+    const responses = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const booking = Promise.withResolvers<void>();
+    const work = vi.fn(() => responses[work.mock.calls.length - 1].promise);
+    const sent = vi.fn(() => booking.promise);
+    await one.sendonce.publish(order('a'));
+    for (const [index, { sendonce }] of [one, other].entries()) {
+      await sendonce.consume({
+        ...billing,
+        groupId: `group ${index}`,
+        dedup: { namespace: 'billing', allowSharedNamespace: true, commitOffsets: false },
+        handle: (_, { call }) => call('sms', work).then(sent),
+      });
+      await until(() => expect(work).toHaveBeenCalledTimes(index + 1));
+    }
+    for (const [index, response] of responses.entries()) {
+      response.resolve();
+      await until(() => expect(sent).toHaveBeenCalledTimes(index + 1));
+    }
+    booking.resolve();
+    await Promise.all([one.sendonce.idle(), other.sendonce.idle()]);
+    const overlaps = ({ warnings }) => warnings().filter((code) => code === 'SENDONCE_CALL_OVERLAP').length;
+    expect([one, other].map(overlaps)).toEqual([0, 1]);
   });
 
   it.each([

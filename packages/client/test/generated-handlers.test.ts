@@ -64,5 +64,9 @@ it('they also agree if a second member runs each event at the same time', async 
   // A member that finds the other making its call makes one more request.
   expectAgreement(outcomes, 2);
   for (const { what, reported, warned } of outcomes) expect(reported, what).toEqual(expect.arrayContaining(warned));
+  for (const { event, what, warnedOfOverlap } of outcomes) {
+    const repeated = event.returned.filter((name, index) => event.returned.indexOf(name) < index);
+    expect(warnedOfOverlap, what).toEqual(expect.arrayContaining(repeated));
+  }
   expect(events.filter(({ members }) => members.size === 2).length).toBeGreaterThan(events.length / 2);
 });

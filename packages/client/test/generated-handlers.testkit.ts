@@ -130,6 +130,8 @@ export class GeneratedEvent {
   repeats = [];
   /** For each request that started while another of its call was running: the call's name, and what that other one was like. */
   overlaps = [];
+  /** The call's name for each request that has returned a result. */
+  returned = [];
   /** The failures that its requests have met. */
   met = new Set();
   /** The calls that were running when their process died. */
@@ -247,6 +249,7 @@ export class GeneratedEvent {
         if (failure?.takesMs) await clock.pass(failure.takesMs);
         // A function that is no longer awaited ends at once, or only when the next request has started.
         if (!this.#pending.has(request) && turns % 2 === 1) await request.overtaken.promise;
+        this.returned.push(name);
         return name;
       };
       const provider = (given) => {

@@ -39,6 +39,12 @@ interface OneCall extends Request {
   hasFailed: boolean;
 }
 
+interface RecordedResult {
+  readonly result: string | null;
+  /** Whether another request's result was recorded first. */
+  readonly isSecond: boolean;
+}
+
 export type Thrown = { readonly error: unknown };
 
 const validName = /^[^\p{Cc}\p{Cs}]{1,128}$/u;
@@ -275,13 +281,15 @@ export class AttemptCalls {
       history.undoStart(name);
       throw error;
     }
-    let json = leftRunning.takeResult(idempotencyKey);
-    if (json === undefined) {
-      const outcome = await this.#send(call, idempotencyKey);
-      if ('error' in outcome) return outcome;
-      json = outcome.result;
-    }
-    const result = this.#records === null ? json : await this.#record(call, json, this.#records);
+    const late = leftRunning.takeResult(idempotencyKey);
+    const outcome = late === undefined ? await this.#send(call, idempotencyKey) : { result: late };
+    if ('error' in outcome) return outcome;
+    const { result, isSecond } =
+      this.#records === null
+        ? { ...outcome, isSecond: false }
+        : await this.#record(call, outcome.result, this.#records);
+    // A late result is also recorded by `#keepLate`, so finding it stored shows no second request.
+    if (isSecond && late === undefined) this.#reportSecondResult(name, idempotencyKey);
     history.succeed(name, result);
     return { result };
   }
@@ -334,8 +342,9 @@ export class AttemptCalls {
       const json = encodeResult(call.name, returned);
       this.#group.leftRunning.keepResult(idempotencyKey, json);
       if (this.#records === null) return;
-      await this.#record(call, json, this.#records, true);
-      this.#group.leftRunning.takeResult(idempotencyKey);
+      const { isSecond } = await this.#record(call, json, this.#records, true);
+      const wasTaken = this.#group.leftRunning.takeResult(idempotencyKey) === undefined;
+      if (isSecond && !wasTaken) this.#reportSecondResult(call.name, idempotencyKey);
     } catch {}
   }
 
@@ -358,13 +367,18 @@ export class AttemptCalls {
    * Stores a result, and returns the first one that was stored, which may be another consumer's. Only this process has the result, so it
    * retries through an outage of the database for as long as it owns the partition.
    */
-  async #record(call: OneCall, json: string | null, records: CallRecords, isLate = false): Promise<string | null> {
+  async #record(call: OneCall, json: string | null, records: CallRecords, isLate = false): Promise<RecordedResult> {
     const { abandoned } = this.#host;
     const description = `The call "${call.name}" waits for Postgres to record its result`;
     call.description = description;
     for (let backoffMs = firstRecordBackoffMs; ; backoffMs = Math.min(2 * backoffMs, longestRecordBackoffMs)) {
       try {
-        return await records.record(call.name, json, isLate);
+        let isSecond = false;
+        const result = await records.record(call.name, json, isLate, () => {
+          // A retry may find the result that the failed try has stored.
+          isSecond = backoffMs === firstRecordBackoffMs;
+        });
+        return { result, isSecond };
       } catch (error) {
         const state = sqlState(fieldOf(error, 'cause')) ?? '';
         if (refusesValue.test(state)) throw unusableResult(call.name, `Postgres refuses it with SQLSTATE ${state}`);
@@ -392,6 +406,10 @@ export class AttemptCalls {
   #reportUnsettled(): void {
     for (const call of this.#history!.unsettled())
       this.#group.reportUnsettled(call, this.#keyOf(call.name), this.#claim?.eventKey, this.#host);
+  }
+
+  #reportSecondResult(name: string, idempotencyKey: string): void {
+    this.#group.reportSecondResult(name, idempotencyKey, this.#claim?.eventKey, this.#host);
   }
 
   #keyOf(name: string): string {

@@ -18,6 +18,7 @@ export interface CallSettings {
 }
 
 const maxRememberedWaits = 10_000;
+const maxRememberedOverlaps = 10_000;
 
 /**
  * The state that all calls of one consumer share. It logs their warnings, and carries caught failures from one run of a handler to the
@@ -30,6 +31,8 @@ export class GroupCalls {
   readonly #firstTries = new Map<string, number>();
   /** For each message, the last run of its handler, if that run caught failures and did not commit. */
   readonly #previousRuns = new WeakMap<object, { readonly attempt: number; readonly history: CallHistory }>();
+  /** The idempotency keys of the calls that were reported as overlapping. */
+  readonly #overlaps = new Set<string>();
   #readKey: ReturnType<typeof callKeyReader> | undefined;
   #hasWarned = false;
 
@@ -92,7 +95,17 @@ export class GroupCalls {
     );
   }
 
+  /**
+   * Reports a call that has two results. No request starts once a result is recorded, so the two requests have overlapped. This is how a
+   * request in another process is noticed.
+   */
+  reportSecondResult(name: string, idempotencyKey: string, eventKey: string | undefined, host: HandlerHost): void {
+    if (!this.#overlaps.has(idempotencyKey)) this.reportOverlap(name, idempotencyKey, eventKey, host);
+  }
+
   reportOverlap(name: string, idempotencyKey: string, eventKey: string | undefined, host: HandlerHost): void {
+    if (this.#overlaps.add(idempotencyKey).size > maxRememberedOverlaps)
+      this.#overlaps.delete(this.#overlaps.values().next().value!);
     const { groupId, log } = this.settings;
     const { topic, partition } = host.messages[0]!;
     log(

@@ -81,9 +81,10 @@ export class EventCalls implements CallRecords {
     if ((await this.#store.write(this.#view, rows, keepMs)) === null) this.#fail(new StaleRun());
   }
 
-  async record(name: string, result: string | null, isLate = false): Promise<string | null> {
+  async record(name: string, result: string | null, isLate = false, onSecond?: () => void): Promise<string | null> {
     const view = isLate ? { ...this.#view, seen: new Map() } : this.#view;
     const rows = await this.#store.write(view, [{ name, result }], 0);
+    if (rows === null || rows[0]!.wasStored) onSecond?.();
     // `null` means that another consumer has committed the event. The handler's next statement or call finds that out and ends this run.
     return rows === null ? result : rows[0]!.result;
   }

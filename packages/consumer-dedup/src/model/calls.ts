@@ -36,6 +36,11 @@ export interface LookedUp {
 }
 
 /** Records the external calls that handlers make, so that a later run for the same event can reuse their results. */
+export interface WrittenRow extends CallRow {
+  /** Whether the row existed before this write. */
+  readonly wasStored: boolean;
+}
+
 export interface CallStore {
   hasRecords(namespace: string): Promise<boolean>;
   /**
@@ -51,7 +56,7 @@ export interface CallStore {
    *   event that `view.predecessor` names.
    * - A result is refused if another consumer has committed the event's key and the call's state row no longer exists.
    */
-  write(view: CallView, rows: readonly CallRow[], keepMs: number): Promise<readonly CallRow[] | null>;
+  write(view: CallView, rows: readonly CallRow[], keepMs: number): Promise<readonly WrittenRow[] | null>;
   /**
    * Deletes the named rows when the transaction commits. If another run of the handler has changed the event's rows by then, the
    * transaction rejects with {@link StaleRun}.

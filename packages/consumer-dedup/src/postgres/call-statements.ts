@@ -59,7 +59,8 @@ export interface CallStatements {
   /** Takes the advisory locks of several events until the transaction ends. $1 is the array of their lock IDs. */
   readonly lock: string;
   /**
-   * Writes the states and results of calls, and returns the rows that it has accepted. Parameters: $1 namespaces, $2 keys, $3 row names,
+   * Writes the states and results of calls, and returns the rows that it has accepted. A row has an `xmax` if it was stored already.
+   * Parameters: $1 namespaces, $2 keys, $3 row names,
    * $4 contents, $5 milliseconds until the retention begins, $6 the sum of each event's row hashes as the handler's run last saw them (to
    * detect another run's writes), $7 this process's time in seconds.
    */
@@ -120,7 +121,7 @@ WHERE CASE WHEN starts_with(given.name, ${prefix})
   ELSE EXISTS (SELECT FROM ${calls} WHERE ${ofEvent} AND name = ${prefix} || given.name OFFSET 0) OR NOT (${isProcessed}) END
 ON CONFLICT (key, namespace, name) DO UPDATE SET recorded_at = excluded.recorded_at,
   result = CASE WHEN starts_with(kept.name, ${prefix}) THEN excluded.result ELSE kept.result END
-RETURNING encode(key, 'hex') || ' ' || namespace AS event, name, result, ${hash}::text AS hash`;
+RETURNING encode(key, 'hex') || ' ' || namespace AS event, name, result, ${hash}::text AS hash, xmax <> '0' AS "wasStored"`;
 
   return {
     hasRecords: `${onPrimary} SELECT DISTINCT namespace FROM ${calls} WHERE namespace = ANY ($1::text[])`,

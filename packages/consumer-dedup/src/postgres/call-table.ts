@@ -12,7 +12,14 @@ import {
   type Value,
 } from '@sendonce/postgres';
 import type { CallRow } from '../model/call-rows.ts';
-import { type CallStore, type CallView, type EventId, type LookedUp, StaleRun } from '../model/calls.ts';
+import {
+  type CallStore,
+  type CallView,
+  type EventId,
+  type LookedUp,
+  StaleRun,
+  type WrittenRow,
+} from '../model/calls.ts';
 import { StoreSetupError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import { Batcher } from './batcher.ts';
@@ -68,7 +75,7 @@ export class CallTable implements CallStore {
   readonly #sql: CallStatements;
   readonly #checks = new Batcher<string, boolean>((all) => this.#checkAll(all), isSqlError);
   readonly #lookUps = new Batcher<CallView, LookUpResult>((all) => this.#lookUpAll(all), isSqlError);
-  readonly #writes = new Batcher<Write, readonly CallRow[] | null>((all) => this.#writeAll(all), isSqlError);
+  readonly #writes = new Batcher<Write, readonly WrittenRow[] | null>((all) => this.#writeAll(all), isSqlError);
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -87,7 +94,7 @@ export class CallTable implements CallStore {
     return found;
   }
 
-  write(view: CallView, rows: readonly CallRow[], keepMs: number): Promise<readonly CallRow[] | null> {
+  write(view: CallView, rows: readonly CallRow[], keepMs: number): Promise<readonly WrittenRow[] | null> {
     return this.#writes.add({ view, rows, keepMs }).catch(rethrowExplained);
   }
 
@@ -148,14 +155,14 @@ export class CallTable implements CallStore {
    * Sends a batch of writes. If two runs of one event are in the batch, the second is sent in a later statement: its check must see the
    * first run's writes, and a statement does not see its own.
    */
-  async #writeAll(writes: readonly Write[]): Promise<(CallRow[] | null)[]> {
-    const results = new Map<Write, CallRow[] | null>();
+  async #writeAll(writes: readonly Write[]): Promise<(WrittenRow[] | null)[]> {
+    const results = new Map<Write, WrittenRow[] | null>();
     for (let left = writes; left.length > 0; left = left.filter((write) => !results.has(write))) {
       const byEvent = Map.groupBy(left, ({ view }) => idOf(view));
       const due = [...byEvent.values()].flatMap((own) => own.filter(({ view }) => view === own[0]!.view));
       const written = Map.groupBy(await this.#sendWrites(due), ({ event }) => event);
       for (const write of due) {
-        const ofEvent = (written.get(idOf(write.view)) ?? []) as unknown as HashedRow[];
+        const ofEvent = (written.get(idOf(write.view)) ?? []) as unknown as (HashedRow & WrittenRow)[];
         const own = ofEvent.filter(({ name }) => write.rows.some((row) => row.name === name));
         // The new rows' hashes are added to `view.seen` here, not by the caller. The next batch may be sent before the caller resumes, and
         // a further write of the same handler run would be refused if it sent the old sum of hashes.

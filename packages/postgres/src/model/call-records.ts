@@ -60,9 +60,10 @@ export interface CallRecords {
   /**
    * Commits the result of a call. Resolves to the first result that was recorded for the call, which may be another consumer's. `isLate`
    * says that the result arrived after the call had timed out, so the handler has not received it. It then counts as a change to the records
-   * that this run has not read, so a later `write` or `removeWithCommit` makes the handler run again.
+   * that this run has not read, so a later `write` or `removeWithCommit` makes the handler run again. `onSecond` is called if
+   * the call already had a result.
    */
-  record(name: string, result: string | null, isLate?: boolean): Promise<string | null>;
+  record(name: string, result: string | null, isLate?: boolean, onSecond?: () => void): Promise<string | null>;
   /** Deletes these calls' records in the handler's COMMIT. As with `write`, that fails if the records have changed since they were read. */
   removeWithCommit(names: readonly string[]): void;
   /** Registers a listener that is called, and awaited, once the transaction has ended and its connection is free. */
