@@ -12,6 +12,7 @@ const guarantee = [
   'packages/outbox/test/crash-matrix.long.test.ts',
   'packages/client/test/releases.long.test.ts',
   'packages/client/test/released-services.long.test.ts',
+  'packages/client/test/released-handlers.long.test.ts',
   'tests/simulation/src/consuming/pinned-seeds.long.test.ts',
   'packages/transport-kafka/test/secured.long.test.ts',
   'scripts/docs/getting-started.long.test.ts',
