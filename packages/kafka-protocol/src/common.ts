@@ -54,3 +54,4 @@ export { allEnded } from './time/all-ended.ts';
 export { scheduleLastCall } from './time/last-call.ts';
 export { backoffMs, type RetryPolicyOptions } from './time/retry-policy.ts';
 export { within } from './time/within.ts';
+export { withoutPauses } from './time/without-pauses.ts';
