@@ -37,7 +37,7 @@ export class BrokerLinks {
     return link;
   }
 
-  /** Replaces the known brokers with the cluster's complete list. */
+  /** Replaces the known brokers with the cluster's complete list, and gives up on unlisted brokers that do not respond. */
   learnAll(brokers: readonly BrokerMetadata[]): void {
     const ids = new Set(brokers.map(({ brokerId }) => brokerId));
     for (const brokerId of this.#addresses.keys()) {
@@ -47,7 +47,9 @@ export class BrokerLinks {
     for (const [brokerId, links] of this.#links) {
       if (ids.has(brokerId)) continue;
       for (const [name, link] of links) {
-        if (!link.isConnected) drop(links, name, `Broker ${brokerId} is no longer in the cluster.`, 'UNKNOWN_BROKER');
+        const why = `Broker ${brokerId} is no longer in the cluster.`;
+        if (!link.isConnected) drop(links, name, why, 'UNKNOWN_BROKER');
+        else if (link.isSilent) drop(links, name, why, 'CONNECTION_LOST');
       }
       if (links.size === 0) this.#links.delete(brokerId);
     }

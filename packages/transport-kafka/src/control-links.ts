@@ -118,6 +118,11 @@ export class ControlLinks {
     this.#links.set(link.address, link);
   }
 
+  /** `link` has responded, so requests that wait at silent brokers are better retried. */
+  dropSilentExcept(link: BrokerLink): void {
+    for (const other of this.#links.values()) if (other !== link) other.giveWay();
+  }
+
   /** Closes links to addresses that are in neither the metadata nor the bootstrap list. */
   prune(): void {
     const addresses = [...this.#book.known(), ...this.#bootstrap].map(addressText);

@@ -1,5 +1,6 @@
 import { type AddressInfo, connect } from 'node:net';
 import { connect as connectTls, createServer } from 'node:tls';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ISocketFactory } from 'kafkajs';
 import { expect, test } from 'vitest';
 import { dial } from './dial.ts';
@@ -19,7 +20,7 @@ async function responseVia(socketFactory: ISocketFactory): Promise<string> {
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
   const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
   try {
-    const options = { ssl, socketFactory, connectionTimeoutMs: 5_000 };
+    const options = { ssl, socketFactory, connectionTimeoutMs: 5_000, clock: platformRuntime };
     const { socket, onData } = await dial(address, options, new AbortController().signal);
     const response = await new Promise<string>((resolve) => onData((chunk) => resolve(chunk.toString())));
     socket.destroy();

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import { type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
 import { type BrokerAddress, isTlsSocket, type OpenConnection } from './connection/connection-opener.ts';
 import { reset } from './connection/reset.ts';
 
@@ -22,8 +23,11 @@ export type SocketFactory = (address: {
 export interface DialOptions {
   readonly ssl?: boolean | ConnectionOptions | undefined;
   readonly socketFactory?: SocketFactory | undefined;
-  /** Includes the TLS handshake. */
-  readonly connectionTimeoutMs: number;
+  /** Includes the TLS handshake. Without it, only the signal ends the attempt. */
+  readonly connectionTimeoutMs: number | undefined;
+  readonly clock: Runtime;
+  /** Called when the TCP connection is open and TLS follows. */
+  readonly onProgress?: (() => void) | undefined;
 }
 
 /** A connection on which no Kafka request has been sent. */
@@ -38,13 +42,17 @@ const keepAliveDelayMs = 60_000;
  */
 export async function dial(address: BrokerAddress, options: DialOptions, signal: AbortSignal): Promise<Dialled> {
   signal.throwIfAborted();
-  const { connectionTimeoutMs, ssl } = options;
-  const limit = AbortSignal.any([signal, AbortSignal.timeout(connectionTimeoutMs)]);
+  const { connectionTimeoutMs, ssl, clock, onProgress } = options;
   const connected = Promise.withResolvers<void>();
   const plain = openTcp(address, options, connected.resolve);
+  const timeout = new AbortController();
+  const limit = AbortSignal.any([signal, timeout.signal]);
+  const cancelTimeout =
+    connectionTimeoutMs === undefined ? null : scheduleLastCall(clock, connectionTimeoutMs, () => timeout.abort());
   try {
     await untilReady(plain.socket, connected.promise, limit);
     if (!ssl || isTlsSocket(plain.socket)) return plain;
+    onProgress?.();
     const secured = Promise.withResolvers<void>();
     const serverName = isIP(address.host) ? {} : { servername: address.host };
     const socket = connectTls(
@@ -57,6 +65,8 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
     reset(plain.tcpSocket);
     signal.throwIfAborted();
     throw limit.aborted ? new Error(`timed out after ${connectionTimeoutMs} ms`) : error;
+  } finally {
+    cancelTimeout?.();
   }
 }
 

@@ -6,7 +6,7 @@ import {
   protocolErrorCodes,
   type ValueOf,
 } from '@sendonce/kafka-protocol';
-import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
+import { ProtocolError, type Runtime, TransportError, withoutPauses } from '@sendonce/kafka-protocol/common';
 import type {
   ClusterMetadata,
   MetadataOptions,
@@ -31,12 +31,16 @@ import { metadataRequest } from './protocol/metadata.ts';
 import { type ProduceContext, produceRequest } from './protocol/produce.ts';
 import type { RequestSpec } from './protocol/request-spec.ts';
 import { showsCredentials } from './sasl/mechanisms.ts';
+import { setupTimeouts } from './setup-timeouts.ts';
 import { socketOpener } from './socket-opener.ts';
 import { TextGuard } from './text-guard.ts';
 import { tlsLimits } from './tls-options.ts';
 
 // Each broker has separate connections for produce requests and for the rest. Bootstrap addresses are raced with a 250
 // ms head start, or one second with credentials, so that a wrong password is not tried at every broker.
+//
+// A frozen broker and an overloaded one look alike to their client, but the cluster stops listing the frozen one. So while a
+// broker is unresponsive, the transport asks for that list, and otherwise lets each request wait for its timeout.
 
 /**
  * Creates a transport to a Kafka cluster (2.8 to 4.x, or a protocol-compatible broker). It connects on first use.
@@ -57,25 +61,24 @@ export class KafkaTransport implements ProtocolTransport {
   readonly #produceContext: ProduceContext;
   readonly #brokerLinks = new BrokerLinks((address, connection) => this.#createLink(address, connection));
   readonly #controlLinks: ControlLinks;
+  readonly #clock: Runtime;
+  /** The links on which a request for the list of brokers is in flight. */
+  readonly #listing = new Set<BrokerLink>();
   #droppedForClusterId: string | undefined;
   #isClosed = false;
 
   constructor(options: ResolvedOptions) {
     this.limits = limitsOf(options);
     this.#options = options;
+    this.#clock = withoutPauses(options.runtime);
     const texts = new TextGuard(options.sasl);
     this.#produceContext = { texts, onHints: (brokers) => this.#brokerLinks.learnHints(brokers) };
     this.#opener = options.connectionOpener
       ? withResetWarning(options.connectionOpener)
-      : withResetWarning(socketOpener(options, texts), (socket) => !canReset(socket));
+      : withResetWarning(socketOpener({ ...options, clock: this.#clock }, texts), (socket) => !canReset(socket));
     const book = { known: () => this.#brokerLinks.addresses, bootstrap: options.bootstrap };
     const hasCredentials = options.sasl !== undefined;
-    this.#controlLinks = new ControlLinks(
-      book,
-      (address) => this.#createLink(address),
-      options.runtime,
-      hasCredentials,
-    );
+    this.#controlLinks = new ControlLinks(book, (address) => this.#createLink(address), this.#clock, hasCredentials);
   }
 
   async connect(signal?: AbortSignal): Promise<void> {
@@ -109,14 +112,17 @@ export class KafkaTransport implements ProtocolTransport {
     this.#brokerLinks.forgetAll(closedError());
   }
 
-  async metadata(
+  metadata(
     topics: readonly string[],
     { allowAutoTopicCreation = true }: MetadataOptions = {},
   ): Promise<ClusterMetadata> {
-    const mayCreate = allowAutoTopicCreation && this.#options.allowAutoTopicCreation;
+    return this.#metadata(topics, allowAutoTopicCreation && this.#options.allowAutoTopicCreation, false);
+  }
+
+  async #metadata(topics: readonly string[], mayCreate: boolean, mayBeThrottled: boolean): Promise<ClusterMetadata> {
     const request = async (): Promise<ClusterMetadata> => {
       try {
-        return await this.#sendToAnyBroker(metadataRequest(topics, mayCreate));
+        return await this.#sendToAnyBroker({ ...metadataRequest(topics, mayCreate), mayBeThrottled });
       } catch (error) {
         if (requiresRebootstrap(error)) this.#rebootstrap();
         throw error;
@@ -169,7 +175,8 @@ export class KafkaTransport implements ProtocolTransport {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
       try {
         await this.#controlLinks.connected(signal);
-        await this.metadata([]);
+        // Nobody retries the last attempt, so it gets its whole timeout.
+        await this.#metadata([], false, others <= 0);
         return;
       } catch (error) {
         const isItsOwn = error instanceof TransportError && error.retriable && error.code !== 'NO_BROKER_REACHABLE';
@@ -207,9 +214,10 @@ export class KafkaTransport implements ProtocolTransport {
   async #sendToAnyBroker<Q extends Fields, R extends Fields, T>(
     spec: RequestSpec<Q, R, T>,
     timeoutMs = this.#options.requestTimeoutMs,
+    chosen?: BrokerLink,
   ): Promise<T> {
     this.#assertOpen();
-    const link = await this.#controlLinks.connected();
+    const link = chosen ?? (await this.#controlLinks.connected());
     try {
       return await new Promise<T>((resolve, reject) => link.submit(new ApiCall(spec, resolve, reject), timeoutMs));
     } catch (error) {
@@ -218,21 +226,40 @@ export class KafkaTransport implements ProtocolTransport {
     }
   }
 
+  /** Asks whether the broker of an unresponsive link is still in the cluster. A failure leaves the link to its timeouts. */
+  async #checkBrokers(unresponsive: BrokerLink): Promise<void> {
+    if (this.#brokerLinks.addresses.length === 1) return;
+    this.#controlLinks.avoid(unresponsive);
+    const link = await this.#controlLinks.connected();
+    if (link === unresponsive || this.#listing.has(link)) return;
+    this.#listing.add(link);
+    try {
+      const { brokers } = await this.#sendToAnyBroker(metadataRequest([], false), undefined, link);
+      this.#brokerLinks.learnAll(brokers);
+      this.#controlLinks.dropSilentExcept(link);
+    } finally {
+      this.#listing.delete(link);
+    }
+  }
+
   #createLink(address: BrokerAddress, connection?: string): BrokerLink {
     this.#assertOpen();
-    const { runtime, connectionTimeoutMs, authenticationTimeoutMs, reauthenticationThresholdMs, sasl } = this.#options;
+    const { runtime, reauthenticationThresholdMs, sasl } = this.#options;
     const mayAuthenticate = sasl !== undefined || this.#options.connectionOpener !== undefined;
-    return new BrokerLink({
+    const link: BrokerLink = new BrokerLink({
       address,
       opener: this.#opener,
       runtime,
+      clock: this.#clock,
       clientId: this.#options.clientId,
-      openTimeoutMs: connectionTimeoutMs + (mayAuthenticate ? authenticationTimeoutMs : 0),
+      ...setupTimeouts(this.#options),
       usesSasl: mayAuthenticate,
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
+      onUnresponsive: () => void this.#checkBrokers(link).catch(() => {}),
     });
+    return link;
   }
 
   #assertOpen(): void {

@@ -252,8 +252,8 @@ describe('options from environment files', () => {
     const nulls = { clientId: null, requestTimeout: null, connectionTimeoutMs: null, enforceRequestTimeout: null };
     expect(resolve({ brokers, ...nulls, ssl: null, sasl: null })).toMatchObject({
       clientId: 'sendonce',
-      requestTimeoutMs: 5_000,
-      connectionTimeoutMs: 5_000,
+      requestTimeoutMs: 30_000,
+      connectionTimeoutMs: undefined,
       ssl: false,
     });
   });

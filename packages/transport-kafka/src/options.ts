@@ -78,13 +78,13 @@ export interface KafkaTransportOptions {
    */
   readonly socketFactory?: SocketFactory | undefined;
   /**
-   * Timeout for opening a connection, including the TLS handshake.
-   * @defaultValue `5000`
+   * Timeout for opening a socket, including the TLS handshake.
+   * @defaultValue none: TCP and TLS each get `requestTimeoutMs`
    */
   readonly connectionTimeoutMs?: number | undefined;
   /**
-   * Additional time allowed for SASL authentication.
-   * @defaultValue `5000`
+   * Time for each step of SASL authentication, in addition to `connectionTimeoutMs` or 5 s.
+   * @defaultValue none: each step gets `requestTimeoutMs`
    */
   readonly authenticationTimeoutMs?: number | undefined;
   /**
@@ -94,8 +94,9 @@ export interface KafkaTransportOptions {
    */
   readonly reauthenticationThresholdMs?: number | undefined;
   /**
-   * Timeout for Metadata and InitProducerId requests. Produce requests carry their own timeout.
-   * @defaultValue `5000`
+   * Timeout for Metadata and InitProducerId requests, and for each step of connecting, which gets at least 5 s. Produce
+   * requests carry their own timeout.
+   * @defaultValue `30000`
    */
   readonly requestTimeoutMs?: number | undefined;
   /**
@@ -169,8 +170,8 @@ export interface ResolvedOptions {
   readonly sasl: SaslOptions | SaslPlugIn | undefined;
   readonly unencryptedCredentialsTo: readonly string[];
   readonly socketFactory: SocketFactory | undefined;
-  readonly connectionTimeoutMs: number;
-  readonly authenticationTimeoutMs: number;
+  readonly connectionTimeoutMs: number | undefined;
+  readonly authenticationTimeoutMs: number | undefined;
   readonly reauthenticationThresholdMs: number;
   readonly requestTimeoutMs: number;
   readonly allowAutoTopicCreation: boolean;
@@ -252,10 +253,10 @@ export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions 
     sasl,
     unencryptedCredentialsTo: read.unencryptedCredentialsTo ?? [],
     socketFactory,
-    connectionTimeoutMs: eitherName(read, 'connectionTimeoutMs', 'connectionTimeout') ?? 5_000,
-    authenticationTimeoutMs: eitherName(read, 'authenticationTimeoutMs', 'authenticationTimeout') ?? 5_000,
+    connectionTimeoutMs: eitherName(read, 'connectionTimeoutMs', 'connectionTimeout'),
+    authenticationTimeoutMs: eitherName(read, 'authenticationTimeoutMs', 'authenticationTimeout'),
     reauthenticationThresholdMs: eitherName(read, 'reauthenticationThresholdMs', 'reauthenticationThreshold') ?? 10_000,
-    requestTimeoutMs: eitherName(read, 'requestTimeoutMs', 'requestTimeout') ?? 5_000,
+    requestTimeoutMs: eitherName(read, 'requestTimeoutMs', 'requestTimeout') ?? 30_000,
     allowAutoTopicCreation,
     connectionOpener,
     onRequest: read.onRequest,

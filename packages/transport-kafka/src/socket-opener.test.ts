@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls, createServer, type TLSSocket } from 'node:tls';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConnectionOpener } from './connection/connection-opener.ts';
@@ -134,7 +135,7 @@ describe('a socketFactory with TLS settings of its own', () => {
       connectTls({ socket: connect(port, '127.0.0.1'), ...own, ...ssl }, onConnect);
     const accepted = new Promise<TLSSocket>((resolve) => server.once('secureConnection', resolve));
     const address = { host: 'broker.kafka.test', port: (server.address() as AddressInfo).port };
-    const options = { ssl: { ca: pem, ...given }, socketFactory, connectionTimeoutMs: 10_000 };
+    const options = { ssl: { ca: pem, ...given }, socketFactory, connectionTimeoutMs: 10_000, clock: platformRuntime };
     const { socket } = await dial(address, options, new AbortController().signal);
     onTestFinished(() => void socket.destroy());
     expect((await accepted).on('error', () => {}).servername).toBe(expected);

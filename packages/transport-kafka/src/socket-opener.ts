@@ -30,11 +30,11 @@ export type SocketOpenerOptions = Omit<OpenOptions, 'ssl'> & { readonly ssl: Ssl
 export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): ConnectionOpener {
   const checkVerified = verificationCheck(options.ssl);
   return {
-    open: async (address, signal) => {
+    open: async (address, signal, onProgress) => {
       let ssl: DialOptions['ssl'] = true;
       try {
         ssl = await currentSsl(options.ssl, signal);
-        const opened = await open(address, { ...options, ssl }, texts, signal);
+        const opened = await open(address, { ...options, ssl, onProgress }, texts, signal);
         checkVerified(opened.socket);
         return opened;
       } catch (thrown) {
@@ -58,10 +58,11 @@ async function open(
   texts: TextGuard,
   signal: AbortSignal,
 ): Promise<OpenConnection> {
-  const { sasl, clientId } = options;
+  const { sasl, clientId, onProgress } = options;
   if (sasl) checkMayLogIn(address, sasl, options);
   const dialled = await dial(address, options, signal);
   if (!sasl) return { ...dialled, sessionLifetimeMs: 0 };
+  onProgress?.();
   let onData: (chunk: Buffer) => void = () => {};
   dialled.onData((chunk) => onData(chunk));
   const connection = {
@@ -75,6 +76,7 @@ async function open(
       mechanism: mechanismName(sasl),
       authenticate: authenticateBy(sasl, address, texts),
       clientId,
+      onProgress,
     };
     const sessionLifetimeMs = await untilReady(dialled.socket, logIn(connection, login), signal);
     return { ...connection, sessionLifetimeMs };

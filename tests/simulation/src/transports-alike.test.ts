@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { createProducer, type ProducerOptions } from '@sendonce/producer-core';
 import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import type { Transport } from '@sendonce/producer-core/transport';
@@ -6,33 +7,34 @@ import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-mem
 import { describe, expect, test } from 'vitest';
 import { SimulatedSocket } from './wire/simulated-socket.ts';
 
-const connectTimeoutMs = 5_000;
-
 function kafkaTransport(cluster: MemoryCluster, runtime: SimulatedRuntime): Transport {
   const { host, port } = cluster.addressOf(1);
-  const open = async () => {
+  const open = async (address: { readonly host: string; readonly port: number }) => {
+    const brokerId = [1, 2, 3].find((id) => isDeepStrictEqual(cluster.addressOf(id), address))!;
     const path = { runtime, delayMs: () => 0, cut: (bytes: number) => bytes };
     const [socket, atBroker] = SimulatedSocket.pair(path, (deliver) => deliver());
-    cluster.serve(1, atBroker);
+    cluster.serve(brokerId, atBroker);
     const onData = (listener: (chunk: Buffer) => void) => socket.on('data', listener);
     return { socket: socket.asSocket, tcpSocket: socket.asSocket, onData, sessionLifetimeMs: 0 };
   };
   return createKafkaTransport({
     brokers: [`${host}:${port}`],
     connectionOpener: { open },
-    connectionTimeoutMs: connectTimeoutMs,
-    authenticationTimeoutMs: 1,
     runtime,
   });
 }
 
 describe.each([
   ['Kafka', kafkaTransport],
-  ['in-memory', (cluster: MemoryCluster): Transport => cluster.transport({ connectTimeoutMs })],
+  ['in-memory', (cluster: MemoryCluster): Transport => cluster.transport()],
 ])('T4: the %s transport', (_, transportTo) => {
-  async function start(options: Partial<ProducerOptions> = {}) {
+  async function start(options: Partial<ProducerOptions> = {}, brokers = 1) {
     const runtime = createSimulatedRuntime({ seed: 1 });
-    const cluster = createMemoryCluster({ topics: { payments: {}, refunds: {} }, runtime });
+    const cluster = createMemoryCluster({
+      brokers,
+      topics: { payments: { replicationFactor: brokers }, refunds: {} },
+      runtime,
+    });
     const transport = transportTo(cluster, runtime);
     const producer = await runtime.runUntilSettled(
       createProducer({ transport, runtime, logger: () => {}, ...options }),
@@ -47,7 +49,7 @@ describe.each([
     await runtime.advance(1_000);
     const partitions = [{ topic: 'payments', partition: 0, batch: cluster.partition('payments', 0).batches()[0]! }];
     const produce = () => transport.produce(1, { acks: 'all', timeoutMs: 30_000, partitions });
-    return { runtime, cluster, produce, producer, wholeSecondsOf, secondsToSend };
+    return { runtime, cluster, transport, produce, producer, wholeSecondsOf, secondsToSend };
   }
 
   test.each(['loseReply', 'loseRequest', 'holdReplies'] as const)(
@@ -79,12 +81,19 @@ describe.each([
     expect(cluster.records('payments')).toHaveLength(2);
   });
 
-  test('waits twice as long for a retry, and then adapts to a slow broker', async () => {
-    const { cluster, secondsToSend } = await start();
-    cluster.faults.delay({ topic: 'payments', times: 3 }, { replyMs: 5_000 });
-    expect(await secondsToSend()).toBe(3 + 5);
-    expect(await secondsToSend()).toBe(5);
-  });
+  test.each([5, 13, 25])(
+    'retries an acknowledgement of %i s once, as a timeout, and then waits for it',
+    async (seconds) => {
+      const errors: unknown[] = [];
+      const { cluster, secondsToSend } = await start({
+        hooks: { onAttemptEnded: (_, { errorName }) => void errors.push(errorName) },
+      });
+      cluster.faults.delay({ topic: 'payments', times: 3 }, { replyMs: 1_000 * seconds });
+      expect(await secondsToSend()).toBe(3 + seconds);
+      expect(await secondsToSend()).toBe(seconds);
+      expect(errors.filter(Boolean)).toEqual(['REQUEST_TIMEOUT']);
+    },
+  );
 
   test.each([
     [{ requestTimeoutMs: 20_000 }, 20],
@@ -95,17 +104,29 @@ describe.each([
     expect(await secondsToSend()).toBe(seconds);
   });
 
-  test('gives up on a frozen broker once a new connection has timed out too', async () => {
-    const { cluster, produce, wholeSecondsOf } = await start();
+  test('gives up on a frozen broker once the cluster no longer lists it', async () => {
+    const { runtime, cluster, produce } = await start({}, 3);
+    let fencedAtMs = Number.NaN;
+    cluster.onEvent(({ type }) => {
+      if (type === 'broker-fenced') fencedAtMs = runtime.monotonicMs();
+    });
+    const pausedAtMs = runtime.monotonicMs();
     cluster.broker(1).pause();
-    const lost = expect(produce()).rejects.toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
-    expect(await wholeSecondsOf(lost)).toBe(3 + 5);
+    await runtime.runUntilSettled(expect(produce()).rejects.toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' }));
+    expect(runtime.monotonicMs()).toBeGreaterThanOrEqual(fencedAtMs);
+    expect(runtime.monotonicMs() - pausedAtMs).toBeLessThan(13_000);
   });
 
-  test('keeps the connection to a broker that resumes before that', async () => {
+  test('gets metadata from another broker soon after its own has frozen', async () => {
+    const { cluster, transport, wholeSecondsOf } = await start({}, 3);
+    cluster.broker(1).pause();
+    expect(await wholeSecondsOf(transport.metadata([]).catch(() => transport.metadata([])))).toBe(5);
+  });
+
+  test('keeps the connection to a listed broker that stalls for most of the request timeout', async () => {
     const { runtime, cluster, produce, wholeSecondsOf } = await start();
     cluster.broker(1).pause();
-    runtime.schedule(6_000, () => cluster.broker(1).resume());
-    expect(await wholeSecondsOf(produce())).toBe(6);
+    runtime.schedule(25_000, () => cluster.broker(1).resume());
+    expect(await wholeSecondsOf(produce())).toBe(25);
   });
 });

@@ -2,13 +2,19 @@ import type { Runtime } from '../runtime/runtime.ts';
 import { AdaptiveTimeout } from '../time/adaptive-timeout.ts';
 import { scheduleLastCall } from '../time/last-call.ts';
 
-// Dead connections are detected after three seconds (T4). A lost response leaves a connection open and silent for the
-// whole request timeout. The transport opens a second connection, and drops the first if only the second responds. If
-// neither does, the producer looks for another leader. The threshold adapts to slow brokers. With `requestTimeoutMs`
-// set or idempotence off, a produce request waits as long as the second responds, since the broker may be throttling.
-// Calls to `request()` skip this, because fetches and joins wait by design.
+// A lost response leaves a connection open and silent for the whole request timeout (T4). After three seconds of silence the
+// transport opens a second connection, and drops the first only if the second responds before it, or is refused. A broker that
+// acknowledges slowly looks the same, so the retry gets its whole timeout, and its response sets a longer threshold.
+//
+// With `requestTimeoutMs` set or idempotence off, a produce request always gets its whole timeout, since the broker may be
+// throttling. Calls to `request()` are not watched, because fetches and joins wait by design.
+//
+// The operating system accepts megabytes at once, so nothing shows that a request is still crossing a narrow link. A large
+// request therefore gets time for its size, at the speed that the link has shown.
 
 const pollIntervalMs = 500;
+/** The speed that is assumed of a link until it has shown more: 256 kbit/s. */
+const lowestBytesPerMs = 32;
 
 /** What a {@link SilenceWatch} reads from a connection. */
 export interface WatchedConnection {
@@ -21,6 +27,12 @@ export interface WatchedConnection {
   readonly isThrottled?: boolean;
   /** Bytes that the operating system has not accepted yet. */
   readonly bufferedBytes?: number;
+  /** The bytes that have arrived, including those of an incomplete response. */
+  readonly receivedBytes?: number;
+  /** The total size of the requests that have got their response. */
+  readonly answeredBytes?: number;
+  /** The size of the request whose response is next. */
+  readonly oldestRequestBytes?: number;
 }
 
 /**
@@ -38,7 +50,12 @@ export class SilenceWatch<Connection extends WatchedConnection> {
   #watched: Connection | null = null;
   #seenReplies = 0;
   #seenBufferedBytes = 0;
-  #silentSinceMs = 0;
+  #seenReceivedBytes = 0;
+  #seenAnsweredBytes = 0;
+  #bytesPerMs = lowestBytesPerMs;
+  #polledAtMs = 0;
+  #silenceMs = 0;
+  #isRetry = false;
 
   constructor(
     runtime: Runtime,
@@ -66,6 +83,23 @@ export class SilenceWatch<Connection extends WatchedConnection> {
     this.#timeout.backOff();
   }
 
+  /** How long the connection had been silent at the last poll. */
+  get silenceMs(): number {
+    return this.#silenceMs;
+  }
+
+  /** Whether a connection was dropped for its silence, and no response has arrived since. */
+  get isRetry(): boolean {
+    return this.#isRetry;
+  }
+
+  /** Notes that the connection is dropped for its silence. The retry starts the watch again, so that it sees a quick response. */
+  retried(): void {
+    this.#isRetry = true;
+    this.backOff();
+    this.stop();
+  }
+
   stop(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
@@ -74,40 +108,60 @@ export class SilenceWatch<Connection extends WatchedConnection> {
   /** Stops polling after the last request has ended, and learns from any response since the last poll. */
   finish(): void {
     this.stop();
-    if (this.#watched !== null) this.#learn(this.#watched, this.#runtime.monotonicMs());
+    if (this.#watched !== null) {
+      this.#countSilence();
+      this.#learn(this.#watched);
+    }
     this.#watched = null;
   }
 
-  #learn(connection: Connection, nowMs: number): void {
-    if (connection.replies !== this.#seenReplies) this.#timeout.succeeded(nowMs - this.#silentSinceMs);
+  /** A poll is late by the time that the process stood still, which is not the broker's. */
+  #countSilence(): void {
+    const nowMs = this.#runtime.monotonicMs();
+    this.#silenceMs += Math.min(nowMs - this.#polledAtMs, pollIntervalMs);
+    this.#polledAtMs = nowMs;
+  }
+
+  #learn({ replies, answeredBytes = 0 }: Connection): void {
+    if (replies === this.#seenReplies) return;
+    this.#isRetry = false;
+    this.#timeout.succeeded(this.#silenceMs);
+    // A quick response shows only that the link has at least this speed.
+    const leastBytesPerMs = this.#silenceMs > pollIntervalMs ? lowestBytesPerMs : this.#bytesPerMs;
+    const bytesPerMs = (answeredBytes - this.#seenAnsweredBytes) / Math.max(this.#silenceMs, pollIntervalMs);
+    this.#bytesPerMs = Math.max(leastBytesPerMs, bytesPerMs);
   }
 
   readonly #poll = (): void => {
     this.#cancelTimer = null;
     const connection = this.#connection();
-    const nowMs = this.#runtime.monotonicMs();
+    this.#countSilence();
     if (connection !== null && connection === this.#watched && !this.#hasProgress(connection)) {
-      const silenceMs = nowMs - this.#silentSinceMs;
-      if (silenceMs >= this.#timeout.ms) this.#onSilent(connection, silenceMs);
+      const travelMs =
+        Math.floor((connection.oldestRequestBytes ?? 0) / this.#bytesPerMs / pollIntervalMs) * pollIntervalMs;
+      if (this.#silenceMs >= this.#timeout.ms + travelMs) this.#onSilent(connection, this.#silenceMs);
     } else {
-      if (connection !== null && connection === this.#watched) this.#learn(connection, nowMs);
+      if (connection !== null && connection === this.#watched) this.#learn(connection);
       this.#watched = connection;
-      this.#silentSinceMs = nowMs;
+      this.#silenceMs = 0;
     }
     this.#seenReplies = connection?.replies ?? 0;
     this.#seenBufferedBytes = connection?.bufferedBytes ?? 0;
+    this.#seenReceivedBytes = connection?.receivedBytes ?? 0;
+    this.#seenAnsweredBytes = connection?.answeredBytes ?? 0;
     if (connection !== null && connection.inFlight > 0)
       this.#cancelTimer = scheduleLastCall(this.#runtime, pollIntervalMs, this.#poll);
   };
 
   /**
-   * A response, or a reason for its absence: buffered bytes are draining, the connection is throttled, or the request
+   * A response, or a reason for its absence: bytes are leaving or arriving, the connection is throttled, or the request
    * may be delayed.
    */
   #hasProgress(connection: Connection): boolean {
     return (
       connection.replies !== this.#seenReplies ||
       (connection.bufferedBytes ?? 0) < this.#seenBufferedBytes ||
+      (connection.receivedBytes ?? 0) > this.#seenReceivedBytes ||
       connection.isThrottled === true ||
       !connection.isResponseDue
     );

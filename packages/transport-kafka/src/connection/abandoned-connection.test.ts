@@ -96,13 +96,15 @@ function linkTo(port: number, ssl: KafkaConfig['ssl'], socketFactory: SocketFact
     address: { host: '127.0.0.1', port },
     opener: {
       open: async (address, signal) => ({
-        ...(await dial(address, { ssl, socketFactory, connectionTimeoutMs: 5_000 }, signal)),
+        ...(await dial(address, { ssl, socketFactory, connectionTimeoutMs: 5_000, clock: platformRuntime }, signal)),
         sessionLifetimeMs: 0,
       }),
     },
     runtime: fastRuntime,
     clientId: 'test',
+    clock: fastRuntime,
     openTimeoutMs: 5_000 * speed,
+    handshakeTimeoutMs: 5_000 * speed,
     usesSasl: false,
     reauthenticationThresholdMs: 10_000,
   });

@@ -18,6 +18,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   timeoutMs = 0;
   deadlineMs = 0;
   correlationId = 0;
+  requestBytes = 0;
   readonly #spec: RequestSpec<Q, R, T>;
   readonly #resolve: (value: T) => void;
   readonly #reject: (error: Error) => void;

@@ -29,7 +29,9 @@ function linkTo(
     opener: plainOpener({ sessionLifetimeMs }),
     runtime: platformRuntime,
     clientId: 'test',
+    clock: platformRuntime,
     openTimeoutMs,
+    handshakeTimeoutMs: openTimeoutMs,
     usesSasl: false,
     reauthenticationThresholdMs: 10_000,
   });
@@ -89,7 +91,7 @@ describe('BrokerLink', () => {
     const timedOut = rejection(produce(link, 'a', 100));
     const bystander = rejection(produce(link, 'b'));
     expect(await timedOut).toMatchObject({ code: 'REQUEST_TIMEOUT', sent: 'maybe' });
-    expect(await bystander).toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
+    expect(await bystander).toMatchObject({ code: 'REQUEST_TIMEOUT', sent: 'maybe' });
     const late = await broker.request(0);
     const next = produce(link, 'c');
     const third = await broker.request(2);
@@ -148,7 +150,9 @@ describe('BrokerLink', () => {
       opener: { open: async (address, signal) => ({ ...(await silent.open(address, signal)), onData: () => {} }) },
       runtime: platformRuntime,
       clientId: 'test',
+      clock: platformRuntime,
       openTimeoutMs: 100,
+      handshakeTimeoutMs: 100,
       usesSasl: false,
       reauthenticationThresholdMs: 0,
     });
@@ -172,7 +176,7 @@ describe('BrokerLink', () => {
     link.close();
   });
 
-  test('a request that could not be sent while throttled times out as not sent, and the next one tries another connection', async () => {
+  test('a request that could not be sent during an absurd throttle time times out as not sent, and the next one tries another connection', async () => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
     const first = produce(link, 'a');

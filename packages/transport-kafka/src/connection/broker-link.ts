@@ -2,30 +2,33 @@ import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from
 import { SilenceWatch } from '@sendonce/kafka-protocol/transport';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
-import { addressText, type BrokerAddress, type ConnectionOpener } from './connection-opener.ts';
+import { addressText, type OpenConnection } from './connection-opener.ts';
+import { type SetupOptions, setUpConnection } from './connection-setup.ts';
 import { guardedRuntime } from './guarded-runtime.ts';
-import { negotiateVersions, requestClusterId } from './handshake.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
 import { type RequestEvent, RequestEvents } from './request-events.ts';
 import { renewAfterMs, retryRenewalAfterMs } from './session-renewal.ts';
 
-export interface LinkOptions {
-  readonly address: BrokerAddress;
-  readonly opener: ConnectionOpener;
+// A call's timeout measures the wait for one response. It starts again after each step of the connection setup, when the
+// call is written, and after each earlier response, since a broker serves a connection's requests one at a time. It does
+// not run during a throttle time or a pause of the process.
+
+export interface LinkOptions extends SetupOptions {
   readonly runtime: Runtime;
+  /** The clock and timers of all timeouts, which leave out pauses of the process. */
+  readonly clock: Runtime;
   readonly clientId: string;
-  /** Covers connecting, authentication and version negotiation. */
-  readonly openTimeoutMs: number;
   readonly usesSasl: boolean;
   /** How long before a SASL session expires its replacement is opened at the latest. */
   readonly reauthenticationThresholdMs: number;
-  /** Whether each connection first learns its broker's cluster ID, which calls with a `clusterId` must match. */
-  readonly checksCluster?: boolean | undefined;
+  /** Called every two seconds while the broker responds on no connection of this link. */
+  readonly onUnresponsive?: (() => void) | undefined;
   readonly onRequest?: ((event: RequestEvent) => void) | undefined;
 }
 
 /** Renewal is postponed by this long while the connection is being probed. */
 const renewalPauseMs = 200;
+const unresponsiveIntervalMs = 2_000;
 
 /**
  * A link to one broker: at most one active connection, opened on the first call. Calls reach the broker in `submit`
@@ -43,16 +46,18 @@ export class BrokerLink {
   #cancelDeadlineTimer: (() => void) | null = null;
   #deadlineTimerAtMs = Number.POSITIVE_INFINITY;
   #renewalTimer: TimerHandle | null = null;
+  #cancelUnresponsiveTimer: (() => void) | null = null;
   readonly #silence: SilenceWatch<Connection>;
   readonly #events: RequestEvents | undefined;
 
   constructor(options: LinkOptions) {
     const runtime = guardedRuntime(options.runtime, (error) => this.#onInternalError(error));
-    this.#options = { ...options, runtime };
+    const clock = guardedRuntime(options.clock, (error) => this.#onInternalError(error));
+    this.#options = { ...options, runtime, clock };
     this.#silence = new SilenceWatch(
       runtime,
       () => this.#connection,
-      (connection, silenceMs) => this.#onSilent(connection, silenceMs),
+      (connection) => this.#onSilent(connection),
     );
     this.address = addressText(options.address);
     this.#events = options.onRequest && new RequestEvents(options.onRequest, this.address, options.runtime);
@@ -62,6 +67,20 @@ export class BrokerLink {
     return this.#connection !== null;
   }
 
+  /** Whether the connection is overdue with a response, and a second one has not shown yet why. */
+  get isSilent(): boolean {
+    const state = this.#state;
+    return state.name === 'probing' && state.connection.replies === state.replies;
+  }
+
+  /** Fails the calls of a silent connection, because another broker can serve them. */
+  giveWay(): void {
+    const connection = this.#connection;
+    if (connection === null || !this.isSilent || this.#mustWaitFor(connection)) return;
+    this.#silence.retried();
+    connection.close(this.#silentError('REQUEST_TIMEOUT', 'but another broker responded'));
+  }
+
   /** Sends the call as soon as a connection is open and writable. */
   submit(call: Call, timeoutMs: number): void {
     const state = this.#state;
@@ -69,7 +88,7 @@ export class BrokerLink {
       call.fail(state.error);
       return;
     }
-    const deadlineMs = this.#options.runtime.monotonicMs() + timeoutMs;
+    const deadlineMs = this.#options.clock.monotonicMs() + timeoutMs;
     call.timeoutMs = timeoutMs;
     call.deadlineMs = deadlineMs;
     if (deadlineMs < this.#deadlineTimerAtMs) this.#armDeadlineTimer(deadlineMs);
@@ -102,6 +121,7 @@ export class BrokerLink {
     const { runtime } = this.#options;
     this.#cancelDeadlineTimer?.();
     if (this.#renewalTimer !== null) runtime.cancel(this.#renewalTimer);
+    this.#cancelUnresponsiveTimer?.();
     this.#silence.stop();
     this.#abort?.abort(error);
     if ('fresh' in old) old.fresh.close(error);
@@ -151,54 +171,52 @@ export class BrokerLink {
     this.#pump();
   }
 
-  /** Opens a connection and negotiates API versions. */
   async #open(): Promise<Connection> {
-    const { address, opener, runtime, openTimeoutMs, checksCluster } = this.#options;
     const abort = new AbortController();
     this.#abort = abort;
-    const timeout = new TransportError(`Connection setup with ${this.address} timed out after ${openTimeoutMs} ms.`, {
-      sent: 'no',
-      code: 'CONNECTION_FAILED',
-    });
-    const cancelTimeout = scheduleLastCall(runtime, openTimeoutMs, () => abort.abort(timeout));
-    let connection: Connection | null = null;
+    this.#watchSetup();
     try {
-      const opened = await opener.open(address, abort.signal);
-      connection = this.#wrap(opened);
-      const built = connection;
-      const onAbort = () => built.close(abort.signal.reason as TransportError);
-      if (abort.signal.aborted) onAbort();
-      else abort.signal.addEventListener('abort', onAbort, { once: true });
-      connection.brokerVersions = await negotiateVersions(connection, this.address);
-      connection.markReady(checksCluster ? await requestClusterId(connection) : undefined);
-      abort.signal.removeEventListener('abort', onAbort);
-      abort.signal.throwIfAborted();
-      if (connection.isClosed)
-        throw new TransportError(`${this.address} closed the connection immediately after it was opened.`, {
-          sent: 'no',
-          code: 'CONNECTION_LOST',
-        });
-      return connection;
+      return await setUpConnection(this.#options, {
+        clock: this.#options.clock,
+        abort,
+        wrap: (opened) => this.#wrap(opened),
+        onProgress: () => {
+          this.#watchSetup();
+          if (this.#state.name === 'opening') this.#restartTimeouts();
+        },
+      });
     } catch (error) {
-      connection?.close(error as TransportError);
       throw notSent(error as TransportError);
     } finally {
-      cancelTimeout();
+      this.#cancelUnresponsiveTimer?.();
       if (this.#abort === abort) this.#abort = null;
     }
   }
 
-  #wrap(opened: Awaited<ReturnType<ConnectionOpener['open']>>): Connection {
-    const { clientId, runtime, usesSasl } = this.#options;
+  #watchSetup(): void {
+    this.#cancelUnresponsiveTimer?.();
+    this.#cancelUnresponsiveTimer = scheduleLastCall(this.#options.clock, unresponsiveIntervalMs, () => {
+      this.#watchSetup();
+      if (this.isSilent || (this.#waiting.length > 0 && this.#state.name === 'opening'))
+        this.#options.onUnresponsive?.();
+    });
+  }
+
+  #wrap(opened: OpenConnection): Connection {
+    const { clientId, runtime, clock, usesSasl } = this.#options;
     const connection: Connection = new Connection({
       opened,
       address: this.address,
       clientId,
       runtime,
+      clock,
       usesSasl,
       events: this.#events,
       onClosed: (error) => this.#onClosed(connection, error),
       onProgress: () => this.#onProgress(connection),
+      onNextTurn: () => {
+        if (this.#connection === connection) this.#restartTimeouts();
+      },
     });
     return connection;
   }
@@ -213,7 +231,11 @@ export class BrokerLink {
     const connection = this.#connection;
     if (!connection || this.#state.name === 'draining') return;
     let sent = 0;
-    while (sent < this.#waiting.length && connection.canSend) connection.send(this.#waiting[sent++]!);
+    while (sent < this.#waiting.length && connection.canSend) {
+      const call = this.#waiting[sent++]!;
+      call.deadlineMs = this.#options.clock.monotonicMs() + call.timeoutMs;
+      connection.send(call);
+    }
     this.#waiting.splice(0, sent);
     this.#events?.queueSizeIs(this.#waiting.length);
     if (sent > 0) this.#silence.start();
@@ -265,11 +287,19 @@ export class BrokerLink {
 
   // ---- deadlines
 
+  #restartTimeouts(): void {
+    const connection = this.#connection;
+    if (this.#waiting.length === 0 && !connection?.inFlight) return;
+    const nowMs = this.#options.clock.monotonicMs();
+    connection?.restartTimeouts(nowMs);
+    for (const call of this.#waiting) call.deadlineMs = nowMs + call.timeoutMs;
+  }
+
   #armDeadlineTimer(atMs: number): void {
-    const { runtime } = this.#options;
+    const { clock } = this.#options;
     this.#cancelDeadlineTimer?.();
     this.#deadlineTimerAtMs = atMs;
-    this.#cancelDeadlineTimer = scheduleLastCall(runtime, Math.max(0, atMs - runtime.monotonicMs()), () =>
+    this.#cancelDeadlineTimer = scheduleLastCall(clock, Math.max(0, atMs - clock.monotonicMs()), () =>
       this.#onDeadline(),
     );
   }
@@ -280,8 +310,9 @@ export class BrokerLink {
   #onDeadline(): void {
     this.#cancelDeadlineTimer = null;
     this.#deadlineTimerAtMs = Number.POSITIVE_INFINITY;
-    const nowMs = this.#options.runtime.monotonicMs();
+    const nowMs = this.#options.clock.monotonicMs();
     const connection = this.#connection;
+    if (connection?.isThrottleHonoured) this.#restartTimeouts();
     if (connection && connection.earliestDeadlineMs <= nowMs) this.#dropForTimeout(connection, nowMs);
     const overdue = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (overdue.length > 0) {
@@ -300,17 +331,14 @@ export class BrokerLink {
       `The connection to ${this.address} was dropped because another request on it timed out.`,
       {
         sent: 'maybe',
-        code: 'CONNECTION_LOST',
+        code: 'REQUEST_TIMEOUT',
       },
     );
     for (const call of connection.overdue(nowMs)) this.#events?.timedOut(call);
     connection.close(bystander, ({ deadlineMs }) => (deadlineMs <= nowMs ? this.#timeoutError('maybe') : bystander));
   }
 
-  /**
-   * Throttling is honoured only up to the request timeout. The next request then uses a new connection, where a broker
-   * that still throttles will report it again.
-   */
+  /** The next request uses a new connection, where a broker that still throttles will report it again. */
   #throttledTooLongError(): TransportError {
     return new TransportError(
       `The connection to ${this.address} was dropped: the broker throttled it for longer than the request timeout. Check the client's quotas.`,
@@ -329,61 +357,65 @@ export class BrokerLink {
   // ---- dead-connection detection
 
   /** Opens a probe connection to distinguish a dead connection from a busy broker. */
-  #onSilent(connection: Connection, silenceMs: number): void {
+  #onSilent(connection: Connection): void {
     if (this.#state.name !== 'ready') return;
-    this.#go({ name: 'probing', connection });
-    void this.#track(this.#openProbe(connection, connection.replies, silenceMs));
+    const { replies } = connection;
+    this.#go({ name: 'probing', connection, replies });
+    void this.#track(this.#openProbe(connection));
   }
 
-  async #openProbe(suspect: Connection, replies: number, silenceMs: number): Promise<void> {
+  #mustWaitFor(suspect: Connection): boolean {
+    return suspect.mayBeThrottled || this.#silence.isRetry;
+  }
+
+  async #openProbe(suspect: Connection): Promise<void> {
     let fresh: Connection;
     try {
       fresh = await this.#open();
     } catch (error) {
-      this.#onProbeFailed(suspect, replies, silenceMs, error as TransportError);
+      this.#onProbeFailed(suspect, error as TransportError);
       throw error;
     }
     if (this.#state.name === 'opening') {
       // The old connection closed while the probe was opening.
       this.#scheduleRenewal(fresh);
       this.#use(fresh);
-    } else if (this.#state.name !== 'probing' || suspect.replies !== replies) {
+    } else if (!this.isSilent) {
       fresh.close(closedError());
       if (this.#state.name === 'probing') this.#use(suspect);
-    } else if (suspect.mayBeThrottled) {
+    } else if (this.#mustWaitFor(suspect)) {
       fresh.close(closedError());
       this.#silence.backOff();
       this.#use(suspect);
     } else {
-      this.#silence.backOff();
-      // The retry starts the watch again. Otherwise the watch would miss a quick response, and stay backed off.
-      this.#silence.stop();
+      this.#silence.retried();
       this.#scheduleRenewal(fresh);
       this.#go({ name: 'ready', connection: fresh });
-      const error = this.#silentError(silenceMs, 'but responded on another connection');
+      const error = this.#silentError('REQUEST_TIMEOUT', 'but responded on another connection');
       suspect.close(error);
       this.#failWaiting(notSent(error));
     }
   }
 
   /** The probe failed too. Partition leaders may have moved, so fail the calls and let callers refresh metadata. */
-  #onProbeFailed(suspect: Connection, replies: number, silenceMs: number, error: TransportError): void {
+  #onProbeFailed(suspect: Connection, error: TransportError): void {
     if (this.#state.name !== 'probing') {
       this.#onOpenFailed(error);
       return;
     }
+    const { isSilent } = this;
     this.#use(suspect);
-    if (suspect.replies !== replies) return;
+    if (!isSilent) return;
     this.#silence.backOff();
     // An authentication failure says nothing about an already authenticated session.
     if (!error.retriable) return;
-    suspect.close(this.#silentError(silenceMs, `and a new connection failed too (${error.message})`));
+    suspect.close(this.#silentError('CONNECTION_LOST', `and a new connection failed too (${error.message})`));
   }
 
-  #silentError(silenceMs: number, how: string): TransportError {
+  #silentError(code: 'REQUEST_TIMEOUT' | 'CONNECTION_LOST', how: string): TransportError {
     return new TransportError(
-      `The connection to ${this.address} was dropped: the broker sent no response on it for ${Math.round(silenceMs)} ms, ${how}.`,
-      { sent: 'maybe', code: 'CONNECTION_LOST' },
+      `The connection to ${this.address} was dropped: the broker sent no response on it for ${Math.round(this.#silence.silenceMs)} ms, ${how}.`,
+      { sent: 'maybe', code },
     );
   }
 

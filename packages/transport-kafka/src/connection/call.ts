@@ -30,10 +30,12 @@ export interface Call {
   readonly onProgress?: (() => void) | undefined;
   /** Set by the link. */
   timeoutMs: number;
-  /** On the runtime's monotonic clock; set by the link. */
+  /** On the link's clock, which leaves out pauses of the process. */
   deadlineMs: number;
   /** Set by the connection. */
   correlationId: number;
+  /** The size of the request; set by the connection. */
+  requestBytes: number;
   /** Appends the request to `target`. If it throws, nothing was appended and the caller gets the error. */
   encode(target: EncodeTarget, correlationId: number): void;
   /**

@@ -36,7 +36,8 @@ export const isTlsSocket = (socket: Socket): boolean => 'encrypted' in socket;
  * `AUTHENTICATION_FAILED`. It must release all resources of an attempt when `signal` aborts.
  */
 export interface ConnectionOpener {
-  open(address: BrokerAddress, signal: AbortSignal): Promise<OpenConnection>;
+  /** An opener that takes several round trips calls `onProgress` after each, which starts the timeout again. */
+  open(address: BrokerAddress, signal: AbortSignal, onProgress?: () => void): Promise<OpenConnection>;
 }
 
 /** Warns once if `opener` hides the TCP socket of a connection that `needsTcpSocket` for a reset. */
@@ -46,8 +47,8 @@ export function withResetWarning(
 ): ConnectionOpener {
   let hasWarned = false;
   return {
-    open: async (address, signal) => {
-      const opened = await opener.open(address, signal);
+    open: async (address, signal, onProgress) => {
+      const opened = await opener.open(address, signal, onProgress);
       if (hasWarned || !needsTcpSocket(opened.tcpSocket ?? opened.socket)) return opened;
       hasWarned = true;
       process.emitWarning(

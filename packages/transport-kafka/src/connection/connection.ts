@@ -1,4 +1,4 @@
-import { apiVersions } from '@sendonce/kafka-protocol';
+import { apiVersions, findCoordinator, metadata } from '@sendonce/kafka-protocol';
 import { afterMicrotasks, type Runtime, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
 import type { BrokerVersions } from '../protocol/api-versions.ts';
 import { FrameReader, maxFrameBytes } from '../protocol/frame-reader.ts';
@@ -14,6 +14,10 @@ import { reset } from './reset.ts';
 const maxBufferedBytes = 2 * 1024 * 1024;
 /** Fewer bytes are no progress, so that a peer cannot keep a request open by sending one byte at a time. */
 const progressBytes = 1024;
+/** A longer throttle time is not waited out, so that an absurd one cannot stop a client for days. */
+const longestThrottleMs = 300_000;
+/** Requests that a broker never holds, whoever sends them. */
+const lookUps: ReadonlySet<number> = new Set([metadata.key, findCoordinator.key]);
 const correlationIdMask = 0x7fff_ffff;
 
 export interface ConnectionOptions {
@@ -22,12 +26,16 @@ export interface ConnectionOptions {
   readonly address: string;
   readonly clientId: string;
   readonly runtime: Runtime;
+  /** The clock of the calls' deadlines. */
+  readonly clock: Runtime;
   readonly usesSasl: boolean;
   readonly events: RequestEvents | undefined;
   /** Called once, after in-flight calls have failed, and never from inside `send`. */
   readonly onClosed: (error: TransportError) => void;
   /** A response arrived or the connection became writable. */
   readonly onProgress: () => void;
+  /** The broker turns to the next request, because it has responded or a throttle time has passed. */
+  readonly onNextTurn: () => void;
 }
 
 /**
@@ -51,10 +59,13 @@ export class Connection {
   #clusterId: string | undefined;
   #isUsed = false;
   #isFlushScheduled = false;
-  #isThrottled = false;
+  /** 0 once it has passed. */
+  #throttleMs = 0;
   #throttleTimer: TimerHandle | null = null;
   #closedWith: TransportError | null = null;
   #replies = 0;
+  #answeredBytes = 0;
+  #receivedBytes = 0;
   #bytesSinceProgress = 0;
 
   constructor(options: ConnectionOptions) {
@@ -95,7 +106,7 @@ export class Connection {
   }
 
   get canSend(): boolean {
-    return !this.#isThrottled && !this.#closedWith && this.#options.opened.socket.writableLength < maxBufferedBytes;
+    return !this.isThrottled && !this.#closedWith && this.#options.opened.socket.writableLength < maxBufferedBytes;
   }
 
   get isClosed(): boolean {
@@ -110,9 +121,21 @@ export class Connection {
     return this.#replies;
   }
 
-  /** Whether the next response is one that the broker has no reason to delay. */
+  get answeredBytes(): number {
+    return this.#answeredBytes;
+  }
+
+  get receivedBytes(): number {
+    return this.#receivedBytes;
+  }
+
+  get oldestRequestBytes(): number {
+    return this.#inFlight[0]?.requestBytes ?? 0;
+  }
+
+  /** Whether a watched call is in flight, and the broker has no reason to delay its response or any before it. */
   get isResponseDue(): boolean {
-    const [next] = this.#inFlight;
+    const next = this.#inFlight.find(({ mayWait, api }) => !mayWait || !lookUps.has(api.key));
     return next !== undefined && !next.mayWait;
   }
 
@@ -122,7 +145,12 @@ export class Connection {
   }
 
   get isThrottled(): boolean {
-    return this.#isThrottled;
+    return this.#throttleMs > 0;
+  }
+
+  /** Whether calls wait for the end of a throttle time, whatever their timeouts. */
+  get isThrottleHonoured(): boolean {
+    return this.isThrottled && this.#throttleMs <= longestThrottleMs;
   }
 
   /** Bytes that the operating system has not accepted yet. */
@@ -147,6 +175,10 @@ export class Connection {
     return this.#inFlight.filter(({ deadlineMs }) => deadlineMs <= nowMs);
   }
 
+  restartTimeouts(nowMs: number): void {
+    for (const call of this.#inFlight) call.deadlineMs = nowMs + call.timeoutMs;
+  }
+
   send(call: Call): void {
     if (this.#closedWith) {
       call.fail(this.#closedWith);
@@ -158,6 +190,8 @@ export class Connection {
     }
     const correlationId = this.#correlationId;
     call.correlationId = correlationId;
+    const { pieces } = this.#target;
+    const firstPiece = pieces.length;
     try {
       call.encode(this.#target, correlationId);
     } catch (error) {
@@ -165,6 +199,7 @@ export class Connection {
       return;
     }
     this.#correlationId = (correlationId + 1) & correlationIdMask;
+    for (let index = firstPiece; index < pieces.length; index++) call.requestBytes += pieces[index]!.length;
     this.#isUsed = true;
     this.#options.events?.sent(call);
     if (call.expectsResponse) this.#inFlight.push(call);
@@ -254,12 +289,13 @@ export class Connection {
   }
 
   #noteProgress(bytes: number): void {
+    this.#receivedBytes += bytes;
     const call = this.#inFlight[0];
     if (call?.onProgress === undefined) return;
     this.#bytesSinceProgress += bytes;
     if (this.#bytesSinceProgress < progressBytes) return;
     this.#bytesSinceProgress = 0;
-    call.deadlineMs = this.#options.runtime.monotonicMs() + call.timeoutMs;
+    call.deadlineMs = this.#options.clock.monotonicMs() + call.timeoutMs;
     call.onProgress();
   }
 
@@ -276,8 +312,10 @@ export class Connection {
     const throttleTimeMs = call.onResponse(frame, ownsBytes);
     this.#inFlight.shift();
     this.#replies++;
+    this.#answeredBytes += call.requestBytes;
     this.#options.events?.completed(call, frame.length);
     if (throttleTimeMs > 0) this.#throttle(throttleTimeMs);
+    this.#options.onNextTurn();
   }
 
   /** Every request between the last response and the oldest call in flight had acks=0. IDs wrap around. */
@@ -289,12 +327,13 @@ export class Connection {
 
   /** The broker mutes a throttled connection (KIP-219), so sending would only fill buffers. */
   #throttle(ms: number): void {
-    const { runtime, onProgress } = this.#options;
+    const { runtime, onProgress, onNextTurn } = this.#options;
     if (this.#throttleTimer !== null) runtime.cancel(this.#throttleTimer);
-    this.#isThrottled = true;
+    this.#throttleMs = ms;
     this.#throttleTimer = runtime.schedule(ms, () => {
-      this.#isThrottled = false;
+      this.#throttleMs = 0;
       this.#throttleTimer = null;
+      onNextTurn();
       onProgress();
     });
   }

@@ -37,10 +37,17 @@ export async function requestClusterId(connection: Connection): Promise<string |
 }
 
 /** Fetches the broker's API versions and checks that the required APIs are supported. */
-export async function negotiateVersions(connection: Connection, address: string): Promise<BrokerVersions> {
+export async function negotiateVersions(
+  connection: Connection,
+  address: string,
+  beforeRequest: () => void,
+): Promise<BrokerVersions> {
+  beforeRequest();
   let { errorCode, versions } = await request(connection, apiVersionsRequest(3));
-  if (errorCode === protocolErrorCodes.UNSUPPORTED_VERSION)
+  if (errorCode === protocolErrorCodes.UNSUPPORTED_VERSION) {
+    beforeRequest();
     ({ errorCode, versions } = await request(connection, apiVersionsRequest(0)));
+  }
   if (errorCode !== 0) {
     throw new TransportError(
       `${address} rejected the ApiVersions request: ${protocolErrorName(errorCode)} (${errorCode}).`,

@@ -17,7 +17,7 @@ export type LinkState =
   | { readonly name: 'opening' }
   | { readonly name: 'ready'; readonly connection: Connection }
   | { readonly name: 'renewing'; readonly connection: Connection }
-  | { readonly name: 'probing'; readonly connection: Connection }
+  | { readonly name: 'probing'; readonly connection: Connection; readonly replies: number }
   | { readonly name: 'draining'; readonly connection: Connection; readonly fresh: Connection }
   | { readonly name: 'closed'; readonly error: TransportError };
 

@@ -32,7 +32,9 @@ function linkTo(broker: { host: string; port: number }, opener: ConnectionOpener
     opener,
     runtime,
     clientId: 'test',
+    clock: runtime,
     openTimeoutMs: 5_000,
+    handshakeTimeoutMs: 5_000,
     usesSasl: false,
     reauthenticationThresholdMs: 10_000,
   });
@@ -65,7 +67,7 @@ test('T4: a silent connection is dropped long before the request timeout if the 
   const link = linkTo(broker, plainOpener());
   const lost = await outcome(produce(link, 'a'));
   expect(lost).toBeInstanceOf(TransportError);
-  expect(lost).toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
+  expect(lost).toMatchObject({ code: 'REQUEST_TIMEOUT', sent: 'maybe' });
   expect((lost as Error).message).toContain('but responded on another connection');
   broker.onRequest = ({ reply }) => reply(produceReply('payments', { baseOffset: 5n }));
   expect((await produce(link, 'b'))[0]?.baseOffset).toBe(5n);

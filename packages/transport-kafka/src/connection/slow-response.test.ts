@@ -43,12 +43,19 @@ async function startFetch() {
       socket.write(bytes.subarray(index * partBytes, (index + 1) * partBytes));
     });
   const pass = async (ms: number): Promise<void> => {
-    nowMs += ms;
-    // A deadline is checked after pending I/O.
-    for (let round = 0; round < 3; round++) {
-      for (const [timer, { atMs, callback }] of [...timers]) if (atMs <= nowMs && timers.delete(timer)) callback();
+    // Timers run at their time, since a jump of the clock would be a pause of the process.
+    const untilMs = nowMs + ms;
+    for (;;) {
+      const [next] = [...timers].filter(([, { atMs }]) => atMs <= untilMs).sort(([, a], [, b]) => a.atMs - b.atMs);
+      if (next === undefined) break;
+      const [timer, { atMs, callback }] = next;
+      nowMs = atMs;
+      timers.delete(timer);
+      callback();
+      // A deadline is checked after pending I/O.
       await new Promise((resolve) => setImmediate(resolve));
     }
+    nowMs = untilMs;
   };
   return { response, sendPart, pass };
 }

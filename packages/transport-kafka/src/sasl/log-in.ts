@@ -45,13 +45,18 @@ export interface Login {
   readonly mechanism: string;
   readonly authenticate: Authenticate;
   readonly clientId: string;
+  /** Called whenever a step of the login has ended. */
+  readonly onProgress?: (() => void) | undefined;
 }
 
 /**
  * Authenticates a new connection and resolves with the session lifetime (KIP-368), or 0 if unlimited. The caller must
  * enforce a timeout and watch the socket: this promise does not settle when the socket closes.
  */
-export async function logIn(connection: Wire, { mechanism, authenticate, clientId }: Login): Promise<number> {
+export async function logIn(
+  connection: Wire,
+  { mechanism, authenticate, clientId, onProgress }: Login,
+): Promise<number> {
   const exchange = new Exchange(connection, clientId);
   // Every broker supports v0.
   const { apiKeys } = await exchange.request(apiVersions, 0, {});
@@ -60,13 +65,16 @@ export async function logIn(connection: Wire, { mechanism, authenticate, clientI
     throw new Error('the broker does not support SaslAuthenticate, which requires Kafka 1.0 or later');
   const version = Math.min(newest, saslAuthenticate.versions.max);
 
+  onProgress?.();
   const { errorCode, mechanisms } = await exchange.request(saslHandshake, handshakeVersion, { mechanism });
   if (errorCode !== 0) throw saslError(errorCode, `the listener offers ${mechanisms.join(', ') || 'no mechanism'}`);
 
+  onProgress?.();
   let sessionLifetimeMs = 0;
   let refused: Error | null = null;
   try {
     await authenticate(async (message) => {
+      onProgress?.();
       const reply = await exchange.request(saslAuthenticate, version, { authBytes: message });
       if (reply.errorCode !== 0) {
         refused = saslError(reply.errorCode, reply.errorMessage);

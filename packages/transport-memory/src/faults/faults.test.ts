@@ -163,7 +163,7 @@ describe('a match', () => {
     const armed = cluster.faults.loseReply({ api: 'metadata', topic: 'refunds', times: Number.POSITIVE_INFINITY });
     expect((await request('payments')).topics).toMatchObject([{ topic: 'payments', errorCode: 0 }]);
     expect(armed.timesTriggered).toBe(0);
-    await expect(request('payments', 'refunds')).rejects.toMatchObject({ code: 'CONNECTION_LOST' });
+    await expect(request('payments', 'refunds')).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' });
     expect(armed.timesTriggered).toBe(1);
     armed.cancel();
     cluster.faults.injectError(29, { api: 'metadata', topic: 'refunds', times: 2 });

@@ -78,7 +78,10 @@ export class MemoryTransport implements ProtocolTransport {
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#requestTimeoutMs = requestTimeoutMs;
     for (const [brokerId, broker] of dropsSilentConnections ? connect.brokers : []) {
-      const watched = (): WatchedRequests => new WatchedRequests(broker, connect.runtime, connectTimeoutMs);
+      const canOthersServe = ({ api }: ClusterRequest): boolean =>
+        [...connect.brokers.values()].some(({ isRunning }) => isRunning) &&
+        (api !== 'produce' || !connect.context.controller.isAvailable(brokerId));
+      const watched = (): WatchedRequests => new WatchedRequests(broker, connect.runtime, canOthersServe);
       this.#watched.set(brokerId, { produce: watched(), control: watched() });
     }
     this.#contact = [...connect.brokers.keys()][0]!;

@@ -4,6 +4,9 @@ import type { Broker } from '../broker/broker.ts';
 import type { ClientConnection } from '../broker/client-connection.ts';
 import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';
 
+/** How long the Kafka transport waits for its second connection before it turns to another broker. */
+const unresponsiveAfterMs = 2_000;
+
 /**
  * Drops a silent connection when the Kafka transport would (T4). An instance watches the requests to one broker that the Kafka
  * transport sends on one connection: either Produce, or Metadata and InitProducerId. They share a connection here, but quick
@@ -13,15 +16,15 @@ export class WatchedRequests implements WatchedConnection {
   /** A response that overtakes a lost one is not counted, so that it cannot hide the loss. */
   replies = 0;
   readonly #broker: Broker;
-  readonly #connectTimeoutMs: number;
+  readonly #canOthersServe: (request: ClusterRequest) => boolean;
   readonly #watch: SilenceWatch<WatchedRequests>;
   /** Oldest first. */
   readonly #requests: ClusterRequest[] = [];
   #connection: ClientConnection | null = null;
 
-  constructor(broker: Broker, runtime: Runtime, connectTimeoutMs: number) {
+  constructor(broker: Broker, runtime: Runtime, canOthersServe: (request: ClusterRequest) => boolean) {
     this.#broker = broker;
-    this.#connectTimeoutMs = connectTimeoutMs;
+    this.#canOthersServe = canOthersServe;
     this.#watch = new SilenceWatch<WatchedRequests>(
       runtime,
       () => this,
@@ -67,14 +70,18 @@ export class WatchedRequests implements WatchedConnection {
     if (this.#requests.length === 0) this.#watch.finish();
   }
 
-  /** The broker's state shows what the Kafka transport learns by opening a second connection. */
+  /** The cluster's state shows what the Kafka transport learns from a second connection, and from other brokers. */
   #onSilent(silenceMs: number): void {
-    const isStillConnecting = silenceMs < this.#watch.thresholdMs + this.#connectTimeoutMs;
-    if (this.#broker.state === 'paused' && isStillConnecting) return;
-    this.#watch.backOff();
     const request = this.#requests[0]!;
-    if (this.#broker.isRunning && request.api === 'produce' && request.produce.mayBeThrottled) return;
+    const isUnresponsive = silenceMs >= this.#watch.thresholdMs + unresponsiveAfterMs;
+    if (this.#broker.state === 'paused' && !(isUnresponsive && this.#canOthersServe(request))) return;
+    const mustWait = this.#watch.isRetry || (request.api === 'produce' && request.produce.mayBeThrottled);
+    if (this.#broker.isRunning && mustWait) {
+      this.#watch.backOff();
+      return;
+    }
+    this.#watch.retried();
     const why = `the connection was dropped: broker ${this.#broker.brokerId} sent no response on it for ${Math.round(silenceMs)} ms`;
-    this.#connection?.giveUp(request, why, 'CONNECTION_LOST');
+    this.#connection?.giveUp(request, why, this.#broker.isRunning ? 'REQUEST_TIMEOUT' : 'CONNECTION_LOST');
   }
 }
