@@ -23,6 +23,7 @@ import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
 import { canReset } from './connection/reset.ts';
 import { ControlLinks } from './control-links.ts';
+import { Logins } from './logins.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
 import { anyRequest } from './protocol/any-request.ts';
 import { brokersIn } from './protocol/broker-addresses.ts';
@@ -73,9 +74,13 @@ export class KafkaTransport implements ProtocolTransport {
     this.#clock = withoutPauses(options.runtime);
     const texts = new TextGuard(options.sasl);
     this.#produceContext = { texts, onHints: (brokers) => this.#brokerLinks.learnHints(brokers) };
-    this.#opener = options.connectionOpener
-      ? withResetWarning(options.connectionOpener)
-      : withResetWarning(socketOpener({ ...options, clock: this.#clock }, texts), (socket) => !canReset(socket));
+    const logins = new Logins(options.runtime);
+    const socketOptions = { ...options, sasl: logins.withSharedToken(options.sasl), clock: this.#clock };
+    this.#opener = logins.wrap(
+      options.connectionOpener
+        ? withResetWarning(options.connectionOpener)
+        : withResetWarning(socketOpener(socketOptions, texts), (socket) => !canReset(socket)),
+    );
     const book = { known: () => this.#brokerLinks.addresses, bootstrap: options.bootstrap };
     const hasCredentials = options.sasl !== undefined;
     this.#controlLinks = new ControlLinks(book, (address) => this.#createLink(address), this.#clock, hasCredentials);

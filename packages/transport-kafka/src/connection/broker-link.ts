@@ -2,7 +2,7 @@ import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from
 import { SilenceWatch } from '@sendonce/kafka-protocol/transport';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
-import { addressText, type OpenConnection } from './connection-opener.ts';
+import { addressText, LoginError, type OpenConnection } from './connection-opener.ts';
 import { type SetupOptions, setUpConnection } from './connection-setup.ts';
 import { guardedRuntime } from './guarded-runtime.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
@@ -408,7 +408,7 @@ export class BrokerLink {
     if (!isSilent) return;
     this.#silence.backOff();
     // An authentication failure says nothing about an already authenticated session.
-    if (!error.retriable) return;
+    if (!error.retriable || error instanceof LoginError) return;
     suspect.close(this.#silentError('CONNECTION_LOST', `and a new connection failed too (${error.message})`));
   }
 

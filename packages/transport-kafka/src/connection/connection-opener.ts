@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { TransportError } from '@sendonce/kafka-protocol/common';
 
 export interface BrokerAddress {
   readonly host: string;
@@ -28,12 +29,16 @@ export interface OpenConnection {
   readonly sessionLifetimeMs: number;
 }
 
+/** A new connection could not log in, which says nothing about the broker's other connections. */
+export class LoginError extends TransportError {}
+
 export const isTlsSocket = (socket: Socket): boolean => 'encrypted' in socket;
 
 /**
  * Opens connections: TCP, TLS and authentication. A custom opener must reject with a `TransportError` that has `sent:
  * 'no'` and no secret in its message or cause; for invalid credentials, use the non-retriable code
- * `AUTHENTICATION_FAILED`. It must release all resources of an attempt when `signal` aborts.
+ * `AUTHENTICATION_FAILED`, which the transport makes retriable once a connection has been opened. It must
+ * release all resources of an attempt when `signal` aborts.
  */
 export interface ConnectionOpener {
   /** An opener that takes several round trips calls `onProgress` after each, which starts the timeout again. */

@@ -16,7 +16,7 @@ export type SaslOptions =
     }
   | {
       readonly mechanism: 'oauthbearer';
-      /** Called for each new connection and each session renewal. */
+      /** Called for each new connection and each session renewal. Concurrent logins share one call. */
       readonly oauthBearerProvider: () => Promise<OAuthBearerToken>;
     }
   | {
