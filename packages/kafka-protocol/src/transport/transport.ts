@@ -35,8 +35,8 @@ export interface ProduceTransaction {
 export interface ProduceRequest {
   readonly acks: Acks;
   /**
-   * Milliseconds from the call until the request times out; also sent as the time that the broker may wait for replicas. A
-   * timeout closes the connection (T4).
+   * How long to wait for the response, in milliseconds; also sent as the time that the broker may wait for replicas. A transport
+   * may leave out the time for connecting, earlier requests and throttling. A timeout closes the connection (T4).
    */
   readonly timeoutMs: number;
   /** The time that the broker may wait for replicas, if it differs from `timeoutMs`. A transport may ignore it. */
@@ -74,6 +74,8 @@ export interface PartitionResult {
   readonly logStartOffset: bigint;
   /** The current leader, if the error response names it (KIP-951). */
   readonly currentLeader?: { readonly brokerId: number; readonly leaderEpoch: number } | undefined;
+  /** How long the broker pauses the connection after this response to enforce a quota, if it does (KIP-219). */
+  readonly throttleTimeMs?: number | undefined;
 }
 
 export interface BrokerMetadata {
@@ -178,7 +180,7 @@ export interface Transport {
 export interface ProtocolRequestOptions {
   /**
    * The request timeout in milliseconds, after which the connection is closed (T4). For a long poll, add the time that the broker
-   * may hold the request.
+   * may hold the request. A transport may leave out the time for connecting, earlier requests and throttling.
    */
   readonly timeoutMs: number;
   /**

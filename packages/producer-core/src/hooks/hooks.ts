@@ -182,6 +182,8 @@ export type ProducerEvent =
       readonly records: number;
       readonly error: Error;
     }
+  /** A broker pauses the producer's connection for `throttleMs` to enforce a quota. Emitted for each such response. */
+  | { readonly type: 'throttled'; readonly brokerId: number; readonly throttleMs: number }
   /** A metadata request failed, or its response was invalid. */
   | { readonly type: 'metadata-failed'; readonly error: Error }
   /**

@@ -167,6 +167,34 @@ describe('health()', () => {
     expect(producer.stats().deadlines).toBe(0);
   });
 
+  test('a quota is named, and is no outage until the broker stays silent after the pause that it announced', async () => {
+    const { producer, runtime, transport, log, events } = await working();
+    transport.onProduce = (request) => request.respond({ throttleTimeMs: 20_000 });
+    await runtime.runUntilSettled(producer.send(record('a')));
+    await runtime.runUntilSettled(producer.send(record('b')));
+    transport.onProduce = () => {};
+    watch(producer.send(record('c')));
+    await runtime.advance(24_000);
+    expect(producer.health()).toMatchObject({ ...healthy, throttled: expect.stringContaining('producer_byte_rate') });
+    expect(log).toEqual([expect.stringContaining('Broker 1 throttles this producer for 20000 ms')]);
+    expect(events).toEqual(Array(2).fill({ type: 'throttled', brokerId: 1, throttleMs: 20_000 }));
+    await runtime.advance(2_000);
+    expect(producer.health().canSend).toBe(false);
+    expect(producer.health()).not.toHaveProperty('throttled');
+  });
+
+  test('a pause of the process is not the silence of its broker', async () => {
+    const { producer, runtime, transport, log } = await working();
+    transport.onProduce = () => {};
+    watch(producer.send(record('a')));
+    await runtime.settle();
+    runtime.stall(20_000);
+    await runtime.advance(4_900);
+    expect(log).toEqual([]);
+    await runtime.advance(200);
+    expect(log).toEqual([expect.stringContaining('for 5.0 s: Broker 1 is not responding.')]);
+  });
+
   test('a broker that always has a request, and responds to each within three seconds, is no outage', async () => {
     const { producer, runtime, transport, log } = await working();
     transport.onProduce = (request) => void runtime.schedule(3_000, () => request.respond());

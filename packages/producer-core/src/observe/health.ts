@@ -17,6 +17,8 @@ export interface ProducerHealth {
    * Other partitions may still work.
    */
   readonly blocked: readonly BlockedSource[];
+  /** A text that names the quota while a broker throttles the producer, which can still send; otherwise absent. */
+  readonly throttled?: string;
 }
 
 /** An error source: a partition, or the whole cluster, that is currently unavailable. */
@@ -74,7 +76,8 @@ export function healthOf(facts: HealthFacts): ProducerHealth {
   const blocked = ongoing
     .slice(0, blockedShown)
     .map(({ name, sinceMs, reason }) => ({ name, since: timeOf(sinceMs), reason }));
-  const known = { state, pendingRecords, blocked };
+  const throttled = outages.throttles.describe(nowMs);
+  const known = { state, pendingRecords, blocked, ...(throttled === null ? {} : { throttled }) };
   if (state !== 'ready') {
     const since = timeOf(facts.notReadySinceMs);
     return { ...known, canSend: false, since, reason: error?.message ?? `The producer is ${state}.` };

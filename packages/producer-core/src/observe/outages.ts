@@ -1,6 +1,7 @@
 import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { DeferredCallbacks } from './deferred-callbacks.ts';
 import type { Observer } from './observer.ts';
+import { Throttles } from './throttles.ts';
 
 // Silence is an outage, and one failure is not. A frozen broker fails nothing until the request timeout, so five
 // seconds without a response count as an outage. An idle producer retries a failed check once before it reports one.
@@ -50,6 +51,7 @@ export class Outages {
   disruptedAtMs = Number.NEGATIVE_INFINITY;
   /** Whether the last metadata request failed. */
   isClusterFailing = false;
+  readonly throttles: Throttles;
   readonly #observer: Observer;
   readonly #deferred: DeferredCallbacks;
   readonly #failing = new Map<ErrorSource, Failing>();
@@ -59,6 +61,7 @@ export class Outages {
   constructor(observer: Observer, deferred: DeferredCallbacks) {
     this.#observer = observer;
     this.#deferred = deferred;
+    this.throttles = new Throttles(observer, deferred);
   }
 
   /** Whether an unknown topic may be due to a restarting broker, rather than a deletion. */

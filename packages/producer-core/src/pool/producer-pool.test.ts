@@ -250,6 +250,17 @@ describe('C16: while no producer is up', () => {
     expect(later.error).toMatchObject({ code: 'NO_PRODUCER' });
   });
 
+  test('a send that was frozen beyond maxBlockMs still waits for the producer', async () => {
+    const { create, open } = gate();
+    const { pool, runtime, stored } = setUp({ create });
+    watch(pool.send(record('a')));
+    runtime.stall(600_000);
+    await runtime.advance(100);
+    open();
+    await runtime.advance(10);
+    expect(stored).toEqual(['a']);
+  });
+
   test('onPoolRefused may send again, and its failures are only counted', async () => {
     const reported: unknown[] = [];
     const { pool, runtime, stored } = setUp({

@@ -332,6 +332,11 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   }
 
   onWaitedTooLong(call: WaitingCall): void {
+    const nowMs = this.#runtime.monotonicMs();
+    if (call.wasMissed(nowMs)) {
+      this.#deadlines.set(call, nowMs + this.#maxBlockMs);
+      return;
+    }
     call.fail(
       notSent(call.record, `Could not create a producer within maxBlockMs (${this.#maxBlockMs} ms).`, {
         code: 'NO_PRODUCER',

@@ -48,6 +48,21 @@ describe('start', () => {
     expect(creating.error).toMatchObject({ code: 'NO_PRODUCER_ID', retriable: true });
   });
 
+  test('a process that was frozen beyond maxBlockMs still gets its producer ID', async () => {
+    const transport = new ScriptedTransport();
+    const response = Promise.withResolvers<{ producerId: bigint; epoch: number }>();
+    transport.onInitProducerId = () => response.promise;
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const creating = watch(createProducer({ transport, runtime, logger: silent }));
+    await runtime.settle();
+    runtime.stall(600_000);
+    await runtime.advance(100);
+    response.resolve({ producerId: 9n, epoch: 0 });
+    await runtime.settle();
+    expect(creating.value?.stats().producerId).toBe('9');
+    await creating.value?.close();
+  });
+
   test('a signal ends connecting', async () => {
     const transport = new ScriptedTransport();
     transport.onConnect = () => new Promise(() => {});

@@ -1,4 +1,5 @@
 import { outageAfterMs } from '../observe/outages.ts';
+import type { Throttles } from '../observe/throttles.ts';
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Deadline } from '../time/deadline.ts';
@@ -18,6 +19,8 @@ export class BatchDeadlines {
   readonly #queue: DeadlineQueue;
   readonly #nextCheck: Deadline;
   #count = 0;
+  /** When the process last resumed after a pause, which is not the broker's silence. */
+  #resumedAtMs = Number.NEGATIVE_INFINITY;
 
   /** When `nextCheck` is due, its owner calls {@link findSilences}. */
   constructor(queue: DeadlineQueue, nextCheck: Deadline) {
@@ -37,14 +40,20 @@ export class BatchDeadlines {
   }
 
   /** Returns the partitions that have had no response for as long as an outage takes, and schedules the next check. */
-  findSilences(partitions: Iterable<Partition>, nowMs: number): readonly Silence[] {
+  findSilences(partitions: Iterable<Partition>, throttles: Throttles, nowMs: number): readonly Silence[] {
+    if (this.#nextCheck.wasMissed(nowMs)) this.#resumedAtMs = nowMs;
     const silences: Silence[] = [];
     let nextAtMs = nowMs + outageAfterMs;
     for (const partition of partitions) {
       for (const { attempt, state } of partition.sequenced) {
         if (attempt === null || state === 'settled') continue;
         // A broker that still responds to earlier requests is only slow.
-        const sinceMs = Math.max(attempt.startedAtMs, partition.respondedAtMs);
+        const sinceMs = Math.max(
+          attempt.startedAtMs,
+          partition.respondedAtMs,
+          throttles.untilMs(attempt.brokerId),
+          this.#resumedAtMs,
+        );
         const lateAtMs = sinceMs + outageAfterMs;
         if (lateAtMs <= nowMs) silences.push({ partition, brokerId: attempt.brokerId, sinceMs });
         else nextAtMs = Math.min(nextAtMs, lateAtMs);

@@ -73,14 +73,19 @@ export class Identity implements IdentitySource {
 
   /** Obtains the first producer ID, retrying for up to `maxBlockMs`. */
   async first(maxBlockMs: number, signal: AbortSignal): Promise<void> {
-    await this.#request('start', this.#runtime.monotonicMs() + maxBlockMs, signal);
+    await this.#request('start', maxBlockMs, signal);
   }
 
-  async #request(reason: ProducerIdRequest['reason'], untilMs: number, signal: AbortSignal): Promise<ProducerIdentity> {
+  async #request(
+    reason: ProducerIdRequest['reason'],
+    timeoutMs: number,
+    signal: AbortSignal,
+  ): Promise<ProducerIdentity> {
+    const untilMs = this.#runtime.monotonicMs() + timeoutMs;
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
       try {
-        this.current = await this.#within(untilMs, signal, this.#requestOnce(reason));
+        this.current = await this.#within(untilMs, timeoutMs, signal, this.#requestOnce(reason));
         return this.current;
       } catch (error) {
         signal.throwIfAborted();
@@ -115,13 +120,17 @@ export class Identity implements IdentitySource {
     );
   }
 
-  /** The response, unless the deadline passes or the signal aborts first. The request's own timeout may be longer. */
-  #within<T>(untilMs: number, signal: AbortSignal, response: Promise<T>): Promise<T> {
+  /** The response, unless the deadline passes or the signal aborts first. After a pause of the process, the wait starts again. */
+  #within<T>(untilMs: number, timeoutMs: number, signal: AbortSignal, response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const onAbort = (): void => reject(signal.reason);
-      const deadline = new CallbackDeadline(() =>
-        reject(new TransportError('The InitProducerId request timed out.', { sent: 'maybe', code: 'REQUEST_TIMEOUT' })),
-      );
+      const deadline: CallbackDeadline = new CallbackDeadline((nowMs) => {
+        if (deadline.wasMissed(nowMs)) this.#deadlines.set(deadline, nowMs + timeoutMs);
+        else
+          reject(
+            new TransportError('The InitProducerId request timed out.', { sent: 'maybe', code: 'REQUEST_TIMEOUT' }),
+          );
+      });
       if (untilMs < Number.POSITIVE_INFINITY) this.#deadlines.set(deadline, untilMs);
       signal.addEventListener('abort', onAbort, { once: true });
       response.then(resolve, reject).finally(() => {

@@ -402,7 +402,10 @@ export class Sender implements PartitionTimes {
     lane.inFlight--;
     const nowMs = this.#now();
     lane.responseTimes.record(nowMs - request[0]!.attempt.startedAtMs);
-    this.#ports.outages.respondedAtMs = nowMs;
+    const { outages } = this.#ports;
+    outages.respondedAtMs = nowMs;
+    const throttleMs = results[0]?.throttleTimeMs ?? 0;
+    if (throttleMs > 0) outages.throttles.announced(lane.brokerId, throttleMs, nowMs);
     this.pass(() => {
       if (lane.inFlight === 0 && request.length > 1) this.#lanes.hold(lane);
       this.#requestEnded(lane);
@@ -441,8 +444,10 @@ export class Sender implements PartitionTimes {
 
   #noteSilence(nowMs: number): void {
     this.pass(() => {
-      for (const { partition, brokerId, sinceMs } of this.#deadlines.findSilences(this.#partitions, nowMs)) {
-        this.#ports.outages.silent(partition, `Broker ${brokerId} is not responding.`, nowMs, sinceMs);
+      const { outages } = this.#ports;
+      const silences = this.#deadlines.findSilences(this.#partitions, outages.throttles, nowMs);
+      for (const { partition, brokerId, sinceMs } of silences) {
+        outages.silent(partition, `Broker ${brokerId} is not responding.`, nowMs, sinceMs);
       }
     });
   }

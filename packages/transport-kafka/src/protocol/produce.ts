@@ -64,7 +64,8 @@ export function produceRequest(
     read: (response, version) => {
       const results = readResults(response, version, request, groups, context.texts);
       if (response.nodeEndpoints.length > 0) context.onHints(brokersIn(produce, response));
-      return results;
+      const { throttleTimeMs } = response;
+      return throttleTimeMs > 0 ? results.map((result) => ({ ...result, throttleTimeMs })) : results;
     },
     mayBeThrottled: request.mayBeThrottled,
     clusterId: request.clusterId,
