@@ -1,5 +1,6 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/producer-core/transport';
 import { faultKinds, happensIn, type RunMode } from './plan.ts';
+import { slowKinds } from './slow/slow-plan.ts';
 import { transactionFaults } from './transactions/transaction-plan.ts';
 
 const ofTransactions = [
@@ -19,6 +20,7 @@ const wireCoverage = ['wire: a path stood still', 'wire: bytes arrived cut', 'wi
 
 /** What a long run has to reach: every fault, every response that rule C11 has a row for, every state and every outcome. */
 export function expectedCoverage(mode: RunMode): string[] {
+  if (mode === 'slow') return [...slowKinds.map((kind) => `slow: ${kind}`), 'slow: a false alarm', 'event: throttled'];
   if (mode === 'transactions') return ofTransactions;
   return [
     ...faultKinds.filter((kind) => happensIn(kind, mode)).map((kind) => `fault: ${kind}`),

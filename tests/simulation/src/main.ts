@@ -3,6 +3,7 @@ import type { Focus, ProfileName, RunMode } from './plan.ts';
 import { describeCoverage, describeFailure, describeResult } from './report.ts';
 import { runSeed } from './run-seed.ts';
 import { runRangeInThreads } from './seed-threads.ts';
+import { runSlowSeed } from './slow/run-slow.ts';
 import { runTransactionSeed } from './transactions/run-transactions.ts';
 
 // The checker verifies that:
@@ -17,6 +18,7 @@ import { runTransactionSeed } from './transactions/run-transactions.ts';
 // - `by-name`: recreated topics without topic IDs; order is checked from when the producer notices
 // - `wire`: the Kafka transport, over fragmented in-process streams
 // - `transactions`: crashes, zombies, coordinator moves and version changes; each input must have exactly one output
+// - `slow`: no faults, but latency, narrow links, quotas and pauses; every record must be delivered
 //
 // Faults that no client can survive are excluded: invented sequence errors, a rejected request stored later, a dead
 // process's late InitProducerId, and producer expiry while a batch is in flight.
@@ -29,7 +31,7 @@ const usage = `npm run sim -- [options]
   --profile NAME       tutorial, kafka-4 or redpanda (default: drawn from the seed)
   --mode NAME          clean (default); unclean: replicas that are behind may lead; by-name: topics made
                        again, and requests that say their names only; wire: clean, with the transport
-                       that ships, speaking Kafka's protocol; transactions
+                       that ships, speaking Kafka's protocol; transactions; slow: no faults, only slowness
   --failures N         stop after so many failing seeds (default 10)`;
 
 function wholeNumber(name: string, given: string): number {
@@ -56,7 +58,9 @@ async function replay(
   const { violations, trace } =
     mode === 'transactions'
       ? await runTransactionSeed({ seed, profile, traced: true })
-      : await runSeed({ seed, mode, focus: focusOn(profile), traced: true });
+      : mode === 'slow'
+        ? await runSlowSeed({ seed, traced: true })
+        : await runSeed({ seed, mode, focus: focusOn(profile), traced: true });
   if (traced || violations.length > 0) console.log(trace.join('\n'));
   console.log(
     violations.length === 0 ? `seed ${seed}: every promise held` : describeFailure({ seed, violations }, mode, profile),
@@ -101,7 +105,7 @@ async function main(): Promise<boolean> {
     console.log(usage);
     return true;
   }
-  const mode = oneOf('mode', values.mode, ['clean', 'unclean', 'by-name', 'wire', 'transactions']);
+  const mode = oneOf('mode', values.mode, ['clean', 'unclean', 'by-name', 'wire', 'transactions', 'slow']);
   const profile =
     values.profile === undefined ? undefined : oneOf('profile', values.profile, ['tutorial', 'kafka-4', 'redpanda']);
   if (values.seed !== undefined) return await replay(wholeNumber('seed', values.seed), mode, profile, values.trace);

@@ -10,7 +10,7 @@ import { Rng } from './rng.ts';
  */
 export type Mode = 'clean' | 'unclean' | 'by-name' | 'wire';
 /** `transactions` has plans, processes and a checker of its own. */
-export type RunMode = Mode | 'transactions';
+export type RunMode = Mode | 'transactions' | 'slow';
 export type ProfileName = 'tutorial' | 'kafka-4' | 'redpanda';
 
 export interface TopicPlan {

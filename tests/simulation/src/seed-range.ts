@@ -2,6 +2,7 @@ import { Coverage } from './coverage.ts';
 import type { Violation } from './evidence.ts';
 import type { Focus, RunMode } from './plan.ts';
 import { runSeed, type SeedWatch } from './run-seed.ts';
+import { runSlowSeed } from './slow/run-slow.ts';
 import { runTransactionSeed } from './transactions/run-transactions.ts';
 
 export interface SeedRange {
@@ -44,7 +45,9 @@ export async function runRange(
     const result =
       mode === 'transactions'
         ? await runTransactionSeed({ seed, profile: focus.profile })
-        : await runSeed({ seed, mode, focus, ...(watch === undefined ? {} : { watch: watch() }) });
+        : mode === 'slow'
+          ? await runSlowSeed({ seed })
+          : await runSeed({ seed, mode, focus, ...(watch === undefined ? {} : { watch: watch() }) });
     coverage.merge(result.coverage.counts);
     records += result.records;
     steps += result.steps;

@@ -11,6 +11,7 @@ const kinds: { readonly mode: RunMode; readonly seeds: number }[] = [
   { mode: 'by-name', seeds: 250 },
   { mode: 'wire', seeds: 500 },
   { mode: 'transactions', seeds: 250 },
+  { mode: 'slow', seeds: 150 },
 ];
 
 test.each(kinds)(

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { gapsIn } from './report.ts';
 import { runSeed } from './run-seed.ts';
 import { expectNoFailure, watched } from './testkit/seeds.testkit.ts';
 import { SpanBalance } from './testkit/span-balance.testkit.ts';
@@ -57,6 +58,11 @@ describe('simulation', () => {
     expect(again.trace).toEqual(first.trace);
     expect(again.steps).toBe(first.steps);
   });
+
+  test('where nothing fails and everything is slow, every record is delivered, and nothing is reported as a crash', async () => {
+    const { coverage } = await expectNoFailure('slow', 0, 12);
+    expect(gapsIn(coverage, 'slow')).toEqual([]);
+  }, 120_000);
 
   test('after unclean elections loss is reported, and nothing that survived is stored twice or out of order', async () => {
     const spans = new SpanBalance();
