@@ -24,6 +24,18 @@ function kafkaTransport(cluster: MemoryCluster, runtime: SimulatedRuntime): Tran
   });
 }
 
+test('T4: the Kafka transport tries a second connection when a response of the first one’s setup is lost', async () => {
+  const runtime = createSimulatedRuntime({ seed: 1 });
+  const cluster = createMemoryCluster({ runtime });
+  const transport = kafkaTransport(cluster, runtime);
+  cluster.faults.loseReply({ api: 'apiVersions' });
+  await runtime.runUntilSettled(transport.connect());
+  expect(runtime.monotonicMs()).toBe(4_000);
+  await transport.close();
+  await runtime.advance(1_000);
+  expect(runtime.pendingTasks).toBe(0);
+});
+
 describe.each([
   ['Kafka', kafkaTransport],
   ['in-memory', (cluster: MemoryCluster): Transport => cluster.transport()],

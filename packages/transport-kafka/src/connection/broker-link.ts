@@ -8,6 +8,7 @@ import { guardedRuntime } from './guarded-runtime.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
 import { type RequestEvent, RequestEvents } from './request-events.ts';
 import { renewAfterMs, retryRenewalAfterMs } from './session-renewal.ts';
+import { raceSetups } from './setup-race.ts';
 
 // A call's timeout measures the wait for one response. It starts again after each step of the connection setup, when the
 // call is written, and after each earlier response, since a broker serves a connection's requests one at a time. It does
@@ -28,7 +29,6 @@ export interface LinkOptions extends SetupOptions {
 
 /** Renewal is postponed by this long while the connection is being probed. */
 const renewalPauseMs = 200;
-const unresponsiveIntervalMs = 2_000;
 
 /**
  * A link to one broker: at most one active connection, opened on the first call. Calls reach the broker in `submit`
@@ -46,7 +46,6 @@ export class BrokerLink {
   #cancelDeadlineTimer: (() => void) | null = null;
   #deadlineTimerAtMs = Number.POSITIVE_INFINITY;
   #renewalTimer: TimerHandle | null = null;
-  #cancelUnresponsiveTimer: (() => void) | null = null;
   readonly #silence: SilenceWatch<Connection>;
   readonly #events: RequestEvents | undefined;
 
@@ -121,7 +120,6 @@ export class BrokerLink {
     const { runtime } = this.#options;
     this.#cancelDeadlineTimer?.();
     if (this.#renewalTimer !== null) runtime.cancel(this.#renewalTimer);
-    this.#cancelUnresponsiveTimer?.();
     this.#silence.stop();
     this.#abort?.abort(error);
     if ('fresh' in old) old.fresh.close(error);
@@ -174,32 +172,25 @@ export class BrokerLink {
   async #open(): Promise<Connection> {
     const abort = new AbortController();
     this.#abort = abort;
-    this.#watchSetup();
+    const { clock, onUnresponsive } = this.#options;
+    const wrap = (opened: OpenConnection): Connection => this.#wrap(opened);
     try {
-      return await setUpConnection(this.#options, {
-        clock: this.#options.clock,
-        abort,
-        wrap: (opened) => this.#wrap(opened),
+      return await raceSetups({
+        clock,
+        signal: abort.signal,
+        attempt: (own, onProgress) => setUpConnection(this.#options, { clock, abort: own, wrap, onProgress }),
         onProgress: () => {
-          this.#watchSetup();
           if (this.#state.name === 'opening') this.#restartTimeouts();
+        },
+        onStandstill: () => {
+          if (this.isSilent || (this.#state.name === 'opening' && this.#waiting.length > 0)) onUnresponsive?.();
         },
       });
     } catch (error) {
       throw notSent(error as TransportError);
     } finally {
-      this.#cancelUnresponsiveTimer?.();
       if (this.#abort === abort) this.#abort = null;
     }
-  }
-
-  #watchSetup(): void {
-    this.#cancelUnresponsiveTimer?.();
-    this.#cancelUnresponsiveTimer = scheduleLastCall(this.#options.clock, unresponsiveIntervalMs, () => {
-      this.#watchSetup();
-      if (this.isSilent || (this.#waiting.length > 0 && this.#state.name === 'opening'))
-        this.#options.onUnresponsive?.();
-    });
   }
 
   #wrap(opened: OpenConnection): Connection {
@@ -299,7 +290,8 @@ export class BrokerLink {
     const { clock } = this.#options;
     this.#cancelDeadlineTimer?.();
     this.#deadlineTimerAtMs = atMs;
-    this.#cancelDeadlineTimer = scheduleLastCall(clock, Math.max(0, atMs - clock.monotonicMs()), () =>
+    // A remainder below a millisecond can vanish in rounding, and the timer would then run again at the same instant.
+    this.#cancelDeadlineTimer = scheduleLastCall(clock, Math.max(1, atMs - clock.monotonicMs()), () =>
       this.#onDeadline(),
     );
   }
