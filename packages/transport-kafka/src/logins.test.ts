@@ -37,7 +37,14 @@ test('a refused login is final before the first successful one, and retriable af
     message: expect.stringContaining('Session too short'),
   });
   isRefusing = false;
-  expect((await onNewConnection()).body.brokers).toHaveLength(1);
+  await expect
+    .poll(() =>
+      onNewConnection().then(
+        ({ body }) => body.brokers,
+        () => [],
+      ),
+    )
+    .toHaveLength(1);
 });
 
 function start(provide: (nowMs: number) => Promise<OAuthBearerToken>) {
@@ -70,10 +77,12 @@ function start(provide: (nowMs: number) => Promise<OAuthBearerToken>) {
 }
 
 test('in an outage of 15 s, ten connections call the token provider about ten times in all', async () => {
-  const { runtime, counts, keepOpening } = start(async (nowMs) => {
-    if (nowMs < 15_000) throw new Error('The identity provider is down.');
+  const { runtime, counts, open, keepOpening } = start(async (nowMs) => {
+    if (nowMs > 0 && nowMs < 15_000) throw new Error('The identity provider is down.');
     return { value: 'valid' };
   });
+  await open(0);
+  await runtime.advance(1);
   await runtime.runUntilSettled(Promise.all(Array.from({ length: 10 }, (_, port) => keepOpening(port))));
   expect(runtime.monotonicMs()).toBeLessThan(20_000);
   // The logins after the outage do not overlap here, so each has a call of its own.

@@ -6,7 +6,8 @@ import type { OAuthBearerToken, SaslOptions, SaslPlugIn } from './sasl/sasl-opti
 // a token expired on its way, or the broker could not reach its identity provider. It is then retriable.
 //
 // Every connection logs in by itself and is retried by its caller. To spare the token provider and the brokers, connections
-// share one request for a token, and wait for a backoff after it has failed or their broker has refused a login.
+// share one request for a token, and a backoff after it has failed or their broker has refused a login. During the backoff
+// they fail at once with the same error. If they waited, a record that times out meanwhile would count as possibly sent.
 
 const retries = { retryBackoffMs: 100, retryBackoffMaxMs: 4_000 };
 
@@ -14,7 +15,7 @@ const retries = { retryBackoffMs: 100, retryBackoffMaxMs: 4_000 };
 interface Failures {
   readonly count: number;
   readonly untilMs: number;
-  readonly error: unknown;
+  readonly error: LoginError;
 }
 
 /** What a transport's connections know together about logging in. */
@@ -23,6 +24,7 @@ export class Logins {
   /** By the broker's address. */
   readonly #refusals = new Map<string, Failures>();
   #providerFailures: Failures | undefined;
+  #hasProviderFailed = false;
   #token: Promise<OAuthBearerToken> | null = null;
   #hasLoggedIn = false;
 
@@ -37,74 +39,59 @@ export class Logins {
     return { mechanism: sasl.mechanism, oauthBearerProvider: () => this.#requestToken(sasl.oauthBearerProvider) };
   }
 
-  /** Returns an opener that waits for the backoff, and whose refusals are retriable after the first login. */
+  /** Returns an opener that, after its first login, backs off and makes refusals retriable. */
   wrap(opener: ConnectionOpener): ConnectionOpener {
     return {
       open: async (address, signal, onProgress) => {
         const name = addressText(address);
-        const waitMs = Math.max(this.#leftMs(this.#providerFailures), this.#leftMs(this.#refusals.get(name)));
-        if (waitMs > 0) {
-          await this.#pause(waitMs, signal);
-          onProgress?.();
-        }
+        for (const failures of [this.#providerFailures, this.#refusals.get(name)])
+          if (this.#isBackingOff(failures)) throw failures!.error;
         try {
           const opened = await opener.open(address, signal, onProgress);
           this.#hasLoggedIn = true;
+          this.#providerFailures = undefined;
           this.#refusals.delete(name);
           return opened;
         } catch (error) {
           // A provider that never settles must not hold up later logins.
           if (signal.aborted) this.#token = null;
-          throw error instanceof TransportError ? this.#judge(name, error) : error;
+          throw error instanceof TransportError && this.#hasLoggedIn ? (this.#judge(name, error) ?? error) : error;
         }
       },
     };
   }
 
-  #judge(address: string, error: TransportError): TransportError {
-    const isPassingRefusal = error.code === 'AUTHENTICATION_FAILED' && this.#hasLoggedIn;
-    if (isPassingRefusal) this.#refusals.set(address, this.#failed(this.#refusals.get(address), error));
-    const isWithoutToken = error.code === 'CONNECTION_FAILED' && this.#leftMs(this.#providerFailures) > 0;
-    if (!isPassingRefusal && !isWithoutToken) return error;
-    return new LoginError(error.message, { sent: 'no', code: error.code, retriable: true, cause: error.cause });
+  #judge(address: string, { message, code, cause }: TransportError): LoginError | null {
+    const isRefusal = code === 'AUTHENTICATION_FAILED';
+    if (!isRefusal && !(this.#hasProviderFailed && code === 'CONNECTION_FAILED')) return null;
+    const error = new LoginError(message, { sent: 'no', code, retriable: true, cause });
+    if (isRefusal) this.#refusals.set(address, this.#failed(this.#refusals.get(address), error));
+    else this.#providerFailures = this.#failed(this.#providerFailures, error);
+    return error;
   }
 
   async #requestToken(provide: () => Promise<OAuthBearerToken>): Promise<OAuthBearerToken> {
-    if (this.#leftMs(this.#providerFailures) > 0) throw this.#providerFailures!.error;
     this.#token ??= (async () => await provide())();
     const request = this.#token;
     try {
       const token = await request;
-      this.#providerFailures = undefined;
+      this.#hasProviderFailed = false;
       return token;
     } catch (error) {
-      this.#providerFailures = this.#failed(this.#providerFailures, error);
+      this.#hasProviderFailed = true;
       throw error;
     } finally {
       if (this.#token === request) this.#token = null;
     }
   }
 
-  #failed(before: Failures | undefined, error: unknown): Failures {
-    if (before !== undefined && this.#leftMs(before) > 0) return before;
+  #failed(before: Failures | undefined, error: LoginError): Failures {
+    if (this.#isBackingOff(before)) return before!;
     const count = (before?.count ?? 0) + 1;
     return { count, untilMs: this.#runtime.monotonicMs() + backoffMs(retries, count, this.#runtime.random()), error };
   }
 
-  /** Less than a millisecond is nothing, since a timer may run that much early. */
-  #leftMs(failures: Failures | undefined): number {
-    const leftMs = failures === undefined ? 0 : failures.untilMs - this.#runtime.monotonicMs();
-    return leftMs < 1 ? 0 : Math.ceil(leftMs);
-  }
-
-  #pause(ms: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const timer = this.#runtime.schedule(ms, resolve);
-      const onAbort = (): void => {
-        this.#runtime.cancel(timer);
-        reject(signal.reason);
-      };
-      signal.addEventListener('abort', onAbort, { once: true });
-    });
+  #isBackingOff(failures: Failures | undefined): boolean {
+    return failures !== undefined && this.#runtime.monotonicMs() < failures.untilMs;
   }
 }

@@ -204,21 +204,28 @@ describe('TLS and SASL on a real broker', () => {
       onEvent: report,
     };
     const transport = transportTo('sasl', user('scram-sha-256', password, 'bob'));
-    const producer = await createProducer({ transport, hooks, logger: { info: report, warn: report } });
+    const producer = await createProducer({
+      transport,
+      hooks,
+      logger: { info: report, warn: report },
+      requestTimeoutMs: 8_000,
+      deliveryTimeoutMs: 10_000,
+    });
     await producer.send({ topic, value: 'before' });
     await alterCredentials('--delete-config', 'SCRAM-SHA-256');
     const failures: unknown[] = [];
     let sends = 0;
-    while (failures.length < 3) {
+    while (failures.length < 2) {
       sends++;
       await producer.send({ topic, value: 'meanwhile' }).catch((error) => failures.push(error));
     }
-    for (const failure of failures) expect(failure).toMatchObject({ code: 'AUTHENTICATION_FAILED', retriable: false });
+    for (const failure of failures)
+      expect(failure).toMatchObject({ code: 'DELIVERY_TIMEOUT', cause: { code: 'AUTHENTICATION_FAILED' } });
     // The first one may have been under way when its session ended; the last one found no session at all.
     expect(failures.at(-1)).toMatchObject({ fate: 'not-stored' });
     await alterCredentials('--add-config', `SCRAM-SHA-256=[password=${password}]`);
     expect((await producer.send({ topic, value: 'after' })).topic).toBe(topic);
-    expect(producer.stats().attempts).toBeLessThan(sends + 10);
+    expect(producer.stats().attempts).toBeLessThan(sends + 40);
     await producer.close();
     for (const secret of [password, Buffer.from(password).toString('base64')]) {
       const everything = inspect([reported, failures, producer.stats(), producer, transport], {
