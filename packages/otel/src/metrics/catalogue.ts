@@ -154,6 +154,11 @@ export const counters = {
     'Partition leader changes seen by the producer.',
     topic,
   ),
+  throttles: counter(
+    'sendonce.producer.throttles',
+    'response',
+    'Produce responses by which a broker paused the producer to enforce a quota.',
+  ),
   metadataFailures: counter(
     'sendonce.producer.metadata.failures',
     'failure',

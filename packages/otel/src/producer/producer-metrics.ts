@@ -218,6 +218,9 @@ export class ProducerMetrics {
       case 'unheard-failures':
         this.#metrics.count('unheardFailures', event.records, this.#topics.of(event.topic));
         break;
+      case 'throttled':
+        this.#metrics.count('throttles', 1);
+        break;
       case 'metadata-failed':
         this.#metrics.count('metadataFailures', 1, errorTypeOf(event.error));
         break;
