@@ -1,33 +1,7 @@
 import { causesOf, fieldOf } from '@sendonce/kafka-protocol/common';
+import { isBlockageCode } from './commit-metadata.ts';
 
-/** The reason why a partition does not advance. It is stored in the offset commit's metadata, where `sendonce status` reads it. */
-export interface Blockage {
-  /** The cause of the standstill, as `health()` reports it. */
-  readonly cause: string;
-  /** The code or class name of the error. The error's message is never stored, because it may quote a record. */
-  readonly code: string | null;
-  /** The offset of the failing message. With `concurrency` or batches, it may be greater than the committed offset. */
-  readonly offset: number;
-  readonly sinceMs: number;
-}
-
-const pattern = /(?:^|; )sendonce blocked (\d{1,16}) (\d{1,15}) ([a-z-]{1,30})(?: ([\w.-]{1,60}))?$/;
-
-const isBlockageCode = (code: unknown): code is string => typeof code === 'string' && /^[\w.-]{1,60}$/.test(code);
-
-export function withBlockage(metadata: string, blockage: Blockage | null): string {
-  if (blockage === null) return metadata;
-  const { offset, sinceMs, cause, code } = blockage;
-  return `${metadata}${metadata && '; '}sendonce blocked ${offset} ${sinceMs} ${cause}${code === null ? '' : ` ${code}`}`;
-}
-
-export const withoutBlockage = (metadata: string | null): string | null => metadata?.replace(pattern, '') ?? null;
-
-/** Parses the blockage from commit metadata. Returns `null` if the metadata has none. */
-export function blockageIn(metadata: string | null): Blockage | null {
-  const [, offset, sinceMs, cause, code = null] = pattern.exec(metadata ?? '') ?? [];
-  return cause === undefined ? null : { cause, code, offset: Number(offset), sinceMs: Number(sinceMs) };
-}
+export { type Blockage, blockageIn } from './commit-metadata.ts';
 
 /**
  * Returns the first error code in the chain of causes, or the first class name if no error has a code. Ignores `MESSAGE_FAILED` wrappers.

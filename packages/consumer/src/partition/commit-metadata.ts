@@ -1,18 +1,39 @@
-import { areIncarnationsOfOneTopic, topicTagOf, topicTagPattern } from '../cluster/topic-tag.ts';
-import { withoutBlockage } from './blockage.ts';
-import { withoutExtension } from './metadata-extension.ts';
-import { type CommittedReading, metadataOf, readingIn } from './reading.ts';
-
 /**
- * The data that the consumer stores in the metadata string of an offset commit. Each format extends the one before:
+ * Reads and writes the metadata string of an offset commit. Other code uses only this module, and not the codecs of its parts in
+ * `metadata/`. Each format extends the one before:
  *
  * 1. The reading (see `reading.ts`) alone.
  * 2. May append `sendonce partitions N`, after `; ` if there is a reading.
  * 3. Adds the topic tag where it does not keep earlier releases from parsing the rest: at the start of the reading's ID, or as `sendonce
  *    topic TAG` if there is no reading.
- * 4. Appends the blockage (see `blockage.ts`) while the partition is blocked.
- * 5. Adds the sections that `metadata-extension.ts` describes.
+ * 4. Appends the blockage (`metadata/blockage.ts`) while the partition is blocked.
+ * 5. Adds the sections (`metadata/sections.ts`) of held keys and crash counts.
+ *
+ * Skips (`metadata/skips.ts`) are the whole metadata of another group's commits.
  */
+import { areIncarnationsOfOneTopic, topicTagOf, topicTagPattern } from '../cluster/topic-tag.ts';
+import { type Blockage, withBlockage, withoutBlockage } from './metadata/blockage.ts';
+import { type Crashes, encodeCrashes } from './metadata/crashes.ts';
+import { encodeHeldKeys, type HeldKeys } from './metadata/held-keys.ts';
+import { metadataOf, readingIn } from './metadata/reading.ts';
+import { withExtension, withoutExtension } from './metadata/sections.ts';
+import type { CommittedReading } from './reading.ts';
+
+export { type Blockage, blockageIn, isBlockageCode } from './metadata/blockage.ts';
+export { type Crashes, crashesIn } from './metadata/crashes.ts';
+export {
+  type HeldKey,
+  type HeldKeys,
+  heldKeyFinder,
+  heldKeysIn,
+  keyHashOf,
+  limitedTo,
+  otherCode,
+} from './metadata/held-keys.ts';
+export { withoutExtension } from './metadata/sections.ts';
+export { encodeSkips, type Skip, skipsIn } from './metadata/skips.ts';
+
+/** The parts of a commit's metadata that say what its offset belongs to. */
 export interface CommitMetadata {
   readonly reading: CommittedReading | null;
   /** How many partitions the topic had when the group started on it. Recorded only if `from` can skip records, as `'latest'` does. */
@@ -24,12 +45,28 @@ export interface CommitMetadata {
   readonly topicTag: string | null;
 }
 
+/** All that a partition's owner commits. */
+export interface Commit extends CommitMetadata {
+  readonly offset: number;
+  readonly blockage: Blockage | null;
+  readonly heldKeys: HeldKeys | null;
+  readonly crashes: Crashes | null;
+}
+
 const tagPattern = new RegExp(`^sendonce (?:topic|reading) (${topicTagPattern})`);
 
 export function encodeMetadata({ reading, initialCount, topicTag }: CommitMetadata): string {
   const first = reading === null && topicTag !== null ? `sendonce topic ${topicTag}` : metadataOf(reading);
   const parts = [first, initialCount === null ? '' : `sendonce partitions ${initialCount}`];
   return parts.filter((part) => part !== '').join('; ');
+}
+
+export function encodeCommit({ offset, blockage, heldKeys, crashes, ...rest }: Commit): string {
+  const sections = {
+    heldKeys: heldKeys === null ? undefined : encodeHeldKeys(heldKeys, offset),
+    crashes: crashes === null ? undefined : encodeCrashes(crashes, offset),
+  };
+  return withBlockage(withExtension(encodeMetadata(rest), offset, sections), blockage);
 }
 
 /** Parses a commit's metadata. All fields are `null` for metadata that another client or tool wrote. */

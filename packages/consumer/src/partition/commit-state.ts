@@ -1,5 +1,5 @@
 import type { CommitCount, ConcurrentDedupCheckpoint, DedupCheckpoint } from '../model/deduplicator.ts';
-import type { Blockage } from './blockage.ts';
+import type { Blockage } from './commit-metadata.ts';
 import type { CrashCount } from './crashes.ts';
 import type { HandlingState } from './handling-state.ts';
 import type { Reading } from './reading.ts';

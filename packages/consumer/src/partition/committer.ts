@@ -9,11 +9,8 @@ import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { sourceOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
-import { withBlockage } from './blockage.ts';
-import { encodeMetadata } from './commit-metadata.ts';
+import { encodeCommit } from './commit-metadata.ts';
 import { confirmTopics } from './confirm-topics.ts';
-import { encodeHeldKeys } from './held-keys.ts';
-import { withExtension } from './metadata-extension.ts';
 import type { Partition } from './partition.ts';
 import { storeCheckpoints } from './store-checkpoints.ts';
 import { commitInTransaction } from './transactional-commit.ts';
@@ -253,22 +250,19 @@ function commitOf({ partition, handling, fetching, commits, topicTag }: Partitio
   const { handledTo } = handling;
   const { reading, initialCount, blockage } = commits;
   const revision = handling.lanes?.revision;
-  const held = handling.lanes?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
-  const sections = {
-    heldKeys: held === null ? undefined : encodeHeldKeys(held, handledTo),
-    crashes: commits.crashes?.encode(),
-  };
-  const metadata = withExtension(encodeMetadata({ reading, initialCount, topicTag }), handledTo, sections);
+  const heldKeys = handling.lanes?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
+  const crashes = commits.crashes?.toCommit() ?? null;
+  const metadata = encodeCommit({ offset: handledTo, reading, initialCount, topicTag, blockage, heldKeys, crashes });
   const entry = {
     partitionIndex: partition,
     committedOffset: BigInt(handledTo),
     committedLeaderEpoch: fetching.epochs.before(handledTo),
-    committedMetadata: withBlockage(metadata, blockage),
+    committedMetadata: metadata,
   };
   const acknowledge = (): void => {
     commits.noteCommittedBlockage(blockage);
     commits.committedLanes = revision;
-    commits.crashes?.noteCommitted(sections.crashes);
+    commits.crashes?.noteCommitted(crashes);
     // A seek during the request starts a new `Reading`, whose ID this commit's metadata lacks. The partition then still needs a commit,
     // even at the same offset.
     if (commits.reading === reading) commits.committed(handledTo);

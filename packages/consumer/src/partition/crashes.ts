@@ -11,18 +11,9 @@
  * So a healthy consumer makes at most one extra commit for each assignment, and a message is blamed only for crashes during which
  * nothing else had started.
  */
-import { extensionIn } from './metadata-extension.ts';
+import type { Crashes } from './commit-metadata.ts';
 
-/** The crash counts that are stored in a commit's metadata. */
-export interface Crashes {
-  /** How many owners in a row, including the current one, started at this offset and neither advanced nor gave it up in an orderly way. */
-  readonly starts: number;
-  /**
-   * For each message offset, how often a process ended while that message ran alone. An attempt is counted before it starts, since
-   * a crash leaves no time to count it.
-   */
-  readonly byOffset: ReadonlyMap<number, number>;
-}
+export { type Crashes, crashesIn } from './commit-metadata.ts';
 
 const startsBeforeSuspicion = 2;
 /** A message fails after this many crashes. Fewer could be a coincidence, such as a deployment or a node failure while it ran. */
@@ -33,16 +24,6 @@ export const crashesBeforeFailure = 3;
  */
 const suspectsGrowth = 4;
 const maxSuspects = 100_000;
-const maxOffsets = 10;
-
-/** Parses the crash counts from the metadata of the commit at offset `committed`. Returns `null` if it has none. */
-export function crashesIn(metadata: string | null | undefined, committed: number): Crashes | null {
-  const [starts, ...rest] = extensionIn(metadata, committed).crashes ?? [];
-  if (starts === undefined) return null;
-  const byOffset = new Map<number, number>();
-  for (let at = 0; at + 1 < rest.length; at += 2) byOffset.set(committed + rest[at]!, rest[at + 1]!);
-  return { starts, byOffset };
-}
 
 /** The parts of a `Partition` that `CrashCount` reads. */
 interface Owner {
@@ -63,7 +44,8 @@ export class CrashCount {
   #suspectsLeft: number;
   #running: number | null = null;
   #hasDelivered = false;
-  #committed: readonly number[] | null = null;
+  /** The counts in this owner's last commit, or `undefined` before its first. */
+  #committed: Crashes | null | undefined;
 
   /** `before` is what the previous owner committed. `inFlightMax` is how many messages can be started beyond the committable offset. */
   constructor(partition: Owner, before: Crashes | null, inFlightMax: number) {
@@ -92,10 +74,11 @@ export class CrashCount {
    */
   get isDirty(): boolean {
     const committed = this.#committed;
-    if (committed === null) return this.#hasDelivered;
+    if (committed === undefined) return this.#hasDelivered;
     // An idle partition has no regular commits. If its start stayed counted, every deploy would look like a crash.
-    const isUrgent = !this.#hasDelivered || !this.#partition.isActive || this.#running !== null || committed.length > 1;
-    return isUrgent && String(committed) !== String(this.encode() ?? []);
+    const isUrgent =
+      !this.#hasDelivered || !this.#partition.isActive || this.#running !== null || Boolean(committed?.byOffset.size);
+    return isUrgent && textOf(committed) !== textOf(this.toCommit());
   }
 
   /**
@@ -129,7 +112,7 @@ export class CrashCount {
   noteDelivery(): boolean {
     if (this.#hasDelivered) return false;
     this.#hasDelivered = true;
-    return this.#committed === null;
+    return this.#committed === undefined;
   }
 
   /** Returns true if the message has crashed its process often enough to fail. It does so only once for each message. */
@@ -156,20 +139,22 @@ export class CrashCount {
     this.#position = Math.max(this.#position, offset + 1);
   }
 
-  /** Encodes the counts as a section of the commit metadata (see `metadata-extension.ts`). Returns `undefined` if there are none. */
-  encode(): number[] | undefined {
+  /** Returns the counts for the next commit, or `null` if there are none. */
+  toCommit(): Crashes | null {
     const { isActive, handling, fetching } = this.#partition;
     for (const offset of this.#byOffset.keys()) if (offset < handling.handledTo) this.#byOffset.delete(offset);
     const counts = new Map(this.#byOffset);
     if (this.#running !== null && isActive) counts.set(this.#running, this.crashesOf(this.#running) + 1);
     const wasCaughtUp = fetching.firstReadableTo >= 0 && fetching.firstReadableTo <= handling.handledTo;
     const starts = !isActive || wasCaughtUp || handling.passedTo > this.#position ? 0 : this.#starts;
-    const entries = [...counts].filter(([offset]) => offset >= handling.handledTo).slice(-maxOffsets);
-    if (starts === 0 && entries.length === 0) return undefined;
-    return [starts, ...entries.flatMap(([offset, count]) => [offset - handling.handledTo, count])];
+    const byOffset = new Map([...counts].filter(([offset]) => offset >= handling.handledTo));
+    return starts === 0 && byOffset.size === 0 ? null : { starts, byOffset };
   }
 
-  noteCommitted(section: readonly number[] | undefined): void {
-    this.#committed = section ?? [];
+  noteCommitted(crashes: Crashes | null): void {
+    this.#committed = crashes;
   }
 }
+
+const textOf = (crashes: Crashes | null): string =>
+  crashes === null ? '' : `${crashes.starts} ${[...crashes.byOffset]}`;

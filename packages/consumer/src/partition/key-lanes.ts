@@ -1,6 +1,6 @@
 import type { CommitCount } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { type HeldKeys, heldKeyFinder, keyHashOf } from './held-keys.ts';
+import { type HeldKeys, heldKeyFinder, keyHashOf } from './commit-metadata.ts';
 import { detached, sizeOf } from './pinned-memory.ts';
 
 /** A lane is the queue of one record key's unfinished messages, in offset order. Each message without a key has a lane of its own. */

@@ -12,7 +12,8 @@ import {
 } from '../observe/error-sources.ts';
 import type { OngoingError, OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
-import { type Blockage, blockageCodeOf } from '../partition/blockage.ts';
+import { blockageCodeOf } from '../partition/blockage.ts';
+import type { Blockage } from '../partition/commit-metadata.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Skips } from '../partition/skips.ts';
 import type { AssignmentWait } from './assignment-wait.ts';

@@ -2,8 +2,8 @@ import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { offsetFetch } from '@sendonce/kafka-protocol';
 import { lookUpCoordinator } from '@sendonce/kafka-protocol/transport';
 import { expect, test } from 'vitest';
-import { blockageIn, withBlockage } from '../partition/blockage.ts';
 import { decodeMetadata } from '../partition/commit-metadata.ts';
+import { blockageIn, withBlockage } from '../partition/metadata/blockage.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 /** What the group's commit says after three checks. */

@@ -3,7 +3,7 @@ import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import { expect, test } from 'vitest';
 import { type ConsumerMessage, type MessageDeduplicator, retryTopicsThenDeadLetter } from '../index.ts';
-import { metadataOf, readingIn } from '../partition/reading.ts';
+import { metadataOf, readingIn } from '../partition/metadata/reading.ts';
 import { returnFrom } from '../testkit/dead-letters.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 

@@ -2,7 +2,8 @@ import { offsetCommit } from '@sendonce/kafka-protocol';
 import { describe, expect, it } from 'vitest';
 import { Coordinator } from '../group/coordinator.ts';
 import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '../index.ts';
-import { encodeSkips, skipGroupOf } from '../partition/skips.ts';
+import { encodeSkips } from '../partition/commit-metadata.ts';
+import { skipGroupOf } from '../partition/skips.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 /** One partition. A message's value is its key and a number, and `failing` has the values or keys whose handler throws. */

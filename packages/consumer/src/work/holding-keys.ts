@@ -21,7 +21,7 @@ import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { blockageCodeOf } from '../partition/blockage.ts';
-import { otherCode } from '../partition/held-keys.ts';
+import { otherCode } from '../partition/commit-metadata.ts';
 import type { KeyLanes, Lane } from '../partition/key-lanes.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';

@@ -18,7 +18,7 @@ export const brokenHoldings: readonly BrokenPath[] = [
     finding: /^lost/,
     patches: [
       {
-        file: 'consumer/src/partition/held-keys.ts',
+        file: 'consumer/src/partition/metadata/held-keys.ts',
         find: 'each.offset <= offset',
         replace: 'each.offset === Number(offset)',
       },

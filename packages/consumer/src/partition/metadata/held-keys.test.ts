@@ -1,12 +1,12 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { decodeMetadata, encodeMetadata } from '../commit-metadata.ts';
+import { KeyLanes } from '../key-lanes.ts';
 import { blockageIn, withBlockage } from './blockage.ts';
-import { decodeMetadata, encodeMetadata } from './commit-metadata.ts';
 import { crashesIn } from './crashes.ts';
 import { encodeHeldKeys, type HeldKeys, heldKeyFinder, heldKeysIn, keyHashOf } from './held-keys.ts';
-import { KeyLanes } from './key-lanes.ts';
-import { withExtension } from './metadata-extension.ts';
 import { readingIn } from './reading.ts';
+import { withExtension } from './sections.ts';
 
 const topicTag = '0123456789abcdef0123';
 const big = 2 ** 52;

@@ -1,0 +1,121 @@
+/**
+ * With `holdKeys`, a failing message holds back only the later messages of its own record key. The committed offset stays at the oldest
+ * unfinished message while those of other keys finish. The commit's metadata therefore also says how far the partition was read, and where
+ * the unfinished messages of each key begin. The next owner reads from the committed offset, and skips the finished messages without
+ * decoding them. It does not ask the deduplicator about them, since their deduplication keys may have expired.
+ */
+import { hash } from 'node:crypto';
+import type { CommitCount } from '../../model/deduplicator.ts';
+import type { ConsumerMessage } from '../../model/message.ts';
+import { extensionIn, packNumbers } from './sections.ts';
+
+export interface HeldKey {
+  /** The hash of the record key, from {@link keyHashOf}. */
+  readonly hash: number;
+  /** The offset of the key's first unfinished message. */
+  readonly offset: number;
+  /** The error code or class name with which the key's first unfinished message failed, or `null` if it has not failed. */
+  readonly code: string | null;
+}
+
+export interface HeldKeys {
+  /** Every message before this offset has finished, unless its key is in `keys` and it is at or after that key's offset. */
+  readonly readTo: number;
+  /**
+   * The leader epoch of the record before `readTo`, or -1 if it is unknown. If a record before `readTo` turns out to have a later epoch,
+   * the log was truncated and that record is new.
+   */
+  readonly leaderEpoch: number;
+  /**
+   * How many of the partition's transactions the deduplicator's database must contain. If it has fewer, a failover has lost the effects of
+   * finished messages.
+   */
+  readonly commitCount: CommitCount | null;
+  /** The keys that have unfinished messages, sorted by offset. */
+  readonly keys: readonly HeldKey[];
+}
+
+/** The code that is stored for an error without a code, or whose code does not fit in the metadata. */
+export const otherCode = 'Error';
+/**
+ * The most characters that held keys may take. Brokers accept 4,096 characters of commit metadata by default, and other parts need the
+ * rest.
+ */
+const maxLength = 3_500;
+const maxCodes = 6;
+const codeSlots = 8;
+const charactersPerNumber = 6;
+
+/** Returns a 36-bit hash of a record key, or 0 for no key. A collision only causes a finished message to be delivered again. */
+export function keyHashOf(key: Buffer | null): number {
+  return key === null ? 0 : Number.parseInt(hash('sha256', key, 'hex').slice(0, 9), 16) || 1;
+}
+
+/**
+ * Creates a function that looks up a message in the held keys. It returns the entry of the message's key if the message is unfinished, and
+ * `undefined` if it has finished. It applies only to messages before `readTo`.
+ */
+export function heldKeyFinder({
+  keys,
+}: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined {
+  const byHash = Map.groupBy(keys, (each) => each.hash);
+  return ({ key, offset }) =>
+    byHash
+      .get(keyHashOf(key))
+      ?.findLast((each) => (key === null ? each.offset === Number(offset) : each.offset <= offset));
+}
+
+/** Returns the held keys without any information about offsets from `readTo` on. */
+export function limitedTo(held: HeldKeys, readTo: number): HeldKeys {
+  return readTo >= held.readTo ? held : { ...held, readTo, keys: held.keys.filter(({ offset }) => offset < readTo) };
+}
+
+/** Encodes held keys for the commit of offset `committed`. If they do not all fit, `readTo` is lowered to leave out the last ones. */
+export function encodeHeldKeys(held: HeldKeys, committed: number): number[] {
+  const { readTo, leaderEpoch, commitCount, keys } = held;
+  const codes = [...new Set(keys.flatMap(({ code }) => (code === null || code === otherCode ? [] : code)))].slice(
+    0,
+    maxCodes,
+  );
+  const numbers = [
+    readTo - committed,
+    leaderEpoch + 1,
+    commitCount?.series ?? 0,
+    commitCount?.count ?? 0,
+    codes.length,
+    ...codes.flatMap(encodeText),
+    ...keys.flatMap(({ hash: keyHash, offset, code }, index) => [
+      offset - (keys[index - 1]?.offset ?? committed),
+      keyHash * codeSlots + (code === null ? 0 : codes.indexOf(code) + 2),
+    ]),
+  ];
+  const { length } = packNumbers(numbers);
+  if (length <= maxLength) return numbers;
+  return encodeHeldKeys(limitedTo(held, keys[Math.floor((keys.length * maxLength) / length)]!.offset), committed);
+}
+
+/** Parses the held keys from the metadata of the commit at offset `committed`. Returns `null` if it has none. */
+export function heldKeysIn(metadata: string | null | undefined, committed: number): HeldKeys | null {
+  const [ahead, epoch, series, count, codeCount, ...rest] = extensionIn(metadata, committed).heldKeys ?? [];
+  if (codeCount === undefined || codeCount > maxCodes) return null;
+  const codes = [null, otherCode, ...Array.from({ length: codeCount }, () => decodeText(rest.splice(0, rest[0]! + 1)))];
+  if (rest.length % 2 !== 0) return null;
+  const keys: HeldKey[] = [];
+  for (let at = 0, offset = committed; at < rest.length; at += 2) {
+    offset += rest[at]!;
+    keys.push({ hash: Math.floor(rest[at + 1]! / codeSlots), offset, code: codes[rest[at + 1]! % codeSlots] ?? null });
+  }
+  const commitCount = series === 0 ? null : { series: series!, count: count! };
+  return { readTo: committed + ahead!, leaderEpoch: epoch! - 1, commitCount, keys };
+}
+
+function encodeText(text: string): number[] {
+  const chunks = text.match(new RegExp(`.{1,${charactersPerNumber}}`, 'g')) ?? [];
+  return [chunks.length, ...chunks.map((chunk) => Buffer.from(chunk, 'latin1').readUIntBE(0, chunk.length))];
+}
+
+/** Decodes an error code. Any client can write commit metadata, so characters that no code contains are removed. */
+function decodeText([, ...chunks]: readonly number[]): string {
+  const text = chunks.map((chunk) => Buffer.from(chunk.toString(16), 'hex').toString('latin1')).join('');
+  return text.replace(/[^\w.-]/g, '');
+}

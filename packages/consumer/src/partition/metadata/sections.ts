@@ -1,0 +1,53 @@
+/**
+ * Format 5 of the commit metadata adds sections of whole numbers, for held keys and crash counts. Earlier releases ignore all of a
+ * commit's metadata if they cannot parse it, and would then miss a database failover. So the sections are placed where those releases
+ * accept any letters and digits: inside the ID of the reading (see `../reading.ts`). Such a release sees an unknown ID, and resumes at the
+ * committed offset.
+ *
+ * Numbers are written in base 35, with `z` between them. The first is the committed offset, so that the sections become invalid if a tool
+ * moves or translates the offset. Each section then has its kind, its length and its values. A section of an unknown kind is ignored.
+ */
+const sectionKinds = { heldKeys: 1, crashes: 2 } as const;
+
+export type Sections = { readonly [Name in keyof typeof sectionKinds]?: readonly number[] | undefined };
+
+const radix = 35;
+const marker = 'zzextzz';
+const pattern = new RegExp(`(?:(?:^|; )sendonce )?${marker}([0-9a-z]+)`);
+
+export function packNumbers(numbers: readonly number[]): string {
+  return numbers.map((each) => each.toString(radix)).join('z');
+}
+
+/** Inserts the sections into `metadata`, which must be in format 3 (see `../commit-metadata.ts`). `offset` is the offset being committed. */
+export function withExtension(metadata: string, offset: number, sections: Sections): string {
+  const numbers = Object.entries(sectionKinds).flatMap(([name, kind]) => {
+    const values = sections[name as keyof Sections];
+    return values === undefined ? [] : [kind, values.length, ...values];
+  });
+  if (numbers.length === 0) return metadata;
+  const extension = marker + packNumbers([offset, ...numbers]);
+  const [head] = /^sendonce (?:reading [0-9a-z]+|topic \w+)/.exec(metadata) ?? [''];
+  const rest = metadata.slice(head.length);
+  if (head.startsWith('sendonce reading')) return head + extension + rest;
+  return [head, `sendonce ${extension}`, rest.replace(/^; /, '')].filter((part) => part !== '').join('; ');
+}
+
+export function withoutExtension(metadata: string | null): string | null {
+  return metadata?.replace(pattern, '').replace(/^; /, '') ?? null;
+}
+
+/** Parses the sections from commit metadata. Returns none if they are malformed, or were written for an offset other than `offset`. */
+export function extensionIn(metadata: string | null | undefined, offset: number): Sections {
+  const [committed, ...numbers] = (pattern.exec(metadata ?? '')?.[1] ?? '')
+    .split('z')
+    .map((digits) => Number.parseInt(digits, radix));
+  if (committed !== offset || !numbers.every(Number.isSafeInteger)) return {};
+  const byKind = new Map<number, number[]>();
+  while (numbers.length > 0) {
+    const [kind, length = Number.NaN] = numbers.splice(0, 2);
+    if (!(length <= numbers.length)) return {};
+    byKind.set(kind!, numbers.splice(0, length));
+  }
+  return { heldKeys: byKind.get(sectionKinds.heldKeys), crashes: byKind.get(sectionKinds.crashes) };
+}
