@@ -122,7 +122,7 @@ export class Consumer implements AsyncDisposable {
     const hasOwnCommits = commits && options.transactions === undefined;
     this.#starts = new StartFinder({
       ...options,
-      inFlightMax: hasOwnCommits ? inFlightMaxOf(options) : null,
+      inFlightMax: hasOwnCommits && options.detectCrashes ? inFlightMaxOf(options) : null,
       cluster,
       coordinator,
       driver,
@@ -166,6 +166,8 @@ export class Consumer implements AsyncDisposable {
       pipeline: withSuspectsAlone(pipeline, {
         committer: this.#committer,
         skips,
+        observer,
+        holdKeys: options.holdKeys,
         runtime,
         sharedRuntime: given.runtime,
       }),

@@ -5,7 +5,7 @@ import type { Lane } from './partition/key-lanes.ts';
 import type { PartitionState } from './partition/partition.ts';
 import { type StandstillSample, standstillAfterMs } from './progress/partition-progress.ts';
 import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from './progress/stalls.ts';
-import { quotaReason, type StandstillCause } from './progress/standstill.ts';
+import { crashSearchReasons, quotaReason, type StandstillCause } from './progress/standstill.ts';
 
 /**
  * The state of a consumer.
@@ -38,7 +38,7 @@ export interface ConsumerHealth {
   readonly standstill: Standstill | null;
   /** A text that names the quota while a broker throttles the consumer; otherwise `null`. */
   readonly throttled: string | null;
-  /** Ongoing errors and stalls, oldest first. Other partitions may still be working. */
+  /** Ongoing errors, stalls and searches for a message that crashes the process, oldest first. Other partitions may still be working. */
   readonly blocked: readonly BlockedSource[];
   /**
    * The latest past incident per source, newest first: messages deleted before they were handled,
@@ -178,6 +178,14 @@ function standstillOf({ standstill, partitions, nowMs }: HealthFacts): Standstil
   return all.find(({ cause }) => !secondaryCauses.includes(cause)) ?? all[0] ?? null;
 }
 
+function crashSearchesOf({ partitions, nowMs }: HealthFacts): Pick<OngoingError, 'source' | 'sinceMs' | 'reason'>[] {
+  return partitions.flatMap((each) =>
+    each.crashSearch
+      ? { source: sourceOf(each), sinceMs: each.searchSinceMs ?? nowMs, reason: crashSearchReasons[each.crashSearch] }
+      : [],
+  );
+}
+
 function totalLag({ state, standstill, partitions }: HealthFacts): number | null {
   // Without partitions, the lag is known to be 0 only if the group has no partition for this member. One that is joining may yet get some.
   if (partitions.length === 0) return state === 'ready' && standstill?.cause === 'unassigned' ? 0 : null;
@@ -211,7 +219,7 @@ export function healthOf(facts: HealthFacts): ConsumerHealth {
     lag: totalLag(facts),
     standstill: shown(standstillOf(facts)),
     throttled: partitions.some(({ isThrottled }) => isThrottled) ? quotaReason : null,
-    blocked: [...errors, ...stallsOf(facts)]
+    blocked: [...errors, ...stallsOf(facts), ...crashSearchesOf(facts)]
       .sort((one, other) => one.sinceMs - other.sinceMs)
       .map(({ source, sinceMs, reason }) => ({ name: source, since: timeOf(sinceMs), reason })),
     incidents: incidents.map(({ source, atMs, reason }) => ({ name: source, at: timeOf(atMs), reason })),

@@ -99,6 +99,12 @@ export interface ConsumerOptions<
    */
   readonly holdKeys?: boolean | undefined;
   /**
+   * Whether to search for a message that kills the process, after two starts without progress or a `close()`. Messages then run one at a
+   * time for a few seconds, and one during which the process ends three times fails with `HANDLER_CRASHED`.
+   * @defaultValue `true`
+   */
+  readonly detectCrashes?: boolean | undefined;
+  /**
    * The most handler calls that run at once, across all partitions. Set it below the size of a connection pool that the handler uses.
    * @defaultValue `Infinity`
    */
@@ -361,6 +367,7 @@ const readers: FieldReaders<GivenOptions> = {
   maxBatchMessages: wholeNumber(500, { min: 1 }),
   concurrency: wholeNumber(1, { min: 1 }),
   holdKeys: withDefault(false, flag),
+  detectCrashes: withDefault(true, flag),
   maxConcurrentHandlers: limit(Number.POSITIVE_INFINITY, { min: 1 }),
   dedup: optional(withMethods('process', 'processBatch')),
   messagesPerTransaction: wholeNumber(1, { min: 1, max: 10_000 }),

@@ -3,10 +3,15 @@
  * it, and each new owner of the partition would crash on it again. The crashes are therefore counted in the commit metadata:
  *
  * 1. The commit that every owner makes at its start also counts the starts at that offset. Progress, having nothing to read, or an
- *    orderly revocation resets the count.
- * 2. After two starts that ended in neither, the next messages are *suspects*. Each runs alone in the process (see `work/suspects.ts`),
- *    between a commit that counts a crash for it and one that takes the count back.
- * 3. A message with three such crashes has failed, and goes to the failure policy with that many attempts.
+ *    orderly revocation resets the count. With `holdKeys`, the progress of other keys counts only once each key that was waiting under the
+ *    previous owner has ended an attempt, since its retry may be what kills the process.
+ * 2. After two starts that ended in neither, a *search* begins, and the next messages are *suspects*. Each runs alone in the process (see
+ *    `work/suspects.ts`), between a commit that counts a crash for it and one that takes the count back. A message that ends such an
+ *    attempt, by returning or by throwing, is cleared.
+ * 3. Most such starts follow kills that no message has caused, so a search *runs out* after a few seconds. Only if the process then dies
+ *    without progress does the next search get more time. The count of starts records that: beyond three, it rises only for a search that
+ *    has run out.
+ * 4. A message with three crashes has failed, and goes to the failure policy with that many attempts.
  *
  * So a healthy consumer makes at most one extra commit for each assignment, and a message is blamed only for crashes during which
  * nothing else had started.
@@ -15,20 +20,21 @@ import type { Crashes } from './commit-metadata.ts';
 
 export { type Crashes, crashesIn } from './commit-metadata.ts';
 
-const startsBeforeSuspicion = 2;
+const startsBeforeSearch = 2;
 /** A message fails after this many crashes. Fewer could be a coincidence, such as a deployment or a node failure while it ran. */
 export const crashesBeforeFailure = 3;
-/**
- * Each further start without progress multiplies the number of suspects (messages that run alone) by this factor. The previous suspects did
- * not include the message that crashes the process, so it must be further ahead in the log.
- */
-const suspectsGrowth = 4;
-const maxSuspects = 100_000;
+/** How long messages may run alone in a search, after none, one, two or more earlier searches that ran out too soon. */
+const searchLimitsMs = [5_000, 20_000, 80_000, 320_000];
 
 /** The parts of a `Partition` that `CrashCount` reads. */
 interface Owner {
   readonly isActive: boolean;
-  readonly handling: { readonly handledTo: number; readonly passedTo: number; readonly readTo: number };
+  readonly handling: {
+    readonly handledTo: number;
+    readonly passedTo: number;
+    readonly readTo: number;
+    readonly lanes: { readonly hasUntriedKeys: boolean } | null;
+  };
   readonly fetching: { readonly firstReadableTo: number };
 }
 
@@ -38,34 +44,45 @@ export class CrashCount {
   readonly #byOffset: Map<number, number>;
   /** The offsets of the messages whose crashes have already been reported as a failure. */
   readonly #reported = new Set<number>();
-  readonly #starts: number;
+  /** The offsets of the messages that have ended an attempt alone. Their retries run beside other messages. */
+  readonly #cleared = new Set<number>();
+  #starts: number;
   /** Once the partition is past this offset, it has made progress, and the count of starts without progress is reset. */
   #position = Number.POSITIVE_INFINITY;
-  #suspectsLeft: number;
+  /** How long messages may run alone in this search, or `null` if there is no search, or no longer one. */
+  #searchLimitMs: number | null;
+  /** How long messages had run alone in the process when the search began. */
+  #searchFromMs: number | null = null;
   #running: number | null = null;
   #hasDelivered = false;
   /** The counts in this owner's last commit, or `undefined` before its first. */
   #committed: Crashes | null | undefined;
 
-  /** `before` is what the previous owner committed. `inFlightMax` is how many messages can be started beyond the committable offset. */
-  constructor(partition: Owner, before: Crashes | null, inFlightMax: number) {
+  /** `before` is what the previous owner committed. */
+  constructor(partition: Owner, before: Crashes | null, _inFlightMax?: number) {
     const starts = before?.starts ?? 0;
+    const firstSearch = startsBeforeSearch + 1;
+    const level = Math.min(Math.max(0, starts - firstSearch), searchLimitsMs.length - 1);
     this.#partition = partition;
     this.#byOffset = new Map(before?.byOffset);
-    this.#starts = this.#byOffset.size > 0 ? Math.max(starts, startsBeforeSuspicion) : starts + 1;
-    const rounds = starts - startsBeforeSuspicion;
-    this.#suspectsLeft = rounds < 0 ? 0 : Math.min(inFlightMax * suspectsGrowth ** rounds, maxSuspects);
+    if (this.#byOffset.size > 0) this.#starts = Math.max(starts, startsBeforeSearch);
+    else this.#starts = starts < firstSearch ? starts + 1 : starts;
+    this.#searchLimitMs = starts < startsBeforeSearch ? null : searchLimitsMs[level]!;
   }
 
   /** Whether any of the partition's messages may be a suspect. This is checked before every attempt, so it must be cheap. */
   get hasSuspects(): boolean {
-    return this.#suspectsLeft > 0 || this.#byOffset.size > 0;
+    return this.#searchLimitMs !== null || this.#byOffset.size > 0;
+  }
+
+  get searchLimitMs(): number | null {
+    return this.#searchLimitMs;
   }
 
   /** Whether the next message must be delivered by itself, because it is a suspect or precedes a message that has crashed. */
   get isNextSuspect(): boolean {
     const { readTo } = this.#partition.handling;
-    return this.hasSuspects && (this.#isAmongSuspects(readTo) || [...this.#byOffset.keys()].some((at) => at >= readTo));
+    return this.hasSuspects && (this.#isSearched(readTo) || [...this.#byOffset.keys()].some((at) => at >= readTo));
   }
 
   /**
@@ -75,9 +92,11 @@ export class CrashCount {
   get isDirty(): boolean {
     const committed = this.#committed;
     if (committed === undefined) return this.#hasDelivered;
+    const isChanging =
+      this.#running !== null ||
+      (committed !== null && (committed.byOffset.size > 0 || committed.starts < this.#starts));
     // An idle partition has no regular commits. If its start stayed counted, every deploy would look like a crash.
-    const isUrgent =
-      !this.#hasDelivered || !this.#partition.isActive || this.#running !== null || Boolean(committed?.byOffset.size);
+    const isUrgent = !this.#hasDelivered || !this.#partition.isActive || isChanging;
     return isUrgent && textOf(committed) !== textOf(this.toCommit());
   }
 
@@ -90,19 +109,42 @@ export class CrashCount {
   }
 
   isSuspect(offset: number): boolean {
-    return this.#byOffset.has(offset) || this.#isAmongSuspects(offset);
+    return this.#byOffset.has(offset) || (this.#isSearched(offset) && !this.#cleared.has(offset));
+  }
+
+  /** A message that was written after this consumer started on the partition cannot have crashed an earlier owner, so no search covers it. */
+  #isSearched(offset: number): boolean {
+    return this.#searchLimitMs !== null && offset < this.#partition.fetching.firstReadableTo;
   }
 
   /**
-   * Whether the message is among the next ones that must run alone to find the cause of a crash. A message that was written after this
-   * consumer started on the partition cannot have crashed an earlier owner, so it never is.
+   * Starts the search's clock, and returns true at the first call of a search. `aloneMs` is how long messages of any partition have run
+   * alone in this process, so that the search's time does not grow with the number of partitions.
    */
-  #isAmongSuspects(offset: number): boolean {
-    return this.#suspectsLeft > 0 && offset < this.#partition.fetching.firstReadableTo;
+  beginSearch(aloneMs: number): boolean {
+    if (this.#searchFromMs !== null || this.#searchLimitMs === null) return false;
+    this.#searchFromMs = aloneMs;
+    return true;
+  }
+
+  /** Ends the search if its time is up, and returns whether this call has ended it. `aloneMs` is as in {@link beginSearch}. */
+  runsOut(aloneMs: number): boolean {
+    if (this.#searchLimitMs === null || aloneMs - (this.#searchFromMs ?? aloneMs) < this.#searchLimitMs) return false;
+    this.#searchLimitMs = null;
+    this.#starts = Math.max(this.#starts, startsBeforeSearch + 1) + 1;
+    // The messages that the search has read one at a time are no progress. If they were, the count would be reset just before the batch
+    // with the culprit, and the search would never grow.
+    this.#position = Math.max(this.#position, this.#partition.handling.readTo);
+    return true;
   }
 
   crashesOf(offset: number): number {
     return this.#byOffset.get(offset) ?? 0;
+  }
+
+  /** Whether one more crash would make the message fail. */
+  isDeciding(offset: number): boolean {
+    return this.crashesOf(offset) === crashesBeforeFailure - 1;
   }
 
   /**
@@ -119,7 +161,7 @@ export class CrashCount {
   takeFailure(offset: number): boolean {
     if (this.crashesOf(offset) < crashesBeforeFailure || this.#reported.has(offset)) return false;
     this.#reported.add(offset);
-    this.#suspectsLeft = 0;
+    this.#searchLimitMs = null;
     return true;
   }
 
@@ -127,15 +169,12 @@ export class CrashCount {
     this.#running = offset;
   }
 
-  /**
-   * Records the end of an attempt of a suspect (a message that runs alone because it may crash the process). Since the process has
-   * survived, the message is no longer suspected, unless the attempt was interrupted.
-   */
+  /** Records the end of a suspect's attempt. Since the process has survived, the message is cleared, unless the attempt was interrupted. */
   end(offset: number, isInterrupted: boolean): void {
-    this.#running = null;
+    if (this.#running === offset) this.#running = null;
     if (isInterrupted) return;
     this.#byOffset.delete(offset);
-    this.#suspectsLeft = Math.max(0, this.#suspectsLeft - 1);
+    this.#cleared.add(offset);
     this.#position = Math.max(this.#position, offset + 1);
   }
 
@@ -143,11 +182,12 @@ export class CrashCount {
   toCommit(): Crashes | null {
     const { isActive, handling, fetching } = this.#partition;
     for (const offset of this.#byOffset.keys()) if (offset < handling.handledTo) this.#byOffset.delete(offset);
-    const counts = new Map(this.#byOffset);
-    if (this.#running !== null && isActive) counts.set(this.#running, this.crashesOf(this.#running) + 1);
+    const byOffset = new Map(this.#byOffset);
+    if (this.#running !== null && this.#running >= handling.handledTo && isActive)
+      byOffset.set(this.#running, this.crashesOf(this.#running) + 1);
     const wasCaughtUp = fetching.firstReadableTo >= 0 && fetching.firstReadableTo <= handling.handledTo;
-    const starts = !isActive || wasCaughtUp || handling.passedTo > this.#position ? 0 : this.#starts;
-    const byOffset = new Map([...counts].filter(([offset]) => offset >= handling.handledTo));
+    const hasAdvanced = handling.passedTo > this.#position && handling.lanes?.hasUntriedKeys !== true;
+    const starts = !isActive || wasCaughtUp || hasAdvanced ? 0 : this.#starts;
     return starts === 0 && byOffset.size === 0 ? null : { starts, byOffset };
   }
 
@@ -156,5 +196,6 @@ export class CrashCount {
   }
 }
 
-const textOf = (crashes: Crashes | null): string =>
-  crashes === null ? '' : `${crashes.starts} ${[...crashes.byOffset]}`;
+function textOf(crashes: Crashes | null): string {
+  return crashes === null ? '' : `${crashes.starts} ${[...crashes.byOffset]}`;
+}

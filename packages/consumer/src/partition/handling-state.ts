@@ -31,9 +31,20 @@ export interface RunningTransaction {
 /**
  * The stages of a handler call: waiting for a slot of `maxConcurrentHandlers`, holding such a slot, inside the deduplicator, and inside
  * the handler that the deduplicator runs. While messages run alone after crashes (`work/suspects.ts`), a call is also `amongSuspects`, and
- * `admitted` once its wait is over. A call can be in several stages at once.
+ * `admitted` once its wait is over. If it has to run alone itself, it is a `suspect`, which may be `awaitingUptime` of the process. A call
+ * can be in several stages at once.
  */
-export type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler' | 'amongSuspects' | 'admitted';
+export type CallStage =
+  | 'awaitingSlot'
+  | 'holdingSlot'
+  | 'dedup'
+  | 'handler'
+  | 'amongSuspects'
+  | 'suspect'
+  | 'awaitingUptime'
+  | 'admitted';
+
+export type CrashSearchStep = 'running-alone' | 'awaiting-uptime';
 
 /** Tracks how far a partition's messages have been decoded and handled, and what its running handler calls are waiting for. */
 export class HandlingState {
@@ -48,6 +59,8 @@ export class HandlingState {
     dedup: 0,
     handler: 0,
     amongSuspects: 0,
+    suspect: 0,
+    awaitingUptime: 0,
     admitted: 0,
   };
   #worker: PartitionWorker | null = null;
@@ -93,6 +106,12 @@ export class HandlingState {
 
   get isWaitingForSuspect(): boolean {
     return this.#calls.amongSuspects > 0 && this.#calls.admitted === 0;
+  }
+
+  /** What the search for a message that crashes the process is doing in this partition, or `null` if it holds up no message. */
+  get crashSearch(): CrashSearchStep | null {
+    if (this.#calls.awaitingUptime > 0) return 'awaiting-uptime';
+    return this.#calls.suspect > 0 ? 'running-alone' : null;
   }
 
   get isWaitingForStore(): boolean {

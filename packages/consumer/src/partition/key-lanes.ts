@@ -35,11 +35,14 @@ export class KeyLanes {
   readonly #flowing = new Set<ConsumerMessage>();
   /** The held keys that the previous owner committed. They are dropped once this owner has read as far as the previous one. */
   #inherited: (HeldKeys & { readonly find: ReturnType<typeof heldKeyFinder> }) | null;
+  /** The offsets of the messages that were waiting for a retry under the previous owner, and have not ended an attempt under this one. */
+  readonly #untried: Set<number>;
   #commitCount: (() => CommitCount | null) | null = null;
 
   constructor(startOffset: number, inherited: HeldKeys | null) {
     this.readTo = startOffset;
     this.#inherited = inherited && { ...inherited, find: heldKeyFinder(inherited) };
+    this.#untried = new Set(inherited?.keys.flatMap(({ offset, code }) => (code === null ? [] : offset)));
   }
 
   get inherited(): HeldKeys | null {
@@ -52,6 +55,13 @@ export class KeyLanes {
 
   get isEmpty(): boolean {
     return this.#lanes.size === 0;
+  }
+
+  /** Whether a key that was waiting under the previous owner has yet to end an attempt. A message that has left the log does not count. */
+  get hasUntriedKeys(): boolean {
+    if (this.#untried.size === 0) return false;
+    const isUnread = [...this.#untried].some((offset) => offset >= this.readTo);
+    return isUnread || [...this.#lanes.values()].some((lane) => this.#untried.has(firstOf(lane)));
   }
 
   get flowing(): ReadonlySet<ConsumerMessage> {
@@ -103,12 +113,17 @@ export class KeyLanes {
     else this.#flowing.add(message);
     if (existing !== undefined) return null;
     this.#lanes.set(id, lane);
-    if (known?.offset === offset && known.code !== null) this.hold(lane, known.code);
+    if (known?.offset === offset && known.code !== null) this.#hold(lane, known.code);
     return lane;
   }
 
   /** Records that the lane's first message has failed with `code`, and holds the lane. */
   hold(lane: Lane, code: string): void {
+    this.#untried.delete(firstOf(lane));
+    this.#hold(lane, code);
+  }
+
+  #hold(lane: Lane, code: string): void {
     if (lane.code === code) return;
     if (lane.code === null) this.waitingCount++;
     lane.code = code;
@@ -121,6 +136,7 @@ export class KeyLanes {
 
   /** Removes the lane's first message, which has finished. */
   finish(lane: Lane): void {
+    if (this.#untried.size > 0) this.#untried.delete(firstOf(lane));
     const message = lane.messages.shift()!;
     if (!this.#flowing.delete(message)) this.heldBytes -= bytesOf([message]);
     if (lane.code !== null) this.waitingCount--;

@@ -149,6 +149,15 @@ export class Partition implements TopicPartition {
     this.#changed.notify();
   }
 
+  /** Waits for `work`, which must not reject, but no longer than until a seek or revocation cancels `pass`. */
+  async until(work: Promise<unknown>, pass: Pass): Promise<void> {
+    let isDone = false;
+    const done = work.then(() => {
+      isDone = true;
+    });
+    while (!isDone && !pass.isCancelled) await Promise.race([done, this.wait()]);
+  }
+
   // ---- Identity
 
   /**

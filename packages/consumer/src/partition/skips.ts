@@ -3,7 +3,7 @@
  * command commits to a second group that has no members, and lists the skipped messages in that commit's metadata. A consumer reads that
  * commit only for partitions with a failing message.
  */
-import { type Runtime, within } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Coordinator } from '../group/coordinator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
@@ -15,7 +15,7 @@ import { committedOffsets } from './start-offsets.ts';
 
 export { encodeSkips, type Skip, skipsIn } from './commit-metadata.ts';
 
-const timeoutMs = 2_000;
+const defaultTimeoutMs = 30_000;
 
 export const skipGroupOf = (groupId: string): string => `${groupId}.sendonce-skips`;
 
@@ -24,6 +24,7 @@ interface Dependencies {
   readonly transport: ProtocolTransport;
   readonly runtime: Runtime;
   readonly observer: Observer;
+  readonly requestTimeoutMs: number | undefined;
 }
 
 /** Reads and caches the skips that operators have requested for one consumer's partitions. */
@@ -32,9 +33,11 @@ export class Skips {
   readonly #coordinator: Coordinator;
   readonly #known = new WeakMap<Partition, readonly Skip[]>();
   #hasReported = false;
+  #isPolling = false;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    const timeoutMs = deps.requestTimeoutMs ?? defaultTimeoutMs;
     this.#coordinator = new Coordinator(deps.transport, skipGroupOf(deps.groupId), deps.runtime, timeoutMs, 'skips');
   }
 
@@ -45,15 +48,19 @@ export class Skips {
     );
   }
 
+  /** Like {@link refresh}, but does nothing while the previous call is running, so that a slow broker gets no pile of requests. */
+  async poll(partitions: readonly Partition[]): Promise<void> {
+    if (this.#isPolling || partitions.length === 0) return;
+    this.#isPolling = true;
+    await this.refresh(partitions);
+    this.#isPolling = false;
+  }
+
   /**
    * Reads the partitions' skips again, and wakes the messages that wait for a retry. Never rejects, because a consumer needs no
    * permission on the skip group unless skips are used.
    */
   async refresh(partitions: readonly Partition[]): Promise<void> {
-    if (partitions.length > 0) await within(timeoutMs, this.#read(partitions), this.#deps.runtime);
-  }
-
-  async #read(partitions: readonly Partition[]): Promise<void> {
     const groupId = skipGroupOf(this.#deps.groupId);
     try {
       const commits = await committedOffsets({ coordinator: this.#coordinator, groupId }, partitions, {

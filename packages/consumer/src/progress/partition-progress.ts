@@ -29,6 +29,7 @@ export class PartitionProgress {
   ends = noEnds;
   endsAtMs = Number.NEGATIVE_INFINITY;
   movedAtMs = Number.NEGATIVE_INFINITY;
+  searchSinceMs: number | null = null;
   readonly #fetchWaitMs: number;
   #fetched = noEnds;
   /** The partition's last known position, or -1 before the first. */
@@ -71,6 +72,7 @@ export class PartitionProgress {
   /** Takes a sample, and returns the partition's standstill, if it has one. */
   sample(facts: PartitionFacts, nowMs: number): StandstillSample | null {
     const { position, lag, behindTransaction } = facts;
+    this.searchSinceMs = facts.crashSearch ? (this.searchSinceMs ?? nowMs) : null;
     // Any change of position counts as progress, with two exceptions: finding the first position, and finding the same or an earlier
     // position after the position was unknown for a while.
     const hasMoved = this.#isPositionLost ? position > this.#position : position !== this.#position;

@@ -121,7 +121,7 @@ export class ProgressWatch {
     });
     supervisor.watch(assignmentWait.describe());
     this.#noteBlockages(sample);
-    supervisor.watch(this.#deps.skips.refresh([...partitions.values()].filter(hasFailingMessage)));
+    supervisor.watch(this.#deps.skips.poll([...partitions.values()].filter(hasFailingMessage)));
     this.#report(sample);
     errors.remind();
   }
@@ -161,7 +161,8 @@ export class ProgressWatch {
     progress.noteFetched(partition.fetching.ends, partition.fetching.endsAtMs);
     const { state, buffer, commits, handling } = partition;
     const { passedTo: position } = handling;
-    const { transaction, isWaitingForSlot, isWaitingForSuspect, isWaitingForStore, externalCalls } = handling.current;
+    const { transaction, isWaitingForSlot, isWaitingForSuspect, crashSearch, isWaitingForStore, externalCalls } =
+      handling.current;
     const [externalCall] = externalCalls;
     const [source, fetchSource] = [sourceOf(partition), fetchSourceOf(partition)];
     const isWaitingForCommit = commits.holdsMessages || (commits.isInTransactions && commits.committedTo < 0);
@@ -181,6 +182,7 @@ export class ProgressWatch {
       producerError: transaction?.phase === 'queued' ? undefined : transaction?.producerError(),
       isWaitingForSlot,
       isWaitingForSuspect,
+      crashSearch,
       isWaitingForPredecessor: handling.worker === null,
       isWaitingForCommit: isWaitingForCommit === true && partition.hasWork,
       isWaitingToDecompress: buffer.budget.isWaitingToDecompress(buffer.account),
@@ -197,6 +199,7 @@ export class ProgressWatch {
       isOfRetryTopic: partition.triesBefore > 0,
       hasLastingError: errors.isLasting(source) || errors.isLasting(fetchSource),
       movedAtMs: progress.movedAtMs,
+      searchSinceMs: progress.searchSinceMs,
       standstill,
     };
   }

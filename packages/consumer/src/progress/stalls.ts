@@ -13,6 +13,8 @@ export interface PartitionSample extends TopicPartition, PartitionFacts {
   /** Whether an error of the partition's messages or fetches has outlasted its grace period. */
   readonly hasLastingError: boolean;
   readonly movedAtMs: number;
+  /** Since when samples have shown a search for a message that crashes the process. */
+  readonly searchSinceMs?: number | null;
   readonly standstill: StandstillSample | null;
 }
 

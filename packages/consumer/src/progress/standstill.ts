@@ -1,5 +1,5 @@
 import type { FetchFacts } from '../fetch/fetch-state.ts';
-import type { RunningTransaction } from '../partition/handling-state.ts';
+import type { CrashSearchStep, RunningTransaction } from '../partition/handling-state.ts';
 import type { PartitionState } from '../partition/partition.ts';
 
 /**
@@ -88,6 +88,7 @@ export interface PartitionFacts extends FetchFacts {
   readonly isWaitingForSlot: boolean;
   /** Whether the partition's next message waits because messages run one at a time, to find one that crashes the process. */
   readonly isWaitingForSuspect: boolean;
+  readonly crashSearch?: CrashSearchStep | null;
   /**
    * Whether this consumer owned the partition before, and a handler call from that time is still running. `isWaitingForStore`,
    * `transactionPhase` and `isWaitingForSlot` then describe that call.
@@ -102,8 +103,12 @@ export interface PartitionFacts extends FetchFacts {
 export const quotaReason =
   'A broker throttles this consumer to enforce a quota. Raise consumer_byte_rate or request_percentage for its user or client ID, or consume less.';
 
-const suspectsReason =
-  'After repeated crashes, the process handles one message at a time, to find one that causes them. This ends by itself.';
+export const crashSearchReasons: Readonly<Record<CrashSearchStep, string>> = {
+  'running-alone':
+    'After repeated crashes, the process handles one message at a time, to find one that causes them. This ends by itself.',
+  'awaiting-uptime':
+    'After repeated crashes, a message that may cause them waits until the process has stayed up for 30 s. It then runs alone.',
+};
 
 /** Explains what the partition's Kafka transaction waits for. Returns `null` if there is none, or if it only waits for its handler. */
 function explainTransaction({ transactionPhase: phase, producerError, position }: PartitionFacts): Explanation | null {
@@ -141,7 +146,8 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
       : because('error', startError);
   if (facts.isWaitingForSlot)
     return because('handler-limit', 'Other partitions use all of maxConcurrentHandlers. Raise it, or add consumers.');
-  if (facts.isWaitingForSuspect) return because('handler-limit', suspectsReason);
+  if (facts.isWaitingForSuspect)
+    return because('handler-limit', crashSearchReasons[facts.crashSearch ?? 'running-alone']);
   const ofTransaction = explainTransaction(facts);
   if (ofTransaction !== null) return ofTransaction;
   if (facts.isWaitingForStore)

@@ -9,46 +9,72 @@ type Handle = (message: ConsumerMessage, context: MessageContext, kill: () => Pr
 const newGroup = () => new SimulatedGroup(2, { topics: { payments: { partitions: 2 }, dlq: {} } });
 const deadLettersOf = (group: SimulatedGroup) => group.cluster.records('dlq').map(({ value }) => String(value));
 
-/** Restarts a process whenever its handler kills it, until the partitions are committed to `ends`. Resolves to the number of kills. */
-async function supervise(
+/** Starts a process, whose handler may kill it. */
+async function startProcess(
   group: SimulatedGroup,
-  ends: readonly number[],
   handle: Handle,
-  { isBatch = false, ...options } = {},
+  { isBatch = false, attempts = 3, commitDelayMs = 0, ...options } = {},
 ) {
+  const process = new KillableProcess(Number.POSITIVE_INFINITY);
+  let isDead = false;
+  const kill = (): Promise<never> => {
+    if (!isDead) group.consumers.pop();
+    isDead = true;
+    process.kill();
+    return new Promise(() => {});
+  };
+  const one = (message: ConsumerMessage, context: MessageContext) => (isDead ? kill() : handle(message, context, kill));
+  const handleBatch = async (messages: readonly ConsumerMessage[], context: MessageContext) => {
+    for (const message of messages) await one(message, context);
+  };
+  // Each process has a runtime of its own, whose timers end with it.
+  const schedule = (ms: number, callback: () => void) => group.runtime.schedule(ms, () => isDead || callback());
+  const runtime = new Proxy(group.runtime, {
+    get: (target, name) => (name === 'schedule' ? schedule : Reflect.get(target, name)?.bind?.(target)),
+  });
+  const producer = await createProducer({ transport: process.transport(group.cluster.transport()), runtime });
+  const transport = process.transport(group.cluster.transport());
+  const request: typeof transport.request = async (...given) => {
+    if (commitDelayMs > 0 && given[1].name === 'OffsetCommit') await group.pause(commitDelayMs);
+    return transport.request(...given);
+  };
+  const consumer = await group.consume({
+    transport: { ...transport, request },
+    runtime,
+    groupInstanceId: 'pod',
+    onFailure: retryThenDeadLetter({ producer, topic: 'dlq', attempts }),
+    ...(isBatch ? { handleBatch } : { handle: one }),
+    ...options,
+  });
+  return { consumer, producer, kill, isDead: () => isDead };
+}
+
+/** Restarts a process whenever its handler kills it, until the partitions are committed to `ends`. Resolves to the number of kills. */
+async function supervise(group: SimulatedGroup, ends: readonly number[], handle: Handle, options = {}) {
   const isDone = () => ends.every((end, partition) => group.committed(partition) === end);
-  for (let kills = 0; ; kills++) {
-    const process = new KillableProcess(Number.POSITIVE_INFINITY);
-    let isDead = false;
-    const kill = (): Promise<never> => {
-      isDead = true;
-      process.kill();
-      return new Promise(() => {});
-    };
-    const one = (message: ConsumerMessage, context: MessageContext) =>
-      isDead ? kill() : handle(message, context, kill);
-    const handleBatch = async (messages: readonly ConsumerMessage[], context: MessageContext) => {
-      for (const message of messages) await one(message, context);
-    };
-    // Each process has a runtime of its own.
-    const runtime = new Proxy(group.runtime, { get: (target, name) => Reflect.get(target, name)?.bind?.(target) });
-    const producer = await createProducer({ transport: process.transport(group.cluster.transport()), runtime });
-    await group.consume({
-      transport: process.transport(group.cluster.transport()),
-      runtime,
-      groupInstanceId: 'pod',
-      onFailure: retryThenDeadLetter({ producer, topic: 'dlq', attempts: 3 }),
-      ...(isBatch ? { handleBatch } : { handle: one }),
-      ...options,
-    });
-    while (!isDead && !isDone()) await group.pause(50);
-    if (isDead) group.consumers.pop();
-    else return producer.close().then(() => kills);
+  for (let kills = 0; kills < 30; kills++) {
+    const { producer, isDead } = await startProcess(group, handle, options);
+    while (!isDead() && !isDone()) await group.pause(50);
+    if (!isDead()) return producer.close().then(() => kills);
+  }
+  throw new Error('The process keeps dying.');
+}
+
+/** Starts `count` processes in turn, and kills each from outside after `lifeMs`. */
+async function killEach(group: SimulatedGroup, count: number, lifeMs: number, handle: Handle, options = {}) {
+  for (const _ of numbers(count)) {
+    const { consumer, kill } = await startProcess(group, handle, options);
+    await consumer.ready();
+    await group.pause(lifeMs);
+    void kill();
   }
 }
 
+const killsIfBad: Handle = async ({ value }, _, kill) => (String(value) === 'bad' ? kill() : undefined);
+const unlimited = { attempts: Number.MAX_SAFE_INTEGER };
+
 describe('H3: a message that kills its process', () => {
-  it.each([{}, { concurrency: 4 }, { holdKeys: true }, { isBatch: true }])(
+  it.each([{}, { concurrency: 4 }, { holdKeys: true, ...unlimited }, { isBatch: true }])(
     'is dead-lettered, and its slow neighbours are not, with %j',
     async (options) => {
       const group = newGroup();
@@ -74,7 +100,46 @@ describe('H3: a message that kills its process', () => {
     const group = newGroup();
     await group.play(async () => {
       await group.send([...numbers(600), 'bad', 'after']);
-      await supervise(group, [602], async ({ value }, _, kill) => (String(value) === 'bad' ? kill() : undefined));
+      await supervise(group, [602], killsIfBad);
+      expect(deadLettersOf(group)).toEqual(['bad']);
+    });
+  });
+
+  it('is found late in a batch, beyond the reach of the first search', async () => {
+    const group = newGroup();
+    await group.play(async () => {
+      await group.send([...numbers(450), 'bad', ...numbers(100)]);
+      const handle: Handle = (...given) => group.pause(50).then(() => killsIfBad(...given));
+      expect(await supervise(group, [551], handle, { isBatch: true })).toBeLessThanOrEqual(7);
+      expect(deadLettersOf(group)).toEqual(['bad']);
+    });
+  });
+
+  it('is found if it waits for a retry while other keys advance', async () => {
+    const group = newGroup();
+    const options = { holdKeys: true, concurrency: 4, ...unlimited };
+    await group.play(async () => {
+      await group.send(['bad', ...numbers(5)]);
+      const first = await startProcess(
+        group,
+        async ({ offset }) => (offset === 0n ? Promise.reject(new Error('down')) : undefined),
+        options,
+      );
+      await group.pause(5_000);
+      await Promise.all([first.consumer.close(), first.producer.close()]);
+      await group.send(numbers(1_000));
+      const handle: Handle = (...given) =>
+        group.pause(given[0].offset === 0n ? 2_500 : 200).then(() => killsIfBad(...given));
+      expect(await supervise(group, [1_006], handle, options)).toBeLessThanOrEqual(6);
+      expect(deadLettersOf(group)).toEqual(['bad']);
+    });
+  });
+
+  it('is found although each commit takes six seconds to reach the broker', async () => {
+    const group = newGroup();
+    await group.play(async () => {
+      await group.send(['before', 'bad', 'after']);
+      await supervise(group, [3], killsIfBad, { commitDelayMs: 6_000 });
       expect(deadLettersOf(group)).toEqual(['bad']);
     });
   });
@@ -86,6 +151,68 @@ describe('H3: a message that kills its process', () => {
       await group.send(numbers(3));
       await supervise(group, [3], async (_, __, kill) => (kills++ < 4 ? kill() : undefined));
       expect(deadLettersOf(group)).toEqual([]);
+    });
+  });
+});
+
+describe('a kill that no message has caused', () => {
+  const down: Handle = () => Promise.reject(new Error('The provider is down.'));
+
+  /** Resolves with the time in which a process handles the backlog of an outage, during which `kills` processes were killed. */
+  async function catchUpMs(kills: number, given: object) {
+    const group = newGroup();
+    const options = { concurrency: 10, ...unlimited, ...given };
+    let [tookMs, reasons] = [0, ''];
+    await group.play(async () => {
+      for (const partition of [0, 1]) await group.send(numbers(300), partition);
+      await killEach(group, kills, 3_000, down, options);
+      const { consumer, producer } = await startProcess(group, () => group.pause(100), options);
+      await consumer.ready();
+      const startMs = group.runtime.monotonicMs();
+      await group.pause(1_000);
+      reasons = consumer
+        .health()
+        .blocked.map(({ reason }) => reason)
+        .join();
+      await group.until(() => consumer.health().lag === 0);
+      tookMs = group.runtime.monotonicMs() - startMs;
+      await group.until(() => group.committed(0) === 300 && group.committed(1) === 300);
+      expect(consumer.health().blocked).toEqual([]);
+      await producer.close();
+    });
+    return { tookMs, reasons, isLogged: group.warnings.some((line) => line.includes('one at a time')) };
+  }
+
+  it.each([2, 7])(
+    '%i times during an outage costs the catch-up five seconds, and health() and the log say why',
+    async (kills) => {
+      const { tookMs, ...reports } = await catchUpMs(kills, {});
+      expect(reports).toEqual({ reasons: expect.stringContaining('one message at a time'), isLogged: true });
+      expect(tookMs).toBeLessThan(3_000 + 5_500);
+    },
+  );
+
+  it('costs nothing with detectCrashes: false', async () => {
+    const { tookMs, ...reports } = await catchUpMs(3, { detectCrashes: false });
+    expect(reports).toEqual({ reasons: '', isLogged: false });
+    expect(tookMs).toBeLessThan(3_500);
+  });
+
+  it('soon after each start blames no message, and other partitions go on while the last run waits', async () => {
+    const group = newGroup();
+    const handled: string[] = [];
+    const handle: Handle = ({ value }) => group.pause(3_000).then(() => void handled.push(String(value)));
+    await group.play(async () => {
+      await group.send(['placed', 'paid']);
+      await killEach(group, 8, 1_500, () => new Promise(() => {}));
+      await group.send(['other'], 1);
+      const { consumer, producer } = await startProcess(group, handle);
+      await group.pause(20_000);
+      expect(handled).toEqual(['other']);
+      expect(consumer.health().blocked).toMatchObject([{ reason: expect.stringContaining('stayed up for 30 s') }]);
+      await group.until(() => group.committed() === 2);
+      expect([handled, deadLettersOf(group)]).toEqual([['other', 'placed', 'paid'], []]);
+      await producer.close();
     });
   });
 });

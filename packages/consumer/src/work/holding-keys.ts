@@ -139,7 +139,8 @@ export class HoldingKeys implements DeliveryStrategy {
     await this.end();
     // The list of messages that an operator has given up with `sendonce skip` is loaded before any message runs. Such a message must not
     // run when it is read again, since later messages of its key may already have run.
-    if (!lanes.isConfirmed) await Promise.all([this.#confirm(lanes, pass), skips.refresh([partition])]);
+    if (!lanes.isConfirmed)
+      await Promise.all([this.#confirm(lanes, pass), partition.until(skips.refresh([partition]), pass)]);
     if (pass.isCancelled) return null;
     const slots = new ConcurrencySlots(options.concurrency, options.runtime, () => lanes.waitingCount < maxWaitingKeys);
     this.#state = { pass, lanes, slots, sleeping: new Map(), active: 0 };

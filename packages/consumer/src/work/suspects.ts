@@ -8,62 +8,35 @@
  * 3. The handler runs.
  * 4. If the process survives, a second commit takes that crash back, and the gate opens.
  *
+ * A process may also keep dying soon after its start for a reason of its own, while an innocent message is running. So the run that would
+ * decide starts only once the process has stayed up for a while. The gate is open meanwhile.
+ *
  * A suspect that has crashed often enough does not run, but fails with `HANDLER_CRASHED`, and the failure policy decides.
  */
 import { type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/common';
 import { AttemptFailure, type Delivery, type Step } from '../middleware/delivery.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
+import { UnprocessableError } from '../model/unprocessable-error.ts';
+import type { Observer } from '../observe/observer.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { CrashCount } from '../partition/crashes.ts';
 import type { CallStage } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { Skips } from '../partition/skips.ts';
+import { Gate } from './gate.ts';
 
-/** The longest that a suspect keeps the process's other handlers from starting, in case it hangs. */
+/** The longest that a suspect's handler keeps the process's other handlers from starting, in case it hangs. */
 const aloneMaxMs = 60_000;
-/** How long a suspect waits for the commit of its crash count. After that it runs anyway, and a crash may go uncounted. */
-const commitMaxMs = 2_000;
-
-/** Keeps all consumers of a process from starting other attempts while a suspect is running or waiting to run. */
-class Gate {
-  /** How many suspects are running or waiting to run. */
-  suspects = 0;
-  /** Whether a suspect (a message that may have crashed an earlier process) is running. No other message may start meanwhile. */
-  isTaken = false;
-  readonly #waiting = new Set<Partition>();
-
-  /**
-   * Waits for as long as `isClosed` returns true.
-   * @throws {SendonceError} after a seek or a revocation. The caller then ignores any error, so this does not count as a failure.
-   */
-  async waitWhile(isClosed: () => boolean, partition: Partition, pass: Pass): Promise<void> {
-    while (isClosed() && !pass.isCancelled) {
-      this.#waiting.add(partition);
-      await partition.wait();
-    }
-    if (pass.isCancelled)
-      throw new SendonceError(`Partition ${partition.name} was revoked, or moved by a seek.`, {
-        code: 'PARTITION_REVOKED',
-      });
-  }
-
-  wake(): void {
-    for (const partition of this.#waiting) partition.wake();
-    this.#waiting.clear();
-  }
-}
-
-/**
- * One gate for each `Runtime` object. A process normally has one runtime, so all its consumers share a gate. They must, because a message
- * of one group that kills the process also kills the handlers of the other groups.
- */
-const gates = new WeakMap<Runtime, Gate>();
+/** How long a process must have stayed up before a message gets the run that would make it fail. */
+const stableAfterMs = 30_000;
 
 interface Dependencies {
   readonly committer: Committer;
   readonly skips: Skips;
+  readonly observer: Observer;
+  readonly holdKeys: boolean;
   readonly runtime: Runtime;
   /**
    * The runtime from the options, which the consumers of a process share, so it serves as the key of their gate. `runtime` would not do,
@@ -73,101 +46,143 @@ interface Dependencies {
 }
 
 /** Wraps a pipeline so that suspects run alone, and other attempts wait for them. */
-export function withSuspectsAlone(
-  pipeline: Pipeline,
-  { committer, skips, runtime, sharedRuntime }: Dependencies,
-): Pipeline {
-  const gate = gates.get(sharedRuntime) ?? new Gate();
-  gates.set(sharedRuntime, gate);
-  const hasNoSuspects = ({ commits }: Partition): boolean =>
-    gate.suspects === 0 && commits.crashes?.hasSuspects !== true;
-
-  /** Runs an attempt whose wait is over. Until then, `health()` must not blame the attempt's handler for its partition's standstill. */
-  const admit = (delivery: Delivery): Promise<unknown> => inStage('admitted', delivery, pipeline.run);
-
-  async function runAlone(delivery: Delivery, crashes: CrashCount, offset: number): Promise<void> {
-    const { partition } = delivery;
-    const { pass } = partition;
-    const commit = (): Promise<unknown> => within(commitMaxMs, committer.commit([partition]), runtime);
-    const run = async (): Promise<void> => {
-      crashes.begin(offset);
-      try {
-        await commit();
-        await gate.waitWhile(() => partition.isPaused, partition, pass);
-        const attempt = Math.max(delivery.context.attempt, partition.triesBefore + crashes.crashesOf(offset) + 1);
-        await admit({ ...delivery, context: new DeliveryContext(partition, attempt), following: undefined });
-      } finally {
-        crashes.end(offset, pass.isCancelled);
-        await commit();
-      }
-    };
-    let running: Promise<void>;
-    gate.suspects++;
-    try {
-      do await gate.waitWhile(() => gate.isTaken, partition, pass);
-      while (gate.isTaken);
-      gate.isTaken = true;
-      running = run();
-      const { promise: isAbandoned, resolve } = Promise.withResolvers<unknown>();
-      partition.abandoned.addEventListener('abort', resolve);
-      await within(aloneMaxMs, Promise.race([running.catch(() => {}), isAbandoned]), runtime);
-      partition.abandoned.removeEventListener('abort', resolve);
-      gate.isTaken = false;
-    } finally {
-      gate.suspects--;
-      gate.wake();
-    }
-    return running;
-  }
-
-  async function runAmongSuspects(delivery: Delivery): Promise<unknown> {
-    const { partition, messages } = delivery;
-    const { crashes } = partition.commits;
-    const offset = Number(messages[0]!.offset);
-    if (crashes === null || messages.length > 1 || !crashes.isSuspect(offset)) {
-      await gate.waitWhile(() => gate.suspects > 0 || partition.isPaused, partition, partition.pass);
-      return admit(delivery);
-    }
-    const count = crashes.crashesOf(offset);
-    try {
-      if (!crashes.takeFailure(offset)) return await runAlone(delivery, crashes, offset);
-      // An operator may have given the message up with `sendonce skip`, so the skips are loaded now. Otherwise the retry could kill the
-      // process before the periodic check loads them.
-      await skips.refresh([partition]);
-      throw crashed(count);
-    } catch (thrown) {
-      const failure = AttemptFailure.of(thrown);
-      failure.crashes = count - (isCrash(thrown) ? 1 : 0);
-      throw failure;
-    }
-  }
-
+export function withSuspectsAlone(pipeline: Pipeline, deps: Dependencies): Pipeline {
+  const gate = Gate.of(deps.sharedRuntime);
+  const suspects = new Suspects(pipeline.run, gate, deps);
+  const run: Step = (delivery) => inStage('amongSuspects', delivery, () => suspects.run(delivery));
+  const hasNoSuspects = ({ commits }: Partition): boolean => gate.isOpen && commits.crashes?.hasSuspects !== true;
   return {
     ...pipeline,
-    run: (delivery) =>
-      hasNoSuspects(delivery.partition) ? pipeline.run(delivery) : inStage('amongSuspects', delivery, runAmongSuspects),
+    run: (delivery) => (hasNoSuspects(delivery.partition) ? pipeline.run(delivery) : run(delivery)),
     runOne: (message, template, following) =>
       hasNoSuspects(template.partition)
         ? pipeline.runOne(message, template, following)
-        : inStage('amongSuspects', { ...template, messages: [message], following }, runAmongSuspects),
+        : run({ ...template, messages: [message], following }),
   };
 }
 
-async function inStage(stage: CallStage, delivery: Delivery, step: Step): Promise<unknown> {
-  const { handling } = delivery.partition;
+/** Runs a consumer's attempts while any partition of the process may have suspects. */
+class Suspects {
+  readonly #next: Step;
+  readonly #gate: Gate;
+  readonly #deps: Dependencies;
+
+  constructor(next: Step, gate: Gate, deps: Dependencies) {
+    this.#next = next;
+    this.#gate = gate;
+    this.#deps = deps;
+  }
+
+  async run(delivery: Delivery): Promise<unknown> {
+    const { partition, messages } = delivery;
+    const {
+      pass,
+      commits: { crashes },
+    } = partition;
+    const offset = Number(messages[0]!.offset);
+    if (crashes !== null && messages.length === 1 && crashes.isSuspect(offset)) {
+      const count = crashes.crashesOf(offset);
+      try {
+        if (await inStage('suspect', delivery, () => this.#runSuspect(delivery, crashes, offset))) return;
+      } catch (thrown) {
+        const failure = AttemptFailure.of(thrown);
+        failure.crashes = count - (isCrash(thrown) ? 1 : 0);
+        throw failure;
+      }
+    }
+    await this.#gate.waitWhile(() => !this.#gate.isOpen || partition.isPaused, partition, pass);
+    return this.#admit(delivery);
+  }
+
+  /** Resolves with true once the message is handled, and with false if the search ran out before its turn. */
+  async #runSuspect(delivery: Delivery, crashes: CrashCount, offset: number): Promise<boolean> {
+    const { skips, holdKeys } = this.#deps;
+    const { partition } = delivery;
+    const { pass } = partition;
+    const gate = this.#gate;
+    if (crashes.takeFailure(offset)) {
+      // An operator may have given the message up with `sendonce skip`, so the skips are loaded now. Otherwise the retry could kill the
+      // process before the periodic check loads them.
+      await partition.until(skips.refresh([partition]), pass);
+      throw crashed(crashes.crashesOf(offset), holdKeys);
+    }
+    if (crashes.beginSearch(gate.aloneMs) || crashes.crashesOf(offset) > 0) this.#log(partition, crashes, offset);
+    const leftMs = (): number => stableAfterMs - gate.ageMs;
+    if (crashes.isDeciding(offset))
+      await inStage('awaitingUptime', delivery, () => gate.waitWhile(() => leftMs() > 0, partition, pass, leftMs));
+    const started = await gate.alone(partition, pass, async () => {
+      if (crashes.runsOut(gate.aloneMs)) await this.#commit(partition, pass);
+      return crashes.isSuspect(offset) ? this.#startAlone(delivery, crashes, offset) : null;
+    });
+    await started?.attempt;
+    return started !== null;
+  }
+
+  /** Runs a suspect between its two commits. Resolves when the gate may open, at which time a handler that hangs has not ended yet. */
+  async #startAlone(
+    delivery: Delivery,
+    crashes: CrashCount,
+    offset: number,
+  ): Promise<{ readonly attempt: Promise<void> }> {
+    const { partition } = delivery;
+    const { pass } = partition;
+    const number = Math.max(delivery.context.attempt, partition.triesBefore + crashes.crashesOf(offset) + 1);
+    crashes.begin(offset);
+    await this.#commit(partition, pass);
+    const running = this.#gate
+      .waitWhile(() => partition.isPaused, partition, pass)
+      .then(() => this.#admit({ ...delivery, context: new DeliveryContext(partition, number), following: undefined }));
+    const ended = running.then(ignore, ignore);
+    const cleared = ended.then(() => {
+      crashes.end(offset, pass.isCancelled);
+      return this.#commit(partition, pass);
+    });
+    const abandoned = Promise.withResolvers<unknown>();
+    partition.abandoned.addEventListener('abort', abandoned.resolve);
+    const hasEnded = await within(aloneMaxMs, Promise.race([ended, abandoned.promise]), this.#deps.runtime);
+    if (hasEnded) await Promise.race([cleared, abandoned.promise]);
+    partition.abandoned.removeEventListener('abort', abandoned.resolve);
+    return { attempt: cleared.then(() => running).then(ignore) };
+  }
+
+  /** Waits for a commit however slow the broker is, since a crash before it is stored would go uncounted, or count for the wrong message. */
+  #commit(partition: Partition, pass: Pass): Promise<void> {
+    return partition.until(this.#deps.committer.commit([partition]), pass);
+  }
+
+  /** Runs an attempt whose wait is over. Until then, `health()` must not blame the attempt's handler for its partition's standstill. */
+  #admit(delivery: Delivery): Promise<unknown> {
+    return inStage('admitted', delivery, () => this.#next(delivery));
+  }
+
+  #log({ topic, partition, name }: Partition, crashes: CrashCount, offset: number): void {
+    const count = crashes.crashesOf(offset);
+    const when = crashes.isDeciding(offset) ? `, once the process has stayed up for ${stableAfterMs / 1_000} s` : '';
+    const line =
+      count > 0
+        ? `The process has ended ${count === 1 ? 'once' : `${count} times`} while it handled only the message at offset ${offset} of ${name}. That message runs alone again${when}.`
+        : `The last owners of ${name} ended without progress or close(). To find a message that crashes the process, messages now run one at a time, for about ${(crashes.searchLimitMs ?? 0) / 1_000} s.`;
+    this.#deps.observer.warn(line, 'SENDONCE_CRASH_SEARCH', { topic, partition, offset });
+  }
+}
+
+async function inStage<T>(stage: CallStage, { partition: { handling } }: Delivery, work: () => T): Promise<Awaited<T>> {
   handling.enter(stage);
   try {
-    return await step(delivery);
+    return await work();
   } finally {
     handling.leave(stage);
   }
 }
 
+function ignore(): void {}
+
 const crashCode = 'HANDLER_CRASHED';
 
-function crashed(count: number): SendonceError {
+/** With `holdKeys`, a message's attempts are normally unlimited, so only an unprocessable error ends the crashes. */
+function crashed(count: number, holdKeys: boolean): SendonceError {
   const what = `The process has ended ${count} times while it handled only this message, as when it runs out of memory or calls process.exit.`;
-  return new SendonceError(what, { code: crashCode });
+  return new (holdKeys ? UnprocessableError : SendonceError)(what, { code: crashCode });
 }
 
 function isCrash(thrown: unknown): boolean {
