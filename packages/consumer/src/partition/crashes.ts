@@ -94,7 +94,7 @@ export class CrashCount {
     if (committed === undefined) return this.#hasDelivered;
     const isChanging =
       this.#running !== null ||
-      (committed !== null && (committed.byOffset.size > 0 || committed.starts < this.#starts));
+      (committed !== null && (committed.byOffset.size > 0 || committed.starts !== this.#starts));
     // An idle partition has no regular commits. If its start stayed counted, every deploy would look like a crash.
     const isUrgent = !this.#hasDelivered || !this.#partition.isActive || isChanging;
     return isUrgent && textOf(committed) !== textOf(this.toCommit());
@@ -136,6 +136,11 @@ export class CrashCount {
     // with the culprit, and the search would never grow.
     this.#position = Math.max(this.#position, this.#partition.handling.readTo);
     return true;
+  }
+
+  /** Records that every message that can run has ended an attempt, so that the next search need not be longer than the first. */
+  noteAllTried(): void {
+    this.#starts = Math.min(this.#starts, startsBeforeSearch + 1);
   }
 
   crashesOf(offset: number): number {

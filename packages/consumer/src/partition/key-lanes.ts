@@ -59,9 +59,12 @@ export class KeyLanes {
 
   /** Whether a key that was waiting under the previous owner has yet to end an attempt. A message that has left the log does not count. */
   get hasUntriedKeys(): boolean {
-    if (this.#untried.size === 0) return false;
-    const isUnread = [...this.#untried].some((offset) => offset >= this.readTo);
-    return isUnread || [...this.#lanes.values()].some((lane) => this.#untried.has(firstOf(lane)));
+    return this.hasUntriedLanes || [...this.#untried].some((offset) => offset >= this.readTo);
+  }
+
+  /** Like {@link hasUntriedKeys}, but only of the keys whose waiting message has been read. */
+  get hasUntriedLanes(): boolean {
+    return this.#untried.size > 0 && [...this.#lanes.values()].some((lane) => this.#untried.has(firstOf(lane)));
   }
 
   get flowing(): ReadonlySet<ConsumerMessage> {

@@ -192,6 +192,17 @@ describe('a kill that no message has caused', () => {
     },
   );
 
+  it('does not lengthen the search because its time went into keys that only fail', async () => {
+    const group = newGroup();
+    const options = { holdKeys: true, concurrency: 10, ...unlimited };
+    await group.play(async () => {
+      await group.send(numbers(250));
+      await killEach(group, 5, 30_000, (...given) => group.pause(50).then(() => down(...given)), options);
+      const searches = group.warnings.flatMap((line) => /one at a time, for about (\d+) s/.exec(line)?.[1] ?? []);
+      expect(searches).toEqual(['5', '5']);
+    });
+  });
+
   it('costs nothing with detectCrashes: false', async () => {
     const { tookMs, ...reports } = await catchUpMs(3, { detectCrashes: false });
     expect(reports).toEqual({ reasons: '', isLogged: false });

@@ -2,6 +2,7 @@ import { offsetCommit } from '@sendonce/kafka-protocol';
 import { describe, expect, it } from 'vitest';
 import { Coordinator } from '../group/coordinator.ts';
 import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '../index.ts';
+import { markAsOutage } from '../middleware/delivery.ts';
 import { encodeSkips } from '../partition/commit-metadata.ts';
 import { skipGroupOf } from '../partition/skips.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
@@ -181,6 +182,78 @@ describe('H2: with holdKeys', () => {
       failing.clear();
       await group.until(() => group.committed() === 301);
       expect([handled.length, next.health().blocked]).toEqual([301, []]);
+    });
+  });
+
+  it.each([
+    ['an outage', 5_000],
+    ['an ordinary error', 30_000],
+  ])(
+    'a provider that fails all keys with %s gets a few requests a second, and they recover',
+    async (kind, backoffMs) => {
+      const group = new SimulatedGroup(3);
+      let [isDown, requests, handled] = [true, 0, 0];
+      await group.play(async () => {
+        for (const partition of [0, 1, 2]) await group.send(numbers(300), partition);
+        await group.consume({
+          holdKeys: true,
+          handle() {
+            requests++;
+            if (!isDown) return void handled++;
+            const error = new Error('The provider responded 503.');
+            if (kind === 'an outage') markAsOutage(error, 0);
+            throw error;
+          },
+        });
+        await group.pause(25_000);
+        requests = 0;
+        await group.pause(30_000);
+        expect(requests / 30).toBeLessThan(5);
+        expect(group.warnings.length).toBeLessThan(15);
+        isDown = false;
+        await group.pause(1.2 * backoffMs);
+        expect(handled).toBe(900);
+      });
+    },
+  );
+
+  it('an outage of one provider does not delay the retries of another error, or of a key that fails once', async () => {
+    const { group, send, consume } = setUp();
+    const tries = new Map<string, number>();
+    await group.play(async () => {
+      await send(...healthy(150));
+      await consume({
+        handle({ key }: ConsumerMessage) {
+          const name = String(key);
+          tries.set(name, (tries.get(name) ?? 0) + 1);
+          if (tries.get(name)! > ({ once: 1, other: 5 }[name] ?? Number.POSITIVE_INFINITY)) return;
+          const error = Object.assign(new Error('down'), { code: name === 'other' ? 'OTHER' : 'DOWN' });
+          markAsOutage(error, 0);
+          throw error;
+        },
+      });
+      await group.pause(10_000);
+      await send('once-1', 'other-1');
+      await group.pause(5_000);
+      expect([tries.get('once'), tries.get('other')]).toEqual([2, 6]);
+    });
+  });
+
+  it.each(['refuses', 'does not acknowledge'])('a dead letter that Kafka %s holds only its key', async (how) => {
+    const { group, handled, send, consume } = setUp();
+    const accepted = Promise.withResolvers<void>();
+    let isRefused = how === 'refuses';
+    const producer = { send: () => (isRefused ? Promise.reject(new Error('refused')) : accepted.promise) };
+    await group.play(async () => {
+      await send('invalid-1', 'invalid-2', ...healthy(100));
+      const consumer = await consume({ onFailure: retryThenDeadLetter({ producer, topic: 'dlq' }) });
+      await group.pause(20_000);
+      const waitingKeys = [{ key: 'invalid', code: 'NOT_PARKED', messages: 2 }];
+      expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [], partitions: [{ waitingKeys }] });
+      expect([handled.length, group.committed()]).toEqual([100, 0]);
+      isRefused = false;
+      accepted.resolve();
+      await group.until(() => group.committed() === 102);
     });
   });
 

@@ -12,10 +12,12 @@ import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
 import { aheadPerHandler, type DeliveryStrategy } from './delivery-strategy.ts';
 import { FailureHandler } from './failure-handler.ts';
+import { HeldKeyLog } from './held-key-log.ts';
 import { HoldingKeys } from './holding-keys.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
 import { InSharedTransactions } from './in-shared-transactions.ts';
+import { RetryPacer } from './retry-pacer.ts';
 import { Worker } from './worker.ts';
 
 interface Dependencies {
@@ -51,6 +53,8 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
   const { options, pipeline, observer, errors, unhandled, skips, committer, onRoom, onInternalError } = deps;
   const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(options.runtime);
+  const pacer = new RetryPacer(options.runtime);
+  const heldKeyLog = new HeldKeyLog(options.runtime, observer);
   const work = async (partition: Partition): Promise<void> => {
     if (options.transactions !== undefined) partition.commits.useTransactions();
     const context = new DeliveryContext(partition, partition.triesBefore + 1);
@@ -74,7 +78,7 @@ export function createWork(deps: Dependencies): (partition: Partition) => Promis
     if (options.handle === undefined) strategy = new InBatches({ ...common, options });
     else if (pipeline.sharing !== undefined)
       strategy = new InSharedTransactions({ ...common, options, committer }, pipeline.sharing);
-    else if (options.holdKeys) strategy = new HoldingKeys({ ...deps, ...common });
+    else if (options.holdKeys) strategy = new HoldingKeys({ ...deps, ...common, pacer, heldKeyLog });
     else if (options.concurrency > 1) strategy = new ByKey({ ...common, options, onInternalError });
     else strategy = new InOrder({ ...common, committer });
     await new Worker({

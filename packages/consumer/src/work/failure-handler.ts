@@ -27,11 +27,13 @@ interface Dependencies {
   readonly skips: Skips;
 }
 
-/**
- * With `holdKeys`, waits for a failed message's retry while blocking only its key, not its partition. Resolves with true when the retry may
- * start, and with false after a seek or revocation.
- */
-export type KeyWait = (waitMs: number, error: SendonceError) => Promise<boolean>;
+/** With `holdKeys`, makes a failed message block only its key, not its partition. */
+export interface KeyHolder {
+  /** Reports that the key waits because of `error`, and lets other keys run. */
+  hold(error: SendonceError): void;
+  /** Waits for the backoff. Resolves with true when the retry may start, and with false after a seek or revocation. */
+  awaitRetry(waitMs: number, isOutage: boolean): Promise<boolean>;
+}
 
 /** A call of the failure policy that takes longer than this is reported as blocking the partition. */
 const slowPolicyMs = 5_000;
@@ -61,12 +63,12 @@ export class FailureHandler {
    * outcome irrelevant, or if a commit's outcome is unknown. `thrown` is what the first attempt threw, and `pass` is the run through the
    * partition in which the message was read; a seek or revocation cancels it.
    */
-  async settle(message: ConsumerMessage, thrown: unknown, pass: Pass, keyWait?: KeyWait): Promise<boolean> {
+  async settle(message: ConsumerMessage, thrown: unknown, pass: Pass, holder?: KeyHolder): Promise<boolean> {
     const failure = AttemptFailure.of(thrown);
     // An error after a revocation or seek is not a failure: the handler was signalled to stop.
     if (this.#isInterrupted(pass, failure.error)) return false;
-    if (keyWait === undefined) this.#blocking.add(message.offset);
-    const isSettled = await this.#settle(message, failure, pass, keyWait);
+    if (holder === undefined) this.#blocking.add(message.offset);
+    const isSettled = await this.#settle(message, failure, pass, holder);
     // If a seek has interrupted the retries, the message's error is reported as resolved. After a revocation it is not, since the next
     // owner gets the same message.
     this.#unblock(message, isSettled || this.#partition.isActive);
@@ -78,16 +80,9 @@ export class FailureHandler {
   }
 
   /** Reports that the partition is blocked, and waits for the backoff. Resolves with false if a seek or revocation cancelled `pass`. */
-  async block(
-    what: string,
-    code: string,
-    cause: unknown,
-    failures: number,
-    pass: Pass,
-    offset?: bigint,
-  ): Promise<boolean> {
+  async block(what: string, code: string, cause: unknown, failures: number, pass: Pass): Promise<boolean> {
     if (pass.isCancelled) return false;
-    this.#failed(what, code, cause, offset);
+    this.#failed(what, code, cause, undefined);
     return this.#backOff(backoffMs(failures, retryBackoff.longestMs, this.#deps.options.runtime), pass);
   }
 
@@ -105,7 +100,7 @@ export class FailureHandler {
     this.#deps.errors.ended(sourceOf(this.#partition));
   }
 
-  async #settle(message: ConsumerMessage, first: AttemptFailure, pass: Pass, keyWait?: KeyWait): Promise<boolean> {
+  async #settle(message: ConsumerMessage, first: AttemptFailure, pass: Pass, holder?: KeyHolder): Promise<boolean> {
     const { options, pipeline, observer, unhandled, skips } = this.#deps;
     const { topic, partition, offset } = message;
     const deliveryAt = (attempt: number): Delivery => ({
@@ -136,7 +131,7 @@ export class FailureHandler {
               afterMs: failure.leastWaitMs + backoffMs(++waits, longestWaitMs, options.runtime),
             },
           }
-        : await this.#runPolicy(deliveryAt(attempt - waits), failure, reason, pass);
+        : await this.#runPolicy(deliveryAt(attempt - waits), failure, reason, pass, holder);
       if (result === null) return false;
       const valid = readAction(result.returned);
       const decided = valid ?? { outcome: 'retry' };
@@ -169,12 +164,14 @@ export class FailureHandler {
           : [what, 'MESSAGE_FAILED'];
       // The wait is at least 1 ms: without a timer, a handler that keeps failing would starve the event loop.
       const waitMs = retryInMs || 1;
-      if (keyWait === undefined || failure.isStoreFailure) {
+      if (holder === undefined || failure.isStoreFailure) {
         this.#failed(text, code, error, offset);
         if (!(await this.#backOff(waitMs, pass, message))) return false;
       } else {
         this.#unblock(message, true);
-        if (!(await keyWait(waitMs, new SendonceError(text, { code, cause: error })))) return false;
+        holder.hold(new SendonceError(text, { code, cause: error }));
+        // An operator may have skipped the message while the policy ran.
+        if (!(await holder.awaitRetry(skips.has(this.#partition, message) ? 1 : waitMs, isOutage))) return false;
       }
       if (skips.has(this.#partition, message)) {
         // An operator skipped the message during the backoff. The handler has not run again, so the loop's next iteration must not count
@@ -211,25 +208,36 @@ export class FailureHandler {
     failure: AttemptFailure,
     reason: string,
     pass: Pass,
+    holder: KeyHolder | undefined,
   ): Promise<{ readonly returned: unknown } | null> {
     const { options, pipeline } = this.#deps;
-    const { offset } = delivery.messages[0]!;
-    const failed = `The message at offset ${offset} failed (${reason})`;
+    const message = delivery.messages[0]!;
+    const failed = `The message at offset ${message.offset} failed (${reason})`;
+    const report = (what: string, cause: unknown): void => {
+      if (holder === undefined) this.#failed(what, 'NOT_PARKED', cause, message.offset);
+      else {
+        this.#unblock(message, true);
+        holder.hold(new SendonceError(what, { code: 'NOT_PARKED', cause }));
+      }
+    };
     // A producer retries for a minute or two before it reports a missing or unavailable topic, so a slow call is reported sooner.
-    const slowCall = options.runtime.schedule(slowPolicyMs, () => {
+    const reportSlowCall = (): void => {
       const what = `${failed} and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
       // Nothing is reported for a revoked partition: its errors are left to its next owner.
-      if (this.#partition.isActive) this.#failed(what, 'NOT_PARKED', failure.error, offset);
-    });
+      if (!pass.isCancelled) report(what, failure.error);
+    };
     for (let failures = 1; ; failures++) {
+      // Once the policy has thrown, its error has been reported, which explains more. A key's later calls are still timed, since they
+      // would keep other keys from running.
+      const isTimed = failures === 1 || holder !== undefined;
+      const slowCall = isTimed ? options.runtime.schedule(slowPolicyMs, reportSlowCall) : null;
       let error: unknown;
       try {
         return { returned: await pipeline.callPolicy(delivery, failure) };
       } catch (thrown) {
         error = thrown;
       } finally {
-        // Only the first call is timed. Once the policy has thrown, its error has been reported, which explains more.
-        if (failures === 1) options.runtime.cancel(slowCall);
+        if (slowCall !== null) options.runtime.cancel(slowCall);
       }
       if (this.isOutcomeUnknown(error)) {
         // The transaction that moves the message may have committed. The group's committed offset shows whether it has.
@@ -237,7 +245,10 @@ export class FailureHandler {
         return null;
       }
       const what = `${failed}, and onFailure also failed: ${await loggedReasonOf(error, options.onFailure.redact)}`;
-      if (!(await this.block(what, 'NOT_PARKED', error, failures, pass, offset))) return null;
+      if (pass.isCancelled) return null;
+      report(what, error);
+      const waitMs = backoffMs(failures, retryBackoff.longestMs, options.runtime);
+      if (!(await (holder?.awaitRetry(waitMs, false) ?? this.#backOff(waitMs, pass)))) return null;
     }
   }
 

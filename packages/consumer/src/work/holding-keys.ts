@@ -5,7 +5,8 @@
  * 1. Each message is appended to the *lane* of its key, a queue whose messages run one at a time (`partition/key-lanes.ts`).
  * 2. For each attempt, a lane takes one of the partition's `concurrency` slots (`slots.ts`).
  * 3. When an attempt fails, the lane is *held*: it releases its slot until the retry, and its messages are copied out of the fetch buffer,
- *    so that the partition can be read further. The other lanes go on.
+ *    so that the partition can be read further. The other lanes go on. If many lanes fail alike, they take turns to retry
+ *    (`retry-pacer.ts`).
  * 4. The committed offset stays at the oldest unfinished message, and the commit's metadata tells the next owner which later ones have
  *    finished: see "Held keys" in docs/internals/mechanisms.md.
  *
@@ -17,7 +18,6 @@ import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { keysSourceOf, sourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
-import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { blockageCodeOf } from '../partition/blockage.ts';
@@ -29,14 +29,18 @@ import type { Skips } from '../partition/skips.ts';
 import { Condition } from '../time/condition.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
 import { type DeliveryStrategy, isAheadTooFar, messagesPerPiece } from './delivery-strategy.ts';
-import type { FailureHandler, KeyWait } from './failure-handler.ts';
+import type { FailureHandler, KeyHolder } from './failure-handler.ts';
+import type { HeldKeyLog } from './held-key-log.ts';
+import type { RetryPacer } from './retry-pacer.ts';
 import { type AttemptKind, ConcurrencySlots } from './slots.ts';
 
 /**
  * The most keys of a partition that may wait for a retry, which is as many as fit in a commit's metadata. The limit also bounds the
- * requests that a failing downstream service gets while every key fails.
+ * first attempts that a failing downstream service gets while every key fails.
  */
 const maxWaitingKeys = 200;
+/** Retries are paced during an outage, and after other errors once their backoff is this long. Shorter backoffs are the policy's choice. */
+const pacedFromMs = 5_000;
 
 interface Dependencies {
   readonly options: ResolvedOptions;
@@ -45,7 +49,8 @@ interface Dependencies {
   readonly pipeline: Pipeline;
   readonly firstAttempt: Delivery;
   readonly failureHandler: FailureHandler;
-  readonly observer: Observer;
+  readonly heldKeyLog: HeldKeyLog;
+  readonly pacer: RetryPacer;
   readonly errors: OngoingErrors;
   /** Logs the errors of waiting keys. They are kept apart from `errors` because they do not block the partition. */
   readonly keyErrors: OngoingErrors;
@@ -179,7 +184,7 @@ export class HoldingKeys implements DeliveryStrategy {
 
   /** Runs the messages of a lane (one key's queue) one after another, until the lane is empty or a seek or revocation interrupts it. */
   async #runLane(state: PassState, lane: Lane): Promise<void> {
-    const { partition, pipeline, firstAttempt, failureHandler, skips, options } = this.#deps;
+    const { partition, pipeline, firstAttempt, failureHandler, skips, options, pacer, heldKeyLog } = this.#deps;
     const { pass, lanes, slots } = state;
     let slot: Slot | null = null;
     const release = (hasFailed: boolean): void => {
@@ -196,12 +201,18 @@ export class HoldingKeys implements DeliveryStrategy {
       return slot !== null && (await this.#mayStart(pass));
     };
     let holds = 0;
-    const wait: KeyWait = async (waitMs, error) => {
-      this.#hold(state, lane, error);
-      if (++holds === 2) this.#logHeld(lane, error);
-      release(true);
-      await this.#sleep(state, lane, waitMs);
-      return acquire();
+    const holder: KeyHolder = {
+      hold: (error) => {
+        this.#hold(state, lane, error);
+        // A failure that the first retry resolves is not worth a line.
+        if (++holds === 2) heldKeyLog.log(lane.messages[0]!, error);
+        release(true);
+        this.#noteIfAllTried(state);
+      },
+      awaitRetry: async (waitMs, isOutage) => {
+        await this.#sleep(state, lane, waitMs, isOutage || waitMs >= pacedFromMs ? holds : null);
+        return acquire();
+      },
     };
     state.active++;
     while (lane.messages.length > 0 && (await acquire())) {
@@ -209,12 +220,13 @@ export class HoldingKeys implements DeliveryStrategy {
       let isDone = true;
       holds = 0;
       try {
-        if (skips.has(partition, message)) isDone = await failureHandler.settle(message, undefined, pass, wait);
+        if (skips.has(partition, message)) isDone = await failureHandler.settle(message, undefined, pass, holder);
         else await pipeline.runOne(message, firstAttempt);
       } catch (thrown) {
-        isDone = await failureHandler.settle(message, thrown, pass, wait);
+        isDone = await failureHandler.settle(message, thrown, pass, holder);
       }
       if (!isDone || !pass.isCounted) break;
+      if (lane.code !== null && !skips.has(partition, message)) pacer.release(lane.code);
       lanes.finish(lane);
       this.#advance(state);
     }
@@ -242,22 +254,33 @@ export class HoldingKeys implements DeliveryStrategy {
   }
 
   /**
-   * Logs the error of one key that waits for a retry. `keyErrors` reports only one key a minute, but an operator needs the error of each.
-   * This is called at a message's second failure, since a failure that the first retry resolves is not worth a line.
+   * Tells the crash count if the process has survived an attempt of every message that can run, as in an outage. A search that has run out
+   * has then missed no message that crashes the process.
    */
-  #logHeld(lane: Lane, error: SendonceError): void {
-    const { topic, partition, offset } = lane.messages[0]!;
-    const line = `A key of ${this.#deps.partition.name} is held. ${error.message}`;
-    this.#deps.observer.warn(line, 'SENDONCE_CONSUMER_TROUBLE', { topic, partition, offset, err: error });
+  #noteIfAllTried({ lanes, slots }: PassState): void {
+    const { commits, fetching } = this.#deps.partition;
+    const isAtEnd = lanes.flowing.size === 0 && lanes.readTo >= fetching.firstReadableTo;
+    const isStopped = isAtEnd || lanes.waitingCount >= maxWaitingKeys;
+    if (isStopped && !slots.hasFirstAttempts && !lanes.hasUntriedLanes) commits.crashes?.noteAllTried();
   }
 
-  /** Waits for a lane's backoff. Each lane has its own timer, since `partition.wait` would wake all lanes for every finished message. */
-  async #sleep({ sleeping, pass }: PassState, lane: Lane, ms: number): Promise<void> {
-    const { options, skips, partition } = this.#deps;
+  /**
+   * Waits for a lane's backoff, and then for its turn, unless `failures` is `null`. Each lane has its own timer, since `partition.wait`
+   * would wake all lanes for every finished message.
+   */
+  async #sleep({ sleeping, pass }: PassState, lane: Lane, ms: number, failures: number | null): Promise<void> {
+    const { options, skips, partition, pacer } = this.#deps;
     if (pass.isCancelled) return;
     const sleep = new Condition(options.runtime);
     sleeping.set(lane, sleep);
-    await sleep.wait(skips.has(partition, lane.messages[0]!) ? 1 : ms);
+    await sleep.wait(ms);
+    if (failures !== null && !pass.isCancelled && !skips.has(partition, lane.messages[0]!)) {
+      const retry = { code: lane.code!, failures, start: () => sleep.notify() };
+      const turn = sleep.wait();
+      pacer.add(retry);
+      await turn;
+      pacer.remove(retry);
+    }
     sleeping.delete(lane);
   }
 

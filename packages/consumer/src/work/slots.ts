@@ -27,6 +27,11 @@ export class ConcurrencySlots {
     this.#isOpen = isOpen;
   }
 
+  /** Whether a first attempt is running. */
+  get hasFirstAttempts(): boolean {
+    return this.#running.first > 0;
+  }
+
   /** Resolves with true when a slot is granted, or with false once the slots are closed. */
   acquire(kind: AttemptKind): Promise<boolean> {
     if (this.#isClosed) return Promise.resolve(false);

@@ -1,0 +1,65 @@
+/**
+ * Spaces the retries of a consumer's waiting keys. Each key has its own backoff, so a service that is down for all of them would get one
+ * retry per key and backoff: hundreds of keys make that many times its normal load.
+ *
+ * Retries that are due therefore queue by their error's code, and only a few of each code start in a second. They serve as probes: as soon
+ * as one message gets through, the whole queue starts, so the keys recover no later than they would have by their own backoffs. The message
+ * with the fewest failures goes first, so that a key with a passing error of the same code does not wait for a whole round.
+ */
+import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
+
+const intervalMs = 250;
+
+export interface DueRetry {
+  readonly code: string;
+  readonly failures: number;
+  start(): void;
+}
+
+/** The retries of one code. A queue exists only while the interval after the last start is running. */
+interface Queue {
+  readonly due: Set<DueRetry>;
+  readonly timer: TimerHandle;
+}
+
+export class RetryPacer {
+  readonly #runtime: Runtime;
+  readonly #queues = new Map<string, Queue>();
+
+  constructor(runtime: Runtime) {
+    this.#runtime = runtime;
+  }
+
+  /** Starts the retry now, or when its turn comes. */
+  add(retry: DueRetry): void {
+    const queue = this.#queues.get(retry.code);
+    if (queue === undefined) this.#startNext(retry.code, new Set([retry]));
+    else queue.due.add(retry);
+  }
+
+  remove(retry: DueRetry): void {
+    this.#queues.get(retry.code)?.due.delete(retry);
+  }
+
+  /** Starts all retries of `code`, because a message that had failed with it has got through. */
+  release(code: string): void {
+    const queue = this.#queues.get(code);
+    if (queue === undefined) return;
+    this.#runtime.cancel(queue.timer);
+    this.#queues.delete(code);
+    for (const retry of queue.due) retry.start();
+  }
+
+  #startNext(code: string, due: Set<DueRetry>): void {
+    let next: DueRetry | undefined;
+    // Among equals, the one that came last is chosen.
+    for (const retry of due) if (retry.failures <= (next?.failures ?? retry.failures)) next = retry;
+    if (next === undefined) {
+      this.#queues.delete(code);
+      return;
+    }
+    due.delete(next);
+    this.#queues.set(code, { due, timer: this.#runtime.schedule(intervalMs, () => this.#startNext(code, due)) });
+    next.start();
+  }
+}
