@@ -27,6 +27,7 @@ import { PartitionFeed } from './partition/partition-feed.ts';
 import { type CommittedOffset, committedOf, lagOf, type PartitionLag } from './partition/partition-lag.ts';
 import { Skips } from './partition/skips.ts';
 import { AssignmentWait } from './progress/assignment-wait.ts';
+import { DeletedMessages } from './progress/deleted-messages.ts';
 import { EndOffsets } from './progress/end-offsets.ts';
 import { ProgressWatch } from './progress/progress-watch.ts';
 import { Seeker } from './start/seeker.ts';
@@ -156,12 +157,14 @@ export class Consumer implements AsyncDisposable {
     });
     const onRoom = (): void => this.#fetcher.wake();
     const skips = new Skips({ ...options, observer });
+    const deleted = new DeletedMessages({ ...options, cluster, observer });
     const work = createWork({
       options,
       observer,
       errors,
       keyErrors: new OngoingErrors({ runtime, observer, partitions }),
       skips,
+      deleted,
       partitions,
       pipeline: withSuspectsAlone(pipeline, {
         committer: this.#committer,
@@ -217,6 +220,7 @@ export class Consumer implements AsyncDisposable {
       assignmentWait: new AssignmentWait({ membership, coordinator }),
       committer: hasOwnCommits ? this.#committer : null,
       skips,
+      deleted,
     });
     options.hooks.started({ groupId, health: () => this.health() });
     // A driver, such as the KafkaJS-compatible consumer, delivers messages itself, so the consumer cannot see progress within the driver's

@@ -1,7 +1,6 @@
-import { isUtf8 } from 'node:buffer';
 import { consumerSource, fetchSourceOf, groupSource, sourceOf, topicSourceOf } from './observe/error-sources.ts';
 import type { OngoingError, Incident as PastIncident } from './observe/ongoing-errors.ts';
-import type { Lane } from './partition/key-lanes.ts';
+import { keyTextOf, type Lane } from './partition/key-lanes.ts';
 import type { PartitionState } from './partition/partition.ts';
 import { type StandstillSample, standstillAfterMs } from './progress/partition-progress.ts';
 import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from './progress/stalls.ts';
@@ -194,9 +193,8 @@ function totalLag({ state, standstill, partitions }: HealthFacts): number | null
 
 function waitingKeyOf({ messages, code }: Lane, nowMs: number): WaitingKey {
   const { key, offset, timestamp } = messages[0]!;
-  const isText = key !== null && isUtf8(key) && !/\p{Cc}/u.test(String(key));
   return {
-    key: key === null ? null : isText ? String(key) : `0x${key.toString('hex')}`,
+    key: keyTextOf(key),
     offset: String(offset),
     // A producer may set any timestamp, so a negative or future one is replaced by the current time.
     since: new Date(timestamp >= 0 && timestamp < nowMs ? timestamp : nowMs).toISOString(),

@@ -14,14 +14,15 @@
 import { areIncarnationsOfOneTopic, topicTagOf, topicTagPattern } from '../cluster/topic-tag.ts';
 import { type Blockage, withBlockage, withoutBlockage } from './metadata/blockage.ts';
 import { type Crashes, encodeCrashes } from './metadata/crashes.ts';
-import { encodeHeldKeys, type HeldKeys } from './metadata/held-keys.ts';
+import { encodeHeldKeys, type HeldKeys, withFewerHashes } from './metadata/held-keys.ts';
 import { metadataOf, readingIn } from './metadata/reading.ts';
-import { withExtension, withoutExtension } from './metadata/sections.ts';
+import { sectionOverhead, withExtension, withoutExtension } from './metadata/sections.ts';
 import type { CommittedReading } from './reading.ts';
 
 export { type Blockage, blockageIn, isBlockageCode } from './metadata/blockage.ts';
 export { type Crashes, crashesIn } from './metadata/crashes.ts';
 export {
+  anyKey,
   type HeldKey,
   type HeldKeys,
   heldKeyFinder,
@@ -31,7 +32,7 @@ export {
   otherCode,
 } from './metadata/held-keys.ts';
 export { withoutExtension } from './metadata/sections.ts';
-export { encodeSkips, type Skip, skipsIn } from './metadata/skips.ts';
+export { encodeSkips, isSkipOf, type Skip, skipsIn, timestampOfDeleted } from './metadata/skips.ts';
 
 /** The parts of a commit's metadata that say what its offset belongs to. */
 export interface CommitMetadata {
@@ -61,9 +62,27 @@ export function encodeMetadata({ reading, initialCount, topicTag }: CommitMetada
   return parts.filter((part) => part !== '').join('; ');
 }
 
-export function encodeCommit({ offset, blockage, heldKeys, crashes, ...rest }: Commit): string {
+/**
+ * Encodes a commit's metadata in at most `maxLength` characters, if that is possible. What is left out to that end is safe to lose: the next
+ * owner then delivers more messages again, or `sendonce status` says less.
+ */
+export function encodeCommit(commit: Commit, maxLength: number = Number.POSITIVE_INFINITY): string {
+  const whole = encodeParts(commit);
+  if (whole.length <= maxLength) return whole;
+  const { heldKeys } = commit;
+  const withoutKeys = encodeParts({ ...commit, heldKeys: null });
+  const room = maxLength - withoutKeys.length - sectionOverhead;
+  const shorter = [
+    encodeParts({ ...commit, heldKeys: heldKeys && withFewerHashes(heldKeys) }, room),
+    withoutKeys,
+    encodeParts({ ...commit, heldKeys: null, blockage: null }),
+  ];
+  return shorter.find(({ length }) => length <= maxLength) ?? encodeMetadata(commit);
+}
+
+function encodeParts({ offset, blockage, heldKeys, crashes, ...rest }: Commit, heldKeysLength?: number): string {
   const sections = {
-    heldKeys: heldKeys === null ? undefined : encodeHeldKeys(heldKeys, offset),
+    heldKeys: heldKeys === null ? undefined : encodeHeldKeys(heldKeys, offset, heldKeysLength),
     crashes: crashes === null ? undefined : encodeCrashes(crashes, offset),
   };
   return withBlockage(withExtension(encodeMetadata(rest), offset, sections), blockage);

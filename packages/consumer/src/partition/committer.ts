@@ -71,6 +71,8 @@ export class Committer {
   #unacknowledgedIn: number | null = null;
   /** Partitions that cannot handle their records until their start offset is committed, and for which that commit has failed. */
   readonly #blocked = new WeakSet<Partition>();
+  /** The most characters of metadata that a commit may have. No request reveals the brokers' limit, so each refusal lowers this. */
+  #metadataMax = Number.POSITIVE_INFINITY;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
@@ -98,13 +100,16 @@ export class Committer {
     }
     for (const partition of dirty) partition.commits.begin();
     this.#committing = transactions ? this.#transact(transactions, dirty) : this.#storeAndSend(dirty);
+    const metadataMax = this.#metadataMax;
+    let action: GroupAction;
     try {
-      return await this.#committing;
+      action = await this.#committing;
     } finally {
       this.#committing = null;
       for (const partition of dirty) partition.commits.end();
       this.#lastMs = runtime.monotonicMs();
     }
+    return this.#metadataMax < metadataMax ? this.commit(partitions) : action;
   }
 
   /** Commits all assigned partitions, including the start offsets of new ones, and waits at most `maxMs` for the commit. */
@@ -180,7 +185,7 @@ export class Committer {
   #storeAndSend(partitions: readonly Partition[]): Promise<GroupAction> {
     for (const { commits } of partitions) commits.concurrent?.count();
     // The offsets are read before the checkpoints are stored, so that Kafka never gets a higher offset than the database.
-    const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition)]));
+    const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition, this.#metadataMax)]));
     if (partitions.every(({ commits }) => commits.checkpoint === null)) return this.#send(partitions, offsets, 'none');
     return storeCheckpoints(partitions, this.#deps.runtime).then(({ stored, error }) => {
       if (error !== null) this.#deps.errors.failed(source, error, graceMs);
@@ -227,6 +232,8 @@ export class Committer {
             continue;
           }
           worst = action;
+          if (errorCode === protocolErrorCodes.OFFSET_METADATA_TOO_LARGE)
+            this.#noteTooLong(committed.entry.committedMetadata.length);
           const error = new SendonceError(groupErrorText(errorCode), { code: 'COMMIT', retriable: true });
           errors.failed(source, error, graceMs);
         }
@@ -243,16 +250,29 @@ export class Committer {
       return 'retry';
     }
   }
+
+  #noteTooLong(length: number): void {
+    // Metadata that exceeds the current limit is either from the same request, or cannot be made any shorter.
+    if (length > this.#metadataMax) return;
+    if (this.#metadataMax === Number.POSITIVE_INFINITY) {
+      const what = `The broker has refused ${length} characters of commit metadata, so commits now carry less. With holdKeys, sendonce status may miss waiting keys, and a partition's next owner may get finished messages again. Set the brokers' offset.metadata.max.bytes to at least 4096, and restart the consumer.`;
+      this.#deps.errors.happened(source, what, 'SENDONCE_METADATA_LIMIT');
+    }
+    this.#metadataMax = Math.floor(length * 0.75);
+  }
 }
 
 /** Builds a partition's entry for an OffsetCommit request, and a function that records the commit once the coordinator has accepted it. */
-function commitOf({ partition, handling, fetching, commits, topicTag }: Partition) {
+function commitOf({ partition, handling, fetching, commits, topicTag }: Partition, metadataMax: number) {
   const { handledTo } = handling;
   const { reading, initialCount, blockage } = commits;
   const revision = handling.lanes?.revision;
   const heldKeys = handling.lanes?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;
   const crashes = commits.crashes?.toCommit() ?? null;
-  const metadata = encodeCommit({ offset: handledTo, reading, initialCount, topicTag, blockage, heldKeys, crashes });
+  const metadata = encodeCommit(
+    { offset: handledTo, reading, initialCount, topicTag, blockage, heldKeys, crashes },
+    metadataMax,
+  );
   const entry = {
     partitionIndex: partition,
     committedOffset: BigInt(handledTo),

@@ -1,7 +1,8 @@
+import { isUtf8 } from 'node:buffer';
 import type { CommitCount } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { type HeldKeys, heldKeyFinder, keyHashOf } from './commit-metadata.ts';
-import { detached, sizeOf } from './pinned-memory.ts';
+import { anyKey, type HeldKey, type HeldKeys, heldKeyFinder, keyHashOf } from './commit-metadata.ts';
+import { detached, memoryOf } from './pinned-memory.ts';
 
 /** A lane is the queue of one record key's unfinished messages, in offset order. Each message without a key has a lane of its own. */
 export interface Lane {
@@ -9,10 +10,10 @@ export interface Lane {
   readonly messages: ConsumerMessage[];
   /** The error code or class name with which the first message failed, or `null` unless that message is waiting for a retry. */
   code: string | null;
+  /** The offset of the key's message that was waiting under the previous owner, if that message has left the log since. */
+  readonly lostOffset: number | null;
 }
 
-/** The approximate memory of a message's JavaScript objects, in addition to its bytes. */
-const messageOverheadBytes = 400;
 /** All `KeyLanes` share this counter, so that the instance created by a seek never repeats a revision of the one that it replaces. */
 let lastRevision = 0;
 
@@ -29,6 +30,8 @@ export class KeyLanes {
   heldBytes = 0;
   /** How many lanes wait for a retry. */
   waitingCount = 0;
+  /** How many messages of held lanes have finished. They are progress that {@link passedTo} does not show. */
+  drainedCount = 0;
   readonly #lanes = new Map<Lane['id'], Lane>();
   readonly #held = new Set<Lane>();
   /** The messages of all lanes that are not held, in log order. */
@@ -37,11 +40,14 @@ export class KeyLanes {
   #inherited: (HeldKeys & { readonly find: ReturnType<typeof heldKeyFinder> }) | null;
   /** The offsets of the messages that were waiting for a retry under the previous owner, and have not ended an attempt under this one. */
   readonly #untried: Set<number>;
+  /** How many messages of the previous owner's backlog have not been read again yet. */
+  #unreadBacklog: number;
   #commitCount: (() => CommitCount | null) | null = null;
 
   constructor(startOffset: number, inherited: HeldKeys | null) {
     this.readTo = startOffset;
     this.#inherited = inherited && { ...inherited, find: heldKeyFinder(inherited) };
+    this.#unreadBacklog = inherited?.backlog ?? 0;
     this.#untried = new Set(inherited?.keys.flatMap(({ offset, code }) => (code === null ? [] : offset)));
   }
 
@@ -81,6 +87,26 @@ export class KeyLanes {
     return Number(this.#flowing.values().next().value?.offset ?? this.readTo);
   }
 
+  /** The offset from which no owner has read the partition. It is beyond `readTo` while this one reads what the previous one had read. */
+  get unreadFrom(): number {
+    return Math.max(this.readTo, this.#inherited?.readTo ?? 0);
+  }
+
+  /** How many messages the lanes have that do not wait for a retry. */
+  get runnableCount(): number {
+    let count = this.#flowing.size;
+    for (const lane of this.#held) if (lane.code === null) count += lane.messages.length;
+    return count;
+  }
+
+  /** How many messages before {@link unreadFrom} are left to handle, apart from those of waiting keys. */
+  get backlog(): number {
+    if (this.unreadFrom === this.readTo) return this.runnableCount;
+    // A commit of an earlier release has no backlog, but each of its keys has at least one message.
+    const keys = this.#inherited!.keys.filter(({ offset, code }) => code === null && offset >= this.readTo);
+    return this.runnableCount + Math.max(this.#unreadBacklog, keys.length);
+  }
+
   /** Each message before this offset has finished. */
   get handledTo(): number {
     let offset = this.passedTo;
@@ -110,7 +136,8 @@ export class KeyLanes {
     if (inherited !== null && known === undefined) return null;
     const id = message.key === null ? message.offset : message.key.toString('latin1');
     const existing = this.#lanes.get(id);
-    const lane = existing ?? { id, messages: [], code: null };
+    if (known?.code === null) this.#unreadBacklog--;
+    const lane = existing ?? { id, messages: [], code: null, lostOffset: this.#takeLost(known, offset) };
     lane.messages.push(message);
     if (this.#held.has(lane)) this.#copy([message]);
     else this.#flowing.add(message);
@@ -141,7 +168,10 @@ export class KeyLanes {
   finish(lane: Lane): void {
     if (this.#untried.size > 0) this.#untried.delete(firstOf(lane));
     const message = lane.messages.shift()!;
-    if (!this.#flowing.delete(message)) this.heldBytes -= bytesOf([message]);
+    if (!this.#flowing.delete(message)) {
+      this.heldBytes -= memoryOf(message);
+      this.drainedCount++;
+    }
     if (lane.code !== null) this.waitingCount--;
     lane.code = null;
     this.revision = ++lastRevision;
@@ -157,24 +187,33 @@ export class KeyLanes {
   heldKeys(epochBefore: (offset: number) => number): HeldKeys | null {
     const inherited = this.#inherited !== null && this.#inherited.readTo > this.readTo ? this.#inherited : null;
     if (inherited === null && this.isEmpty) return null;
-    const own = Array.from(this.#lanes.values(), (lane) => ({
-      hash: keyHashOf(lane.messages[0]!.key),
-      offset: firstOf(lane),
-      code: lane.code,
-    }));
+    const mayHaveUnread = new Set(inherited?.keys.map(({ hash }) => hash));
+    const own = Array.from(this.#lanes.values(), (lane) => {
+      const hash = keyHashOf(lane.messages[0]!.key);
+      const isSingle = lane.messages.length === 1 && !mayHaveUnread.has(hash);
+      return { hash, offset: firstOf(lane), code: lane.code, isSingle };
+    });
     const hashes = new Set(own.map(({ hash }) => hash));
     const unread = (inherited?.keys ?? []).flatMap((key) => {
       if (key.offset >= this.readTo) return key;
       // This consumer has read past the offset at which the previous owner held the key, but the key may have more unfinished messages from
       // `readTo` on. So the key stays held from `readTo`, unless one of this consumer's own lanes already covers it.
-      return key.hash === 0 || hashes.has(key.hash) ? [] : { ...key, offset: this.readTo, code: null };
+      return key.hash === 0 || key.hash === anyKey || hashes.has(key.hash)
+        ? []
+        : { hash: key.hash, offset: this.readTo, code: null };
     });
     return {
       readTo: inherited?.readTo ?? this.readTo,
       leaderEpoch: inherited?.leaderEpoch ?? epochBefore(this.readTo),
       commitCount: this.#commitCount === null ? (inherited?.commitCount ?? null) : this.#commitCount(),
       keys: [...own, ...unread].sort((one, other) => one.offset - other.offset),
+      backlog: this.backlog,
     };
+  }
+
+  /** Returns the offset of a key's waiting message if its next message, at `offset`, is read without it. It does so once for each key. */
+  #takeLost(known: HeldKey | undefined, offset: number): number | null {
+    return known !== undefined && known.offset < offset && this.#untried.delete(known.offset) ? known.offset : null;
   }
 
   /**
@@ -197,8 +236,7 @@ export class KeyLanes {
    */
   #copy(messages: readonly ConsumerMessage[]): void {
     // Each message gets its own allocation, which is freed as soon as that message finishes.
-    for (const message of messages) Object.assign(message, detached([message])?.[0]);
-    this.heldBytes += bytesOf(messages);
+    for (const message of messages) this.heldBytes += memoryOf(Object.assign(message, detached([message])?.[0]));
   }
 }
 
@@ -206,6 +244,8 @@ function firstOf({ messages }: Lane): number {
   return Number(messages[0]!.offset);
 }
 
-function bytesOf(messages: readonly ConsumerMessage[]): number {
-  return sizeOf(messages) + messages.length * messageOverheadBytes;
+/** Returns a record key as text, or as `0x…` if it is not printable UTF-8. */
+export function keyTextOf(key: Buffer | null): string | null {
+  if (key === null) return null;
+  return isUtf8(key) && !/\p{Cc}/u.test(String(key)) ? String(key) : `0x${key.toString('hex')}`;
 }

@@ -21,6 +21,20 @@ export function pinnedBytesOf(messages: readonly ConsumerMessage[]): number {
   return sumOf(messages, ({ buffer }) => (seen.size < seen.add(buffer).size ? buffer.byteLength : 0));
 }
 
+/**
+ * What V8 needs for a copied message beyond its bytes, on and off the heap. These are measured values, rounded up: a small message takes ten
+ * times its size or more.
+ */
+const overheadBytes = { message: 800, headerList: 200, header: 250 };
+
+/** Returns how much memory a message takes that shares its bytes with no other unfinished one. */
+export function memoryOf(message: ConsumerMessage): number {
+  let bytes = pinnedBytesOf([message]) + overheadBytes.message;
+  if (message.headers.length > 0) bytes += overheadBytes.headerList;
+  for (const [name] of message.headers) bytes += overheadBytes.header + 2 * name.length;
+  return bytes;
+}
+
 /** Returns copies of the messages that do not keep their batch alive, or `null` if copying would not save more than half of the memory. */
 export function detached(messages: readonly ConsumerMessage[]): ConsumerMessage[] | null {
   const size = sizeOf(messages);

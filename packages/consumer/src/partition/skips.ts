@@ -9,7 +9,7 @@ import { Coordinator } from '../group/coordinator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
-import { type Skip, skipsIn } from './commit-metadata.ts';
+import { isSkipOf, type Skip, skipsIn } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
 import { committedOffsets } from './start-offsets.ts';
 
@@ -41,11 +41,8 @@ export class Skips {
     this.#coordinator = new Coordinator(deps.transport, skipGroupOf(deps.groupId), deps.runtime, timeoutMs, 'skips');
   }
 
-  has(partition: Partition, { offset, timestamp }: ConsumerMessage): boolean {
-    return (
-      this.#known.get(partition)?.some((each) => each.offset === Number(offset) && each.timestamp === timestamp) ===
-      true
-    );
+  has(partition: Partition, message: ConsumerMessage): boolean {
+    return this.#known.get(partition)?.some((skip) => isSkipOf(skip, message)) === true;
   }
 
   /** Like {@link refresh}, but does nothing while the previous call is running, so that a slow broker gets no pile of requests. */

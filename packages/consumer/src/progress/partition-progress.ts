@@ -1,5 +1,5 @@
 import { type Ends, noEnds } from '../partition/fetching-state.ts';
-import { type Explanation, explain, type PartitionFacts } from './standstill.ts';
+import { type Explanation, explain, explainRereading, type PartitionFacts } from './standstill.ts';
 
 /** A partition has a standstill once it has not advanced for this long. A shorter wait is normal. */
 export const standstillAfterMs = 5_000;
@@ -9,6 +9,9 @@ const endsExpireMs = 20_000;
  * After the cause of a standstill has ended, the partition has this long to fetch and handle a message before the cause becomes `unknown`.
  */
 const resumeMs = 10_000;
+
+/** The causes that stop a partition even though it has just been reading. */
+const stoppingCauses: readonly Explanation['cause'][] = ['revoking', 'paused', 'membership', 'error'];
 
 export interface StandstillSample extends Explanation {
   readonly sinceMs: number;
@@ -35,6 +38,9 @@ export class PartitionProgress {
   /** The partition's last known position, or -1 before the first. */
   #position = -1;
   #isPositionLost = false;
+  #drainedCount = 0;
+  /** When the position last moved only by reading again what the previous owner had read, which handles no new message. */
+  #rereadAtMs = Number.NEGATIVE_INFINITY;
   /** Since when the partition has not advanced although it has records, or may have; `null` while it is caught up. */
   #sinceMs: number | null = null;
   /** When the partition last advanced or was known to be caught up. */
@@ -71,18 +77,22 @@ export class PartitionProgress {
 
   /** Takes a sample, and returns the partition's standstill, if it has one. */
   sample(facts: PartitionFacts, nowMs: number): StandstillSample | null {
-    const { position, lag, behindTransaction } = facts;
+    const { position, lag, behindTransaction, drainedCount = 0, toReread = 0 } = facts;
     this.searchSinceMs = facts.crashSearch ? (this.searchSinceMs ?? nowMs) : null;
     // Any change of position counts as progress, with two exceptions: finding the first position, and finding the same or an earlier
     // position after the position was unknown for a while.
     const hasMoved = this.#isPositionLost ? position > this.#position : position !== this.#position;
     this.#isPositionLost = position < 0;
-    if (position >= 0 && this.#position >= 0 && hasMoved) {
+    const hasAdvanced = position >= 0 && this.#position >= 0 && hasMoved;
+    const hasDrained = drainedCount > this.#drainedCount;
+    this.#drainedCount = drainedCount;
+    if (hasAdvanced && toReread > 0) this.#rereadAtMs = nowMs;
+    else if (hasAdvanced || hasDrained) {
       this.movedAtMs = nowMs;
       this.#noteFine(nowMs);
     }
     if (position >= 0) this.#position = position;
-    if (lag === 0 && behindTransaction === 0 && !facts.isInHandler && facts.state !== 'starting') {
+    if (lag === 0 && behindTransaction === 0 && toReread === 0 && !facts.isInHandler && facts.state !== 'starting') {
       this.#noteFine(Math.max(this.#fineAtMs, this.endsAtMs));
       return null;
     }
@@ -101,6 +111,9 @@ export class PartitionProgress {
     // as a pause, may have to wait twice that long: for the fetch that was sent without it, and then for its own.
     const heldUntilMs = Math.max(this.#sinceMs! + this.#fetchWaitMs, this.#otherCauseAtMs + 2 * this.#fetchWaitMs);
     let explanation = explain(facts, this.#fetchWaitMs > 0 && nowMs < heldUntilMs);
+    const { toReread = 0 } = facts;
+    if (toReread > 0 && nowMs - this.#rereadAtMs < standstillAfterMs && !stoppingCauses.includes(explanation.cause))
+      explanation = explainRereading(toReread);
     // If no cause was found and the last known end offsets show an open transaction, that transaction is taken as the cause, even if those
     // offsets have expired. Nothing hinders fetching here, so a fetch would have shown it if the transaction had ended.
     const known = lagOf(this.ends, facts.position);

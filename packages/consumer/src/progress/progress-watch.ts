@@ -14,9 +14,11 @@ import type { OngoingError, OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import { blockageCodeOf } from '../partition/blockage.ts';
 import type { Blockage } from '../partition/commit-metadata.ts';
+import type { KeyLanes } from '../partition/key-lanes.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Skips } from '../partition/skips.ts';
 import type { AssignmentWait } from './assignment-wait.ts';
+import type { DeletedMessages } from './deleted-messages.ts';
 import type { EndOffsets } from './end-offsets.ts';
 import { PartitionProgress, type StandstillSample } from './partition-progress.ts';
 import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts';
@@ -38,6 +40,7 @@ interface Dependencies {
   readonly endOffsets: EndOffsets;
   readonly assignmentWait: AssignmentWait;
   readonly skips: Skips;
+  readonly deleted: DeletedMessages;
   /**
    * Schedules an offset commit, whose metadata tells `sendonce status` why a partition is blocked. It is `null` if offsets are committed in
    * transactions.
@@ -122,6 +125,7 @@ export class ProgressWatch {
     supervisor.watch(assignmentWait.describe());
     this.#noteBlockages(sample);
     supervisor.watch(this.#deps.skips.poll([...partitions.values()].filter(hasFailingMessage)));
+    supervisor.watch(this.#deps.deleted.check([...partitions.values()]));
     this.#report(sample);
     errors.remind();
   }
@@ -160,7 +164,7 @@ export class ProgressWatch {
     this.#progress.set(partition.name, progress);
     progress.noteFetched(partition.fetching.ends, partition.fetching.endsAtMs);
     const { state, buffer, commits, handling } = partition;
-    const { passedTo: position } = handling;
+    const { passedTo: position, lanes } = handling;
     const { transaction, isWaitingForSlot, isWaitingForSuspect, crashSearch, isWaitingForStore, externalCalls } =
       handling.current;
     const [externalCall] = externalCalls;
@@ -169,13 +173,14 @@ export class ProgressWatch {
     const facts: PartitionFacts = {
       state,
       position,
-      ...progress.lagAt(position, nowMs),
+      ...lagFactsOf(progress, position, lanes, nowMs),
       isPaused: partition.isPausedByUser,
       isHeld: partition.isPaused && !partition.isPausedByUser,
       messageError: errors.find(source)?.reason,
       fetchError: errors.find(fetchSource)?.reason,
       startError: errors.find(startSource)?.reason,
-      isInHandler: handling.isBusy || (state === 'running' && handling.readTo > position),
+      isInHandler:
+        handling.isBusy || (state === 'running' && (handling.readTo > position || (lanes?.runnableCount ?? 0) > 0)),
       isWaitingForStore,
       externalCall: externalCall?.description,
       transactionPhase: transaction?.phase,
@@ -195,7 +200,7 @@ export class ProgressWatch {
       topic: partition.topic,
       partition: partition.partition,
       handledTo: handling.handledTo,
-      waitingLanes: handling.lanes?.waiting ?? null,
+      waitingLanes: lanes?.waiting ?? null,
       isOfRetryTopic: partition.triesBefore > 0,
       hasLastingError: errors.isLasting(source) || errors.isLasting(fetchSource),
       movedAtMs: progress.movedAtMs,
@@ -203,6 +208,26 @@ export class ProgressWatch {
       standstill,
     };
   }
+}
+
+/**
+ * Returns what is left to handle. With `holdKeys` the position alone does not say that: the messages of a key that has recovered are before
+ * it, and those that the previous owner has finished may be after it.
+ */
+function lagFactsOf(
+  progress: PartitionProgress,
+  position: number,
+  lanes: KeyLanes | null,
+  nowMs: number,
+): Pick<PartitionFacts, 'lag' | 'behindTransaction' | 'drainedCount' | 'toReread'> {
+  if (lanes === null || position < 0) return progress.lagAt(position, nowMs);
+  const { lag, behindTransaction } = progress.lagAt(lanes.unreadFrom, nowMs);
+  return {
+    lag: lag === null ? null : lag + lanes.backlog,
+    behindTransaction,
+    drainedCount: lanes.drainedCount,
+    toReread: Math.max(0, Math.min(lanes.unreadFrom, progress.ends.readableTo) - lanes.readTo),
+  };
 }
 
 /**

@@ -18,6 +18,7 @@ import type { PartitionState } from '../partition/partition.ts';
  * - `handler-limit`: other partitions use all of `maxConcurrentHandlers`, or a message runs alone after repeated crashes.
  * - `transaction`: its transaction waits for Kafka, to begin, to write its records or to end.
  * - `transaction-queue`: its transaction waits for a producer, which other transactions use.
+ * - `rereading`: with `holdKeys`, a new owner reads past the messages that have finished since the oldest waiting one.
  * - `retry-delay`: the next message of a retry topic is not due yet.
  * - `commit`: an offset commit has to finish first.
  * - `memory-budget`: other partitions hold the memory for fetched records.
@@ -42,6 +43,7 @@ export type StandstillCause =
   | 'handler-limit'
   | 'transaction'
   | 'transaction-queue'
+  | 'rereading'
   | 'retry-delay'
   | 'commit'
   | 'memory-budget'
@@ -63,10 +65,14 @@ export interface PartitionFacts extends FetchFacts {
   readonly state: PartitionState;
   /** The offset of the next message to handle; -1 if unknown. */
   readonly position: number;
-  /** How many offsets from `position` on are readable; `null` if unknown. */
+  /** How many readable offsets are left to handle, apart from those of waiting keys; `null` if unknown. */
   readonly lag: number | null;
   /** How many further offsets are unreadable until an open transaction ends; `null` if unknown. */
   readonly behindTransaction: number | null;
+  /** With `holdKeys`, a count that rises whenever a message before `position` finishes. */
+  readonly drainedCount?: number;
+  /** With `holdKeys`, how many offsets the previous owner had read, and this one has yet to. */
+  readonly toReread?: number;
   readonly isPaused: boolean;
   /** Whether the partition is stopped until the coordinator confirms that this consumer still owns it. */
   readonly isHeld: boolean;
@@ -109,6 +115,13 @@ export const crashSearchReasons: Readonly<Record<CrashSearchStep, string>> = {
   'awaiting-uptime':
     'After repeated crashes, a message that may cause them waits until the process has stayed up for 30 s. It then runs alone.',
 };
+
+export function explainRereading(offsets: number): Explanation {
+  return {
+    cause: 'rereading',
+    reason: `The partition's new owner reads again from its oldest waiting message, and skips the finished ones. ${offsets} offsets are left before it reaches new messages.`,
+  };
+}
 
 /** Explains what the partition's Kafka transaction waits for. Returns `null` if there is none, or if it only waits for its handler. */
 function explainTransaction({ transactionPhase: phase, producerError, position }: PartitionFacts): Explanation | null {

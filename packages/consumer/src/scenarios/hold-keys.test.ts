@@ -1,10 +1,12 @@
-import { offsetCommit } from '@sendonce/kafka-protocol';
+import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { describe, expect, it } from 'vitest';
 import { Coordinator } from '../group/coordinator.ts';
 import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '../index.ts';
 import { markAsOutage } from '../middleware/delivery.ts';
-import { encodeSkips } from '../partition/commit-metadata.ts';
+import { encodeSkips, heldKeysIn, keyHashOf, timestampOfDeleted } from '../partition/commit-metadata.ts';
 import { skipGroupOf } from '../partition/skips.ts';
+import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 /** One partition. A message's value is its key and a number, and `failing` has the values or keys whose handler throws. */
@@ -44,6 +46,19 @@ function setUp(options = {}) {
     await transport.close();
   }
   return { group, failing, handled, failed, send, consume, deadLetters, skip };
+}
+
+/** Returns a transport whose commits of one partition are refused as too large unless `accepts` their metadata. */
+function tapCommits(group: SimulatedGroup, accepts: (metadata: string) => boolean): ProtocolTransport {
+  const transport = group.cluster.transport();
+  const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
+    const [topic] = (body as { topics?: { partitions: { committedMetadata: string }[] }[] }).topics ?? [];
+    if (api.name !== 'OffsetCommit' || accepts(topic!.partitions[0]!.committedMetadata))
+      return transport.request(brokerId, api, body, options);
+    const partitions = [{ partitionIndex: 0, errorCode: protocolErrorCodes.OFFSET_METADATA_TOO_LARGE }];
+    return { version: 9, body: { topics: [{ name: 'payments', partitions }] } } as never;
+  };
+  return changedTransport(transport, { request });
 }
 
 const healthy = (count: number, from = 0): string[] => numbers(count, from).map((n) => `k${n}-1`);
@@ -285,8 +300,105 @@ describe('H2: with holdKeys', () => {
       await consume();
       await group.until(() => group.committed() === 3);
       expect([handled, group.eventsOf('messages-missed').length]).toEqual([['b-1', 'a-2'], 1]);
+      expect(group.warnings.join()).toContain('payments:0:0, with the key "a". It is lost');
     });
   });
+
+  it('a waiting message that retention removes is logged with its key, and can still be skipped', async () => {
+    const { group, failing, handled, failed, send, consume, deadLetters, skip } = setUp();
+    await group.play(async () => {
+      failing.add('a-1');
+      await send('a-1', 'a-2');
+      await consume(await deadLetters());
+      await group.until(() => failed.length > 0);
+      group.cluster.partition('payments', 0).deleteRecordsBefore(2);
+      await skip({ ...failed[0]!, timestamp: timestampOfDeleted(keyHashOf(Buffer.from('b'))) });
+      await group.pause(20_000);
+      expect(handled, 'the skip is of another key').toEqual([]);
+      expect(group.warnings.filter((line) => line.includes('payments:0:0, with the key "a"'))).toHaveLength(1);
+      await skip({ ...failed[0]!, timestamp: timestampOfDeleted(keyHashOf(Buffer.from('a'))) });
+      await group.until(() => group.committed() === 2);
+      expect([handled, group.cluster.records('dlq').length]).toEqual([['a-2'], 1]);
+    });
+  });
+
+  it('the lag is what a recovered key has left, in health() and in the commit, and its draining is no standstill', async () => {
+    const { group, send, consume } = setUp();
+    let [isBroken, left] = [true, 200];
+    let metadata = '';
+    const transport = tapCommits(group, (committed) => {
+      metadata = committed;
+      return true;
+    });
+    await group.play(async () => {
+      await send(...numbers(1_000).map((n) => (Number(n) % 5 === 0 ? `a-${n}` : `k${n}-1`)));
+      async function handle({ key }: ConsumerMessage): Promise<void> {
+        if (String(key) !== 'a') return;
+        if (isBroken) throw new Error('declined');
+        await group.pause(1_000);
+        left--;
+      }
+      const consumer = await consume({ handle, transport });
+      await group.pause(10_000);
+      expect(consumer.health().lag).toBe(0);
+      isBroken = false;
+      await group.until(() => left === 100);
+      expect(consumer.health()).toMatchObject({ lag: 100, standstill: null, blocked: [] });
+      await consumer.close();
+      expect(heldKeysIn(metadata, group.committed()!)).toMatchObject({ readTo: 1_000, backlog: left });
+      const next = await consume({ handle });
+      await group.until(() => left === 90);
+      expect(next.health().lag).toBe(90);
+    });
+  });
+
+  it('a new owner does not count finished messages as lag, and says that it reads them again', async () => {
+    const { group, failing, handled, send, consume } = setUp();
+    await group.play(async () => {
+      failing.add('a');
+      await send('a-1');
+      for (const round of numbers(30)) await send(...healthy(20, Number(round) * 20).map((each) => each.padEnd(1_000)));
+      const first = await consume();
+      await group.until(() => handled.length === 600);
+      await first.close();
+      await send('b-1');
+      const slow = group.cluster.transport();
+      const request: ProtocolTransport['request'] = async (...given) => {
+        if (given[1].name === 'Fetch') await group.pause(1_000);
+        return slow.request(...given);
+      };
+      const next = await consume({ transport: changedTransport(slow, { request }), fetchAheadBytes: 50_000 });
+      await group.pause(15_000);
+      expect(next.health()).toMatchObject({ canHandle: true, lag: 1, standstill: { cause: 'rereading' } });
+      await group.until(() => handled.length === 601);
+      expect(next.health()).toMatchObject({ lag: 0, standstill: null });
+    });
+  });
+
+  it.each([
+    [1_024, 0],
+    [300, 480],
+    [60, 480],
+  ])(
+    'a limit of %i characters of metadata stops no commit, and %i finished messages are repeated',
+    async (limit, repeats) => {
+      const { group, failing, handled, send, consume } = setUp();
+      const limited = () => ({ transport: tapCommits(group, (metadata) => metadata.length <= limit) });
+      await group.play(async () => {
+        for (const value of healthy(120, 1)) failing.add(value);
+        await send(...healthy(601));
+        const first = await consume(limited());
+        await group.pause(20_000);
+        expect([group.committed(), first.health().blocked]).toEqual([1, []]);
+        expect(group.warnings.filter((line) => line.includes('offset.metadata.max.bytes'))).toHaveLength(1);
+        await first.close();
+        failing.clear();
+        await consume(limited());
+        await group.until(() => group.committed() === 601);
+        expect([new Set(handled).size, handled.length - 601]).toEqual([601, repeats]);
+      });
+    },
+  );
 
   it('options that do not fit are refused by name', async () => {
     const { group, consume } = setUp();

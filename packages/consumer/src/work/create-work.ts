@@ -7,6 +7,7 @@ import type { ResolvedOptions } from '../options.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Skips } from '../partition/skips.ts';
+import type { DeletedMessages } from '../progress/deleted-messages.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
@@ -28,6 +29,7 @@ interface Dependencies {
   readonly unhandled: UnhandledMessages;
   readonly keyErrors: OngoingErrors;
   readonly skips: Skips;
+  readonly deleted: DeletedMessages;
   readonly partitions: ReadonlyMap<string, Partition>;
   readonly committer: Committer;
   /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */

@@ -26,6 +26,7 @@ import type { KeyLanes, Lane } from '../partition/key-lanes.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { Skips } from '../partition/skips.ts';
+import type { DeletedMessages } from '../progress/deleted-messages.ts';
 import { Condition } from '../time/condition.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
 import { type DeliveryStrategy, isAheadTooFar, messagesPerPiece } from './delivery-strategy.ts';
@@ -55,6 +56,7 @@ interface Dependencies {
   /** Logs the errors of waiting keys. They are kept apart from `errors` because they do not block the partition. */
   readonly keyErrors: OngoingErrors;
   readonly skips: Skips;
+  readonly deleted: DeletedMessages;
   readonly slicer: TimeSlicer;
   readonly advanceTo: (offset: number) => void;
   /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
@@ -113,7 +115,9 @@ export class HoldingKeys implements DeliveryStrategy {
       while (!pass.isCancelled && mustWait()) await partition.wait();
       if (pass.isCancelled) return;
       const lane = lanes.add(message);
-      if (lane !== null) this.#runLane(state, lane).catch(onInternalError);
+      if (lane === null) continue;
+      if (lane.lostOffset !== null) void this.#deps.deleted.logLost(lane.lostOffset, message);
+      this.#runLane(state, lane).catch(onInternalError);
     }
     // Yield to the event loop. The loop above never waits for a message that had finished under the partition's previous owner, or whose
     // key is waiting for a retry, and there may be millions of those.

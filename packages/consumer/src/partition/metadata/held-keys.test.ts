@@ -1,10 +1,10 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { decodeMetadata, encodeMetadata } from '../commit-metadata.ts';
+import { decodeMetadata, encodeCommit, encodeMetadata } from '../commit-metadata.ts';
 import { KeyLanes } from '../key-lanes.ts';
 import { blockageIn, withBlockage } from './blockage.ts';
 import { crashesIn } from './crashes.ts';
-import { encodeHeldKeys, type HeldKeys, heldKeyFinder, heldKeysIn, keyHashOf } from './held-keys.ts';
+import { encodeHeldKeys, type HeldKeys, heldKeyFinder, heldKeysIn, keyHashOf, withFewerHashes } from './held-keys.ts';
 import { readingIn } from './reading.ts';
 import { withExtension } from './sections.ts';
 
@@ -65,47 +65,76 @@ it('too many keys cover fewer offsets, within the default limit of a broker', ()
   expect([readTo, keys.at(-1)!.code]).toEqual([held.keys[keys.length]!.offset, 'Error']);
 });
 
+it('a commit fits any limit that its reading fits, and calls no unfinished message finished', () => {
+  const rest = { reading, initialCount: 3, topicTag };
+  const held = heldKeys(200, 1_000, () => 'DECLINED');
+  const keys = held.keys.map((key, index) => ({ ...key, isSingle: index % 2 === 0 }));
+  const commit = {
+    ...rest,
+    offset: 10,
+    blockage,
+    heldKeys: { ...held, keys },
+    crashes: { starts: 2, byOffset: new Map() },
+  };
+  fc.assert(
+    fc.property(fc.integer({ min: encodeMetadata(rest).length, max: 4_096 }), (limit) => {
+      const metadata = encodeCommit(commit, limit);
+      const { readTo = 10, keys: kept = [] } = heldKeysIn(metadata, 10) ?? {};
+      expect([metadata.length <= limit, decodeMetadata(metadata)]).toEqual([true, rest]);
+      expect(kept.map(({ offset }) => offset)).toEqual(keys.flatMap(({ offset }) => (offset < readTo ? offset : [])));
+    }),
+  );
+});
+
 it('any numbers are read without an error', () => {
   const numbers = fc.array(fc.oneof(fc.nat(9), fc.maxSafeNat()));
   fc.assert(fc.property(numbers, (heldKeys) => void heldKeysIn(withExtension('', 1, { heldKeys }), 1)));
 });
 
-it('H2: after any owners, what a commit calls finished is exactly what has finished', () => {
-  const actions = fc.array(fc.tuple(fc.constantFrom('read', 'read', 'finish', 'fail', 'hand over'), fc.nat()), {
-    maxLength: 200,
-    size: 'max',
-  });
-  const logs = fc.array(fc.constantFrom('a', 'b', 'c', 'd', null), { minLength: 40, maxLength: 40 });
-  fc.assert(
-    fc.property(logs, actions, (keys, steps) => {
-      const log = keys.map(
-        (key, at) =>
-          ({ offset: BigInt(at), key: key === null ? null : Buffer.from(key), value: null, headers: [] }) as never,
-      );
-      const finished = new Set<number>();
-      let lanes = new KeyLanes(0, null);
-      let running: NonNullable<ReturnType<KeyLanes['add']>>[] = [];
-      for (const [action, pick] of steps) {
-        const lane = running[pick % running.length];
-        if (action === 'read' && lanes.readTo < log.length)
-          running = running.concat(lanes.add(log[lanes.readTo]!) ?? []);
-        if (action === 'fail' && lane) lanes.hold(lane, 'DECLINED');
-        if (action === 'finish' && lane) {
-          expect(finished.size).toBeLessThan(finished.add(Number(lane.messages[0]!.offset)).size);
-          lanes.finish(lane);
-          running = running.filter(({ messages }) => messages.length > 0);
+it.each([false, true])(
+  'H2: after any owners, a commit calls finished exactly what has, with fewer hashes: %s',
+  (isShort) => {
+    const actions = fc.array(fc.tuple(fc.constantFrom('read', 'read', 'finish', 'fail', 'hand over'), fc.nat()), {
+      maxLength: 200,
+      size: 'max',
+    });
+    const logs = fc.array(fc.constantFrom('a', 'b', 'c', 'd', null), { minLength: 40, maxLength: 40 });
+    fc.assert(
+      fc.property(logs, actions, (keys, steps) => {
+        const log = keys.map(
+          (key, at) =>
+            ({ offset: BigInt(at), key: key === null ? null : Buffer.from(key), value: null, headers: [] }) as never,
+        );
+        const finished = new Set<number>();
+        let lanes = new KeyLanes(0, null);
+        let running: NonNullable<ReturnType<KeyLanes['add']>>[] = [];
+        for (const [action, pick] of steps) {
+          const lane = running[pick % running.length];
+          if (action === 'read' && lanes.readTo < log.length)
+            running = running.concat(lanes.add(log[lanes.readTo]!) ?? []);
+          if (action === 'fail' && lane) lanes.hold(lane, 'DECLINED');
+          if (action === 'finish' && lane) {
+            expect(finished.size).toBeLessThan(finished.add(Number(lane.messages[0]!.offset)).size);
+            lanes.finish(lane);
+            running = running.filter(({ messages }) => messages.length > 0);
+          }
+          const [offset, own] = [lanes.handledTo, lanes.heldKeys(() => 0)];
+          const held =
+            own &&
+            heldKeysIn(
+              withExtension('', offset, { heldKeys: encodeHeldKeys(isShort ? withFewerHashes(own) : own, offset) }),
+              offset,
+            );
+          const isFinished = (at: number) =>
+            at < offset || (held !== null && at < held.readTo && !heldKeyFinder(held)(log[at]!));
+          expect(keys.flatMap((_, at) => (isFinished(at) ? at : []))).toEqual([...finished].sort((a, b) => a - b));
+          if (action === 'hand over') [lanes, running] = [new KeyLanes(offset, held), []];
         }
-        const [offset, own] = [lanes.handledTo, lanes.heldKeys(() => 0)];
-        const held = own && heldKeysIn(withExtension('', offset, { heldKeys: encodeHeldKeys(own, offset) }), offset);
-        const isFinished = (at: number) =>
-          at < offset || (held !== null && at < held.readTo && !heldKeyFinder(held)(log[at]!));
-        expect(keys.flatMap((_, at) => (isFinished(at) ? at : []))).toEqual([...finished].sort((a, b) => a - b));
-        if (action === 'hand over') [lanes, running] = [new KeyLanes(offset, held), []];
-      }
-    }),
-    { numRuns: 50 },
-  );
-});
+      }),
+      { numRuns: 50 },
+    );
+  },
+);
 
 it('a record of a later leader epoch is new, although its offset had finished', () => {
   const lanes = new KeyLanes(0, { readTo: 9, leaderEpoch: 3, commitCount: null, keys: [] });

@@ -3,6 +3,13 @@
  * unfinished message while those of other keys finish. The commit's metadata therefore also says how far the partition was read, and where
  * the unfinished messages of each key begin. The next owner reads from the committed offset, and skips the finished messages without
  * decoding them. It does not ask the deduplicator about them, since their deduplication keys may have expired.
+ *
+ * The section's numbers are the distance to `readTo`, the leader epoch, the commit count, a table of error codes, and two numbers for each
+ * key. Two later additions are placed so that the first release with this section stays safe:
+ *
+ * - The backlog is an entry of the table that begins with 0, as no code does. No key refers to it, so that release ignores it.
+ * - If a broker allows too little metadata, keys with one unfinished message lose their hashes. That release would take those messages for
+ *   finished. So the table's size is raised beyond what it accepts, and it delivers all messages from the committed offset on.
  */
 import { hash } from 'node:crypto';
 import type { CommitCount } from '../../model/deduplicator.ts';
@@ -10,12 +17,14 @@ import type { ConsumerMessage } from '../../model/message.ts';
 import { extensionIn, packNumbers } from './sections.ts';
 
 export interface HeldKey {
-  /** The hash of the record key, from {@link keyHashOf}. */
+  /** The hash of the record key, from {@link keyHashOf}, or {@link anyKey}. */
   readonly hash: number;
   /** The offset of the key's first unfinished message. */
   readonly offset: number;
   /** The error code or class name with which the key's first unfinished message failed, or `null` if it has not failed. */
   readonly code: string | null;
+  /** Whether that message is known to be the key's only unfinished one before `readTo`. This is not stored. */
+  readonly isSingle?: boolean;
 }
 
 export interface HeldKeys {
@@ -33,17 +42,23 @@ export interface HeldKeys {
   readonly commitCount: CommitCount | null;
   /** The keys that have unfinished messages, sorted by offset. */
   readonly keys: readonly HeldKey[];
+  /** How many unfinished messages before `readTo` are of keys that have not failed. It is missing if the commit does not say. */
+  readonly backlog?: number | undefined;
 }
 
 /** The code that is stored for an error without a code, or whose code does not fit in the metadata. */
 export const otherCode = 'Error';
+/** Stands for the hash in an entry that covers only the message at its offset, whatever that message's key is. */
+export const anyKey = -1;
 /**
  * The most characters that held keys may take. Brokers accept 4,096 characters of commit metadata by default, and other parts need the
  * rest.
  */
-const maxLength = 3_500;
+const defaultMaxLength = 3_500;
 const maxCodes = 6;
 const codeSlots = 8;
+/** Added to the size of the table of codes if the hash 0 stands for {@link anyKey}. */
+const omittedHashesMark = 8;
 const charactersPerNumber = 6;
 
 /** Returns a 36-bit hash of a record key, or 0 for no key. A collision only causes a finished message to be delivered again. */
@@ -59,10 +74,12 @@ export function heldKeyFinder({
   keys,
 }: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined {
   const byHash = Map.groupBy(keys, (each) => each.hash);
+  const byOffset = new Map(byHash.get(anyKey)?.map((each) => [each.offset, each]));
   return ({ key, offset }) =>
     byHash
       .get(keyHashOf(key))
-      ?.findLast((each) => (key === null ? each.offset === Number(offset) : each.offset <= offset));
+      ?.findLast((each) => (key === null ? each.offset === Number(offset) : each.offset <= offset)) ??
+    byOffset.get(Number(offset));
 }
 
 /** Returns the held keys without any information about offsets from `readTo` on. */
@@ -70,43 +87,62 @@ export function limitedTo(held: HeldKeys, readTo: number): HeldKeys {
   return readTo >= held.readTo ? held : { ...held, readTo, keys: held.keys.filter(({ offset }) => offset < readTo) };
 }
 
-/** Encodes held keys for the commit of offset `committed`. If they do not all fit, `readTo` is lowered to leave out the last ones. */
-export function encodeHeldKeys(held: HeldKeys, committed: number): number[] {
-  const { readTo, leaderEpoch, commitCount, keys } = held;
-  const codes = [...new Set(keys.flatMap(({ code }) => (code === null || code === otherCode ? [] : code)))].slice(
-    0,
-    maxCodes,
-  );
+/** Returns the held keys without the hashes that are not needed to tell which messages have finished. */
+export function withFewerHashes(held: HeldKeys): HeldKeys {
+  return { ...held, keys: held.keys.map((key) => (key.isSingle ? { ...key, hash: anyKey } : key)) };
+}
+
+/**
+ * Encodes held keys for the commit of offset `committed`. If they do not all fit in `maxLength` characters, `readTo` is lowered to leave out
+ * the last ones. The result is longer than that only if it has no key.
+ */
+export function encodeHeldKeys(held: HeldKeys, committed: number, maxLength: number = defaultMaxLength): number[] {
+  const { readTo, leaderEpoch, commitCount, keys, backlog } = held;
+  const extras = backlog === undefined || keys.every(({ code }) => code !== null) ? [] : [[2, 0, backlog]];
+  const allCodes = new Set(keys.flatMap(({ code }) => (code === null || code === otherCode ? [] : code)));
+  const codes = [...allCodes].slice(0, maxCodes - extras.length);
+  const table = [...codes.map(encodeText), ...extras];
   const numbers = [
     readTo - committed,
     leaderEpoch + 1,
     commitCount?.series ?? 0,
     commitCount?.count ?? 0,
-    codes.length,
-    ...codes.flatMap(encodeText),
+    table.length + (keys.some((key) => key.hash === anyKey) ? omittedHashesMark : 0),
+    ...table.flat(),
     ...keys.flatMap(({ hash: keyHash, offset, code }, index) => [
       offset - (keys[index - 1]?.offset ?? committed),
-      keyHash * codeSlots + (code === null ? 0 : codes.indexOf(code) + 2),
+      Math.max(0, keyHash) * codeSlots + (code === null ? 0 : codes.indexOf(code) + 2),
     ]),
   ];
   const { length } = packNumbers(numbers);
-  if (length <= maxLength) return numbers;
-  return encodeHeldKeys(limitedTo(held, keys[Math.floor((keys.length * maxLength) / length)]!.offset), committed);
+  if (length <= maxLength || keys.length === 0) return numbers;
+  const firstLeftOut = keys[Math.floor((keys.length * Math.max(0, maxLength)) / length)]!;
+  return encodeHeldKeys(limitedTo(held, firstLeftOut.offset), committed, maxLength);
 }
 
 /** Parses the held keys from the metadata of the commit at offset `committed`. Returns `null` if it has none. */
 export function heldKeysIn(metadata: string | null | undefined, committed: number): HeldKeys | null {
-  const [ahead, epoch, series, count, codeCount, ...rest] = extensionIn(metadata, committed).heldKeys ?? [];
-  if (codeCount === undefined || codeCount > maxCodes) return null;
-  const codes = [null, otherCode, ...Array.from({ length: codeCount }, () => decodeText(rest.splice(0, rest[0]! + 1)))];
+  const [ahead, epoch, series, count, marked, ...rest] = extensionIn(metadata, committed).heldKeys ?? [];
+  if (marked === undefined) return null;
+  const omitsHashes = marked >= omittedHashesMark;
+  const size = omitsHashes ? marked - omittedHashesMark : marked;
+  if (size > maxCodes) return null;
+  const table = Array.from({ length: size }, () => rest.splice(0, rest[0]! + 1));
+  const codes = [null, otherCode, ...table.map(decodeText)];
   if (rest.length % 2 !== 0) return null;
   const keys: HeldKey[] = [];
   for (let at = 0, offset = committed; at < rest.length; at += 2) {
     offset += rest[at]!;
-    keys.push({ hash: Math.floor(rest[at + 1]! / codeSlots), offset, code: codes[rest[at + 1]! % codeSlots] ?? null });
+    const keyHash = Math.floor(rest[at + 1]! / codeSlots);
+    keys.push({
+      hash: omitsHashes ? keyHash || anyKey : keyHash,
+      offset,
+      code: codes[rest[at + 1]! % codeSlots] ?? null,
+    });
   }
   const commitCount = series === 0 ? null : { series: series!, count: count! };
-  return { readTo: committed + ahead!, leaderEpoch: epoch! - 1, commitCount, keys };
+  const backlog = table.find(([, first]) => first === 0)?.[2];
+  return { readTo: committed + ahead!, leaderEpoch: epoch! - 1, commitCount, keys, backlog };
 }
 
 function encodeText(text: string): number[] {

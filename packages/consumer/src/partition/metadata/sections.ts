@@ -15,6 +15,9 @@ const radix = 35;
 const marker = 'zzextzz';
 const pattern = new RegExp(`(?:(?:^|; )sendonce )?${marker}([0-9a-z]+)`);
 
+/** The most characters that a section adds beyond its values. */
+export const sectionOverhead = 40;
+
 export function packNumbers(numbers: readonly number[]): string {
   return numbers.map((each) => each.toString(radix)).join('z');
 }

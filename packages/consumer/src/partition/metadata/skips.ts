@@ -1,7 +1,13 @@
+import type { ConsumerMessage } from '../../model/message.ts';
+import { anyKey, keyHashOf } from './held-keys.ts';
+
 /** A message that an operator has told the consumer to skip. */
 export interface Skip {
   readonly offset: number;
-  /** The record's timestamp. It distinguishes the record from another at the same offset after a log truncation or in a recreated topic. */
+  /**
+   * The record's timestamp. It distinguishes the record from another at the same offset after a log truncation or in a recreated topic.
+   * If Kafka has deleted the record, this is the result of {@link timestampOfDeleted}.
+   */
   readonly timestamp: number;
   readonly skippedAtMs: number;
 }
@@ -9,6 +15,22 @@ export interface Skip {
 /** The number of skips that fit in a commit's metadata. */
 const maxSkips = 80;
 const prefix = 'sendonce skips ';
+
+/**
+ * Returns what a skip has instead of the timestamp of a record that Kafka has deleted. All that is still known of such a record is its key's
+ * hash in the group's commit. No record has a timestamp below -1, so earlier releases match no message with it.
+ */
+export function timestampOfDeleted(keyHash: number): number {
+  return anyKey - keyHash - 2;
+}
+
+export function isSkipOf(
+  skip: Skip,
+  { offset, timestamp, key }: Pick<ConsumerMessage, 'offset' | 'timestamp' | 'key'>,
+): boolean {
+  if (skip.offset !== Number(offset)) return false;
+  return [timestamp, timestampOfDeleted(keyHashOf(key)), timestampOfDeleted(anyKey)].includes(skip.timestamp);
+}
 
 /** Encodes skips, given oldest first, as commit metadata. If there are too many, the oldest are left out. */
 export function encodeSkips(skips: readonly Skip[]): string {
