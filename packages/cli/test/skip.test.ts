@@ -114,6 +114,30 @@ test('waiting keys are reported apart from the lag, and a skip releases one', as
   expect((await json<Status>('status')).groups).toMatchObject([{ group: 'billing', waitingKeys: [] }]);
 });
 
+test('a waiting event that Kafka has deleted is still skipped and dead-lettered', async () => {
+  const { kafka, json, send, consume, group, handled } = await start();
+  await send('ann', 'bad');
+  await send('ann', 'shipped');
+  await consume({ holdKeys: true, deadLetterTopic: 'billing.dlq' });
+  await expect.poll(group, pollOptions).toMatchObject({ lag: 0, waitingKeys: [{ key: 'ann' }] });
+  kafka.partition('orders', 0).deleteRecordsBefore(2);
+  expect(await json('skip billing orders:0:0')).toMatchObject({ state: 'dead-lettered' });
+  await expect.poll(() => handled, pollOptions).toEqual(['ann shipped']);
+});
+
+test('the lag counts what a key has left, and not the finished events after it', async () => {
+  const { client, json, send, group } = await start();
+  for (const key of ['ann', 'bob', 'eve', 'ann', 'joe', 'ann']) await send(key, 'paid');
+  const released = Promise.withResolvers<void>();
+  onTestFinished(() => released.resolve());
+  await client.consume({
+    ...{ groupId: 'billing', topics: ['orders'], commitIntervalMs: 10, holdKeys: true, concurrency: 2 },
+    handle: ({ key }) => String(key) === 'ann' && released.promise,
+  });
+  await expect.poll(group, pollOptions).toMatchObject({ lag: 3, isExact: true });
+  expect(await json('lag billing')).toMatchObject({ lag: 3 });
+});
+
 test('the page skips a blocking event only with changes allowed, and after its preview', async () => {
   const { run, send, consume, group, outcomes, handled, environment } = await start();
   await send('ann', 'bad charge');
@@ -187,7 +211,9 @@ test('repeated starts and a crashing event are named, unlike the counts of a hea
   };
   expect(await reasonsAfter([2, 1, 1])).toEqual([]);
   expect(await run('skip billing orders:0:1')).toMatchObject({ code: 1 });
-  expect(await reasonsAfter([3])).toEqual([expect.stringMatching(/started 3 times .* at orders:0:0 \(key ann\)/)]);
+  expect(await reasonsAfter([3])).toEqual([
+    expect.stringMatching(/started at least 3 times .* at orders:0:0 \(key ann\)/),
+  ]);
   expect(await reasonsAfter([3, 1, 3])).toEqual([expect.stringMatching(/at least 2 times .* orders:0:1 \(key bob\)/)]);
   expect((await run('find bob')).out).toMatch(/has ended at least 2 times.*sendonce skip billing orders:0:1/s);
   expect(await run('skip billing orders:0:0')).toMatchObject({ code: 1 });

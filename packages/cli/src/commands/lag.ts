@@ -1,7 +1,7 @@
 import { alignedRows, type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Cluster } from '../kafka/cluster.ts';
-import { oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
+import { offsetsLeft, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
 import { boundsOf, commitsOf } from '../kafka/offsets.ts';
 import { byAge } from '../kafka/waiting-keys.ts';
 import { partitionsOf, Unknown } from '../model/facts.ts';
@@ -28,14 +28,16 @@ export async function lag(group: string, flags: ConnectionFlags, session: Sessio
   );
 }
 
-function lagOf({ committed, unreadFrom, start, end }: PartitionOffsets): { lag: number | null; note: string | null } {
+function lagOf(offsets: PartitionOffsets): { lag: number | null; note: string | null } {
+  const { committed, unreadFrom, start, end } = offsets;
   if (start === null || end === null) return { lag: null, note: 'no leader' };
   if (committed === null)
     return start === end ? { lag: 0, note: null } : { lag: null, note: `no commit; up to ${end - start} to read` };
   if (committed > end) return { lag: null, note: 'the commit is beyond the end: the log was truncated or recreated' };
   const from = unreadFrom ?? committed;
-  if (from < start) return { lag: Number(end - start), note: `${start - from} deleted before they were read` };
-  return { lag: Number(end - from), note: committed < start ? 'the event of a waiting key was deleted' : null };
+  const lag = offsetsLeft(offsets, start, end);
+  if (from < start) return { lag, note: `${start - from} deleted before they were read` };
+  return { lag, note: committed < start ? 'the event of a waiting key was deleted' : null };
 }
 
 export function lagReport(group: string, offsets: readonly PartitionOffsets[]): Report {

@@ -4,7 +4,7 @@ import type { OutboxState } from '../databases/outbox.ts';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
 import { countMessages } from '../kafka/counts.ts';
 import type { Group } from '../kafka/groups.ts';
-import { ageOf, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
+import { ageOf, offsetsLeft, oldestOf, type PartitionOffsets, readLag } from '../kafka/lag.ts';
 import { concurrentReads, type LedRange } from '../kafka/records.ts';
 import { resolutionsOf } from '../kafka/resolutions.ts';
 import type { Survey, SurveyedTopic } from '../kafka/survey.ts';
@@ -99,11 +99,13 @@ export function topicStatusOf({ name, role, partitions }: SurveyedTopic, survey:
   return { topic: name, role, partitions: partitions.length, records };
 }
 
-function lagOf({ committed, unreadFrom, start, end, ageMs }: PartitionOffsets): Lag {
+function lagOf(offsets: PartitionOffsets): Lag {
+  const { committed, unreadFrom, backlog, start, end, ageMs } = offsets;
   if (start === null || end === null || (committed ?? 0n) > end) return { lag: null, isExact: false, ageMs };
   // Without an age, only transaction markers are left.
-  const lag = ageMs === 0 ? 0 : Number(end) - Math.max(Number(unreadFrom ?? committed), Number(start));
-  return { lag, isExact: committed !== null || lag === 0, ageMs };
+  const lag = ageMs === 0 ? 0 : offsetsLeft(offsets, start, end);
+  const mayCountFinished = committed === null || (unreadFrom !== undefined && backlog === undefined);
+  return { lag, isExact: !mayCountFinished || lag === 0, ageMs };
 }
 
 async function countIn(

@@ -86,7 +86,7 @@ function crashes({ group, crashing, repeatedStarts }: GroupStatus): Finding[] {
     }));
   return [
     {
-      reason: `Its consumer has started ${first.starts} times without advancing or closing, at ${listed(repeatedStarts.map(headText))}.`,
+      reason: `Its consumer has started at least ${first.starts} times without advancing or closing, at ${listed(repeatedStarts.map(headText))}.`,
       remedy: 'Find out why its process ends. If an event is the cause, it is named here after a few more restarts.',
     },
   ];
@@ -105,7 +105,10 @@ function waits({ group, members, waitingKeys }: GroupStatus): Finding[] {
           : `${durationText(Math.max(0, Date.now() - Date.parse(oldest.since)))} old`;
       return {
         reason: `${all.length === 1 ? '1 key waits' : `${all.length} keys wait`} for a retry after ${code}. The oldest event is ${headText(oldest)}, ${age}.`,
-        remedy: `Remove the cause, and each key goes on by itself. Or give the event up with "${skipCommand(group, oldest.position)}".`,
+        remedy:
+          code === 'NOT_PARKED'
+            ? 'Make the dead-letter topic accept the event, and each key goes on by itself. The consumer’s log has the details.'
+            : `Remove the cause, and each key goes on by itself. Or give the event up with "${skipCommand(group, oldest.position)}".`,
         position: oldest.position,
       };
     },

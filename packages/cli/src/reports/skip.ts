@@ -2,11 +2,12 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ConsumerMessage } from '@sendonce/consumer';
+import { timestampOfDeleted } from '@sendonce/consumer/internal';
 import { type Skip, skipGroupOf } from '@sendonce/consumer/program';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { callsWithKeys } from '../databases/calls.ts';
+import { callsWithKeys, hasCalls } from '../databases/calls.ts';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
-import { hasFinished, progressOf } from '../kafka/group-progress.ts';
+import { type GroupProgress, hasFinished, progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
 import { fieldsOf, sightingOf } from '../kafka/matching.ts';
 import { commitsOf } from '../kafka/offsets.ts';
@@ -17,7 +18,7 @@ import { clauseOf } from '../model/error-clause.ts';
 import type { PartitionLayout } from '../model/facts.ts';
 import { isSamePosition, originOf, type Position, positionText, type RecordedCall } from '../model/sightings.ts';
 import { callsFor, possibleKeysOf } from '../timeline/calls.ts';
-import { skipRefusalOf } from '../timeline/skippable.ts';
+import { deletedSkipRefusalOf, skipRefusalOf } from '../timeline/skippable.ts';
 import { timelineOf } from './find.ts';
 import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 
@@ -25,7 +26,10 @@ import { Gaps, type Sources, type UnknownPart } from './sources.ts';
 export interface FailingEvent {
   readonly group: Group;
   readonly position: Position;
-  readonly message: ConsumerMessage;
+  /** Of a deleted record, the key is unknown, and the timestamp is what a skip has in its place. */
+  readonly message: Pick<ConsumerMessage, 'offset' | 'timestamp' | 'key'>;
+  /** Whether Kafka has deleted the record, so that only the running consumer still has it. */
+  readonly isDeleted: boolean;
   readonly layout: PartitionLayout;
   readonly end: bigint;
   /** The external calls that its handler has made, which a skip does not undo. */
@@ -71,13 +75,34 @@ export async function failingEventAt(sources: Sources, groupId: string, position
   const [from, end] = [Number(position.offset), survey.ends.get(name)];
   if (end === undefined) throw refusal('Its partition has no leader.');
   const message = from < end ? await firstMessageOf(cluster, { ...layout, from, to: from + 1 }) : null;
-  if (message === null)
-    throw refusal('There is no record at this offset. If Kafka has deleted it, a consumer that restarts goes on.');
   const progress = progressOf(group, name, end);
+  if (message === null) {
+    const waiting = progress?.waiting.find(({ offset }) => offset === from);
+    const reason = deletedSkipRefusalOf(waiting?.code, group.members);
+    if (reason !== null) throw refusal(reason);
+    const deleted = { offset: BigInt(from), timestamp: timestampOfDeleted(waiting!.hash), key: null };
+    return { group, position, message: deleted, isDeleted: true, layout, end, ...(await callsOfDeleted(sources)) };
+  }
   const reason = skipRefusalOf({ position, key: message.key }, progress, group.blockages.get(name));
   if (reason !== null)
     throw refusal(group.members === 0 ? `${reason} The group has no member; start its consumer.` : reason);
-  return { group, position, message, layout, end, ...(await callsOf(sources, groupId, message, topic!)) };
+  return {
+    group,
+    position,
+    message,
+    isDeleted: false,
+    layout,
+    end,
+    ...(await callsOf(sources, groupId, message, topic!)),
+  };
+}
+
+/** Calls are found by a key that is read from the record. So a deleted record is known to have none only if its database has none at all. */
+async function callsOfDeleted({ databases }: Sources): Promise<Pick<FailingEvent, 'calls' | 'unknown'>> {
+  const gaps = new Gaps();
+  const found = await gaps.readEach(databases, async (database) => [await hasCalls(database)]);
+  if (found.includes(true)) gaps.add('this event', { reason: 'Kafka has deleted its record, by which they are found' });
+  return { calls: [], unknown: gaps.parts };
 }
 
 async function callsOf(
@@ -107,7 +132,7 @@ export async function skipEvent(sources: Sources, event: FailingEvent, waitMs: n
     sources.session.onProgress('Waiting for the consumer');
     await delay(pollMs);
     const { offsets: commits, metadata } = await commitsOf(cluster, group.id);
-    if (hasFinished(progressOf({ commits, metadata }, nameOf(position), undefined), message)) break;
+    if (isOver(event, progressOf({ commits, metadata }, nameOf(position), undefined))) break;
     if (group.members === 0 || performance.now() > deadlineMs) {
       await setRecorded(cluster, event, skip, true);
       return { state: 'pending', deadLetter: null };
@@ -117,6 +142,12 @@ export async function skipEvent(sources: Sources, event: FailingEvent, waitMs: n
   // Otherwise the skip would apply if the event is read again.
   if (result.state === 'handled') await setRecorded(cluster, event, skip, false);
   return result;
+}
+
+function isOver({ message, isDeleted }: FailingEvent, progress: GroupProgress | null): boolean {
+  // Without its key, a deleted record would count as finished at once.
+  const isStillHeld = isDeleted && progress?.held?.keys.some(({ offset }) => offset === Number(message.offset));
+  return !isStillHeld && hasFinished(progress, message);
 }
 
 async function setRecorded(cluster: Cluster, event: FailingEvent, skip: Skip, isWanted: boolean): Promise<void> {

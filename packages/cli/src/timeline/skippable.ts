@@ -3,9 +3,12 @@ import { crashesAt, type GroupProgress, hasFinished, heldKeyOf } from '../kafka/
 import { blockageText, heldKeysFull } from '../model/blockage-text.ts';
 import { positionText, type SeenRecord } from '../model/sightings.ts';
 
+const acceptDeadLetter = 'A skipped event goes to the dead-letter topic too, so make that accept it.';
+const notParkedRefusal = `Its key waits because it cannot be dead-lettered. ${acceptDeadLetter}`;
+
 /** The codes with which a consumer reports an error that is not its message's own, and why a skip would not help. */
 const notOfMessage: ReadonlyMap<string | null, string> = new Map([
-  ['NOT_PARKED', 'A skipped event goes to the dead-letter topic too, so make that accept it.'],
+  ['NOT_PARKED', acceptDeadLetter],
   [heldKeysFull, 'Skip the event of a waiting key instead.'],
   ...['UNREADABLE', 'OFFSETS_UNKNOWN', 'MESSAGES_REMOVED', 'FETCH', 'NO_LEADER'].map(
     (code) => [code, 'That is no failure of this event. The consumer’s log has the details.'] as const,
@@ -26,10 +29,18 @@ export function skipRefusalOf(
   const unhelped = isBlocking ? notOfMessage.get(blockage.code) : undefined;
   const held = heldKeyOf(progress, record);
   const isFailing = crashesAt(progress, offset) > 0 || (held?.offset === offset && held.code !== null);
+  if (held?.offset === offset && held.code === 'NOT_PARKED') return notParkedRefusal;
   if (isFailing && (unhelped === undefined || blockage?.code === heldKeysFull)) return null;
   if (isBlocking) return unhelped === undefined ? null : `Its partition is ${blockageText(blockage)}. ${unhelped}`;
   if (held?.code) return `It has not failed. It waits behind ${at(held.offset)}, an earlier event of its key.`;
   if (blockage !== undefined)
     return `It is not reported as failed. Its partition is ${blockageText(blockage)}, at ${at(blockage.offset)}.`;
   return 'The group does not report it as failed. A running consumer reports that within about 15 seconds, unless it uses Kafka transactions or the KafkaJS API.';
+}
+
+/** Like {@link skipRefusalOf}, for an offset at which the log has no record. `code` is that of the key that waits there, if one does. */
+export function deletedSkipRefusalOf(code: string | undefined, members: number | null): string | null {
+  if (code === undefined || members === 0)
+    return 'There is no record at this offset. If Kafka has deleted it, a consumer that restarts goes on.';
+  return code === 'NOT_PARKED' ? notParkedRefusal : null;
 }
