@@ -107,7 +107,7 @@ class Suspects {
       throw crashed(crashes.crashesOf(offset), holdKeys);
     }
     if (crashes.beginSearch(gate.aloneMs) || crashes.crashesOf(offset) > 0) this.#log(partition, crashes, offset);
-    const leftMs = (): number => stableAfterMs - gate.ageMs;
+    const leftMs = (): number => Math.ceil(stableAfterMs - gate.ageMs);
     if (crashes.isDeciding(offset))
       await inStage('awaitingUptime', delivery, () => gate.waitWhile(() => leftMs() > 0, partition, pass, leftMs));
     const started = await gate.alone(partition, pass, async () => {
