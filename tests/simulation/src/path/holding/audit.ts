@@ -75,7 +75,8 @@ function faultsOf(order: Order, outcomes: readonly Outcome[], disruptions: reado
   if (outcomes.length === 0) return [`lost: ${name}`];
   return outcomes.flatMap((outcome, index) => {
     const { kind, atMs } = outcome;
-    if (kind !== 'effect' && !isSkipped && course !== 'invalid') return `unexpected ${kind}: ${name}`;
+    if (kind !== 'effect' && !isSkipped && course !== 'invalid' && (course !== 'fatal' || kind !== 'dead letter'))
+      return `unexpected ${kind}: ${name}`;
     const earlier = outcomes[index - 1];
     if (earlier === undefined) return [];
     const isRolledBack = occurred('rollback', earlier.atMs, atMs, disruptions);

@@ -49,4 +49,21 @@ export const brokenHoldings: readonly BrokenPath[] = [
       { file: 'consumer/src/work/holding-keys.ts', find: 'if (skips.has(partition, message))', replace: 'if (false)' },
     ],
   },
+  {
+    name: 'every waiting key retries by its own backoff',
+    finding: /^flooded provider/,
+    patches: [{ file: 'consumer/src/work/retry-pacer.ts', find: 'queue.due.add(retry)', replace: 'retry.start()' }],
+  },
+  {
+    name: 'the search for a crashing message does not run out',
+    finding: /^slow catch-up/,
+    patches: [{ file: 'consumer/src/work/suspects.ts', find: 'crashes.runsOut(gate.aloneMs)', replace: 'false' }],
+  },
+  {
+    name: 'the lag leaves out what a recovered key has left',
+    finding: /^wrong lag/,
+    patches: [
+      { file: 'consumer/src/partition/key-lanes.ts', find: 'count += lane.messages.length', replace: 'count += 0' },
+    ],
+  },
 ];

@@ -23,7 +23,7 @@ export const faults: Readonly<Record<Fault, (scene: Scene) => Promise<void>>> = 
   },
   async rollback({ world, fleet }) {
     await fleet.remove(fleet.members.slice(0, 1));
-    await fleet.add(false);
+    await fleet.add(true);
     await fleet.runFor(world.rng.int(0, 4_000));
   },
   async crash({ world, fleet }) {

@@ -16,8 +16,8 @@ export class Fleet {
     return this.#members.filter(({ isKilled }) => !isKilled);
   }
 
-  async add(holdsKeys = true): Promise<void> {
-    const member = new Member(this.#world, this.#starts++, holdsKeys);
+  async add(isRolledBack = false): Promise<void> {
+    const member = new Member(this.#world, this.#starts++, isRolledBack);
     this.#members = [...this.members, member];
     await member.start();
   }

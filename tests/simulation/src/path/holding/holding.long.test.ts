@@ -6,7 +6,6 @@ import { expectCaught, expectOneEffectEach } from '../seeds.testkit.ts';
 import { brokenHoldings } from './broken-holdings.ts';
 import { holding, quickSeeds } from './seeds.testkit.ts';
 
-const earlier = 'b19a2fe1';
 const seedsFrom = (from: number, length: number): number[] => Array.from({ length }, (_, index) => from + index);
 
 test.each([
@@ -18,13 +17,20 @@ test.each([
   1_200_000,
 );
 
-test(`with holdKeys, each event has one outcome and each key stays in order beside members of ${earlier}`, async () => {
-  const { tree, remove } = checkOutRelease(earlier);
-  onTestFinished(remove);
-  const { createClient } = await import(join(tree, 'packages/client/src/index.ts'));
-  const { counts } = await expectOneEffectEach(seedsFrom(100, 12), holding(createClient));
-  expect(counts.get('faults while keys wait: rollback')).toBeGreaterThan(5);
-}, 1_200_000);
+test.each([
+  ['b19a2fe1', false],
+  ['8577f06d', true],
+])(
+  'with holdKeys, each event has one outcome and each key stays in order beside members of %s',
+  async (commit, holdsKeys) => {
+    const { tree, remove } = checkOutRelease(commit);
+    onTestFinished(remove);
+    const { createClient } = await import(join(tree, 'packages/client/src/index.ts'));
+    const { counts } = await expectOneEffectEach(seedsFrom(100, 12), holding({ createClient, holdsKeys }));
+    expect(counts.get('faults while keys wait: rollback')).toBeGreaterThan(5);
+  },
+  1_200_000,
+);
 
 test.each(brokenHoldings)(
   'the quick seeds fail when $name',

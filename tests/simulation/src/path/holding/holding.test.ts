@@ -12,7 +12,7 @@ test('with holdKeys, each event has one outcome and each key stays in order, thr
       ...['poison', 'fatal'].map((course) => `skips of ${course} orders`),
       ...[1, 3].map((concurrency) => `members with holdKeys, concurrency ${concurrency}`),
       ...['calls: recorded', 'expired keys', 'effects lost in failovers', 'orders: invalid'],
-      'orders that were blamed for crashes',
+      ...['orders that were blamed for crashes', 'outages of all keys', 'kills during an outage', 'lags compared'],
     ]),
   );
 }, 300_000);

@@ -12,13 +12,15 @@ import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { SimulatedProcess } from '../../simulated-process.ts';
 import { quiet } from '../world.ts';
 import type { Disruption } from './audit.ts';
+import { callDependency } from './outage.ts';
 import { deadLetterTopic, groupId, type HoldingWorld, noteDisruption, topic } from './world.ts';
 
 const never = new Promise<never>(() => {});
 
 /** A member of the ledger's group, in a process that can be killed or frozen at any moment. */
 export class Member {
-  readonly holdsKeys: boolean;
+  readonly isRolledBack: boolean;
+  readonly #holdsKeys: boolean;
   readonly #world: HoldingWorld;
   readonly #nth: number;
   readonly #process: SimulatedProcess;
@@ -28,12 +30,13 @@ export class Member {
   #client: Client | null = null;
   #consumer: Consumer | null = null;
 
-  constructor(world: HoldingWorld, nth: number, holdsKeys: boolean) {
-    this.holdsKeys = holdsKeys;
+  constructor(world: HoldingWorld, nth: number, isRolledBack: boolean) {
+    this.isRolledBack = isRolledBack;
+    this.#holdsKeys = !isRolledBack || world.earlier?.holdsKeys === true;
     this.#world = world;
     this.#nth = nth;
     this.#process = new SimulatedProcess(world.runtime.fork(`member ${nth}`));
-    this.#rollback = holdsKeys ? null : noteDisruption(world, 'rollback', Number.POSITIVE_INFINITY);
+    this.#rollback = this.#holdsKeys ? null : noteDisruption(world, 'rollback', Number.POSITIVE_INFINITY);
   }
 
   get isKilled(): boolean {
@@ -44,6 +47,13 @@ export class Member {
   get waiting(): { readonly partition: number; readonly offset: number }[] {
     return (this.#consumer?.health().partitions ?? []).flatMap(({ partition, waitingKeys = [] }) =>
       waitingKeys.map(({ offset }) => ({ partition, offset: Number(offset) })),
+    );
+  }
+
+  /** The lags that `health()` knows. */
+  get lags(): { readonly partition: number; readonly lag: number }[] {
+    return (this.#consumer?.health().partitions ?? []).flatMap(({ partition, lag }) =>
+      lag === null ? [] : { partition, lag },
     );
   }
 
@@ -78,9 +88,9 @@ export class Member {
   }
 
   async #start(): Promise<void> {
-    const { plan, cluster, database, rng, coverage, createEarlierClient } = this.#world;
+    const { plan, cluster, database, rng, coverage, earlier } = this.#world;
     const { runtime } = this.#process;
-    const create = (this.holdsKeys ? null : createEarlierClient) ?? createClient;
+    const create = (this.isRolledBack ? earlier?.createClient : null) ?? createClient;
     const transport = (): ProtocolTransport => {
       this.#transports.push(cluster.transport());
       return this.#process.wrapProtocol(this.#transports.at(-1)!);
@@ -96,17 +106,17 @@ export class Member {
         logger: quiet,
       }).catch((error: { code?: string }) => (error.code === 'POSTGRES_UNAVAILABLE' ? null : Promise.reject(error)));
     }
-    const concurrency = rng.pick([1, 3]);
-    coverage.add(`members ${this.holdsKeys ? 'with' : 'without'} holdKeys, concurrency ${concurrency}`);
+    const concurrency = this.#world.outage?.concurrency ?? rng.pick([1, 3]);
+    coverage.add(`members ${this.#holdsKeys ? 'with' : 'without'} holdKeys, concurrency ${concurrency}`);
     this.#consumer = await this.#client.consume({
       groupId,
       topics: [topic],
       groupProtocol: plan.groupProtocol,
       ...(plan.groupProtocol === 'classic' && { sessionTimeoutMs: 4_000, heartbeatIntervalMs: 1_000 }),
       concurrency,
-      ...(this.holdsKeys && { holdKeys: true }),
+      ...(this.#holdsKeys && { holdKeys: true }),
       ...(plan.hasDeadLetterTopic && { deadLetterTopic }),
-      ...(plan.hasDeadLetterTopic && !this.holdsKeys && { attempts: 1_000_000 }),
+      ...(plan.hasDeadLetterTopic && !this.#holdsKeys && { attempts: 1_000_000 }),
       runtime,
       hooks: { onEvent: (event) => this.#observe(event) },
       // The deduplicator waits in real time, and without limit for PGlite's one connection.
@@ -128,13 +138,15 @@ export class Member {
       this.kill();
       return never;
     }
-    await provider?.charge(name, call, this);
+    if (course === 'dependent') await callDependency(this.#world, order, call);
+    else await provider?.charge(name, call, this);
     await client.query(
       `WITH effect AS (INSERT INTO ${database.schema}.effects VALUES ($1))
       INSERT INTO ${database.schema}.notes (note) VALUES ($2)`,
       [name, JSON.stringify({ order: name, kind: 'effect', atMs: runtime.wallClockMs() })],
     );
-    if (course === 'flaky' ? order.attempts <= 2 : course !== 'good' && !isFixed)
+    if (course === 'dependent') this.#world.outage!.finished.add(order);
+    else if (course === 'flaky' ? order.attempts <= 2 : course !== 'good' && !isFixed)
       throw new Error('A dependency is down.');
   }
 
@@ -143,14 +155,14 @@ export class Member {
     if (event.type === 'partitions-revoked' && Date.now() - database.brokenAtMs < 100)
       noteDisruption(this.#world, 'crash');
     if (event.type === 'store-behind') coverage.add('rewinds');
-    if (event.type === 'message-failed' && (event.error as { code?: string }).code === 'HANDLER_CRASHED')
-      coverage.add('orders that were blamed for crashes');
+    const isCrash = 'error' in event && (event.error as { code?: string } | undefined)?.code === 'HANDLER_CRASHED';
+    if (isCrash) coverage.add('orders that were blamed for crashes');
     if (event.type !== 'message-skipped' && event.type !== 'message-parked') return;
     const order = [...orders.values()].find(
       ({ partition, offset }) => partition === event.partition && offset === Number(event.offset),
     )!;
     // From now on the order would succeed, so that only the skip keeps it from running behind its successors.
-    order.isFixed = true;
+    if (!isCrash) order.isFixed = true;
     if (event.type === 'message-skipped') drops.push({ order: order.name, kind: 'skip', atMs: runtime.wallClockMs() });
   }
 

@@ -3,9 +3,9 @@ import { Rng } from '../../rng.ts';
 
 /**
  * What an order's handler does. `flaky` fails twice, and `waiting` until its cause is fixed. `poison` fails and `fatal` kills its process,
- * both until an operator has skipped the order. `invalid` can never succeed.
+ * both until an operator has skipped the order. `invalid` can never succeed, and `dependent` needs the provider of `outage.ts`.
  */
-export type Course = 'good' | 'flaky' | 'waiting' | 'poison' | 'fatal' | 'invalid';
+export type Course = 'good' | 'flaky' | 'waiting' | 'poison' | 'fatal' | 'invalid' | 'dependent';
 
 export type Fault =
   | 'deploy'
@@ -20,6 +20,11 @@ export type Fault =
   | 'fix'
   | 'rollback';
 
+export interface OutagePlan {
+  /** How many times all members are killed during the outage. */
+  readonly kills: number;
+}
+
 export interface HoldingPlan {
   readonly partitions: number;
   readonly members: number;
@@ -32,6 +37,7 @@ export interface HoldingPlan {
   readonly courses: readonly Course[];
   readonly hasFatalOrder: boolean;
   readonly faults: readonly Fault[];
+  readonly outage: OutagePlan | null;
 }
 
 const orderly: readonly Fault[] = ['deploy', 'scale', 'expiry', 'skip', 'fix'];
@@ -61,5 +67,6 @@ export function planHolding(seed: number, hasEarlierRelease: boolean): HoldingPl
     ],
     hasFatalOrder: hasCrashes && rng.chance(0.5),
     faults: Array.from({ length: 7 }, () => rng.pick(kinds)),
+    outage: rng.chance(0.15) ? { kills: rng.pick([0, 3, 3, 5]) } : null,
   };
 }

@@ -1,6 +1,5 @@
 import type { PGlite } from '@electric-sql/pglite';
-import type { createClient } from '@sendonce/client';
-import { createProducer, type Producer } from '@sendonce/producer-core';
+import { createProducer, type Producer, type ProducerRecord } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Coverage } from '../../coverage.ts';
@@ -13,8 +12,9 @@ import { auditHolding, type HoldingEvidence, type Order, type Outcome, stalled }
 import { faults } from './faults.ts';
 import { Fleet } from './fleet.ts';
 import { skip } from './operator.ts';
+import { playOutage } from './outage.ts';
 import { planHolding } from './plan.ts';
-import { deadLetterTopic, type HoldingWorld, topic } from './world.ts';
+import { deadLetterTopic, type EarlierRelease, type HoldingWorld, type LiveOrder, topic } from './world.ts';
 
 /** Longer than a consumer takes to notice a failover on an idle partition. */
 const quietMs = 7_000;
@@ -26,9 +26,9 @@ const crashesBeforeSkip = 6;
 export async function runHoldingSeed(
   db: PGlite,
   seed: number,
-  createEarlierClient: typeof createClient | null = null,
+  earlier: EarlierRelease | null = null,
 ): Promise<PathResult> {
-  const plan = planHolding(seed, createEarlierClient !== null);
+  const plan = planHolding(seed, earlier !== null);
   const runtime = createSimulatedRuntime({ seed });
   using _clock = useVirtualClock(runtime);
   const options = { partitions: plan.partitions, timestampType: 'LogAppendTime' as const };
@@ -47,10 +47,11 @@ export async function runHoldingSeed(
     plan,
     database: new ServiceDatabase(db, 'ledger', rng),
     provider: plan.hasCalls ? new Provider(base, true) : null,
-    createEarlierClient,
+    earlier,
     orders: new Map(),
     drops: [],
     disruptions: [],
+    outage: null,
   };
   return { violations: await runtime.runUntilSettled(live(world)), coverage: world.coverage };
 }
@@ -86,7 +87,7 @@ async function live(world: HoldingWorld): Promise<string[]> {
     await faults[fault]({ world, fleet, send });
   }
 
-  await fleet.remove(fleet.members.filter(({ holdsKeys }) => !holdsKeys));
+  await fleet.remove(fleet.members.filter(({ isRolledBack }) => isRolledBack));
   await fleet.runFor(quietMs);
   const isFailing = ({ name, course }: Order): boolean =>
     (course === 'waiting' || course === 'poison') && !orders.get(name)!.isFixed;
@@ -96,12 +97,16 @@ async function live(world: HoldingWorld): Promise<string[]> {
     if (order.course === 'waiting') order.isFixed = true;
     if (order.course === 'poison' && !order.isSkipped) await skip(world, order);
   }
-  if (unfinished.length === 0) await catchUp(() => false);
+  const isCaughtUp = unfinished.length === 0 && (await catchUp(() => false)).length === 0;
+  const sendDependent = (account: string) => sendOrder(world, producer, { account, course: 'dependent' });
+  const ofOutage =
+    isCaughtUp && plan.outage ? await playOutage({ world, fleet, send: sendDependent }, plan.outage) : [];
   await fleet.remove(fleet.members);
 
   const charges = provider?.charges ?? [];
   return [
     ...unfinished.map(({ name }) => `stalled or lost while other keys wait: ${name}`),
+    ...ofOutage,
     ...auditHolding(await evidenceOf(world)),
     ...charges.flatMap((name, at) => (charges.indexOf(name) < at ? `repeated charge: ${name}` : [])),
     ...(provider?.violations ?? []),
@@ -109,19 +114,35 @@ async function live(world: HoldingWorld): Promise<string[]> {
 }
 
 async function sendOrders(world: HoldingWorld, producer: Producer, firstAccount: string | null): Promise<void> {
-  const { rng, orders, coverage } = world;
+  const { rng } = world;
   for (let index = 0, count = rng.int(2, 5); index < count; index++) {
     if (index > 0) await sleep(world, rng.chance(0.6) ? 0 : rng.gapMs(200));
-    const name = `order-${String(orders.size).padStart(2, '0')}`;
-    const { account, course } =
-      index === 0 && firstAccount !== null ? { account: firstAccount, course: 'good' as const } : nextOrder(world);
-    const record = { topic, key: account, value: name, headers: { 'idempotency-key': name } };
-    const { partition, offset, timestamp } = await producer.send(record);
-    const state = { attempts: 0, isFixed: false, isSkipped: false, isExpired: false };
-    orders.set(name, { name, account, partition, offset: Number(offset), timestamp, course, ...state });
-    coverage.add(`orders: ${course}`);
-    if (course === 'good' && account !== null && rng.chance(0.1)) await producer.send(record);
+    const isGiven = index === 0 && firstAccount !== null;
+    const order = await sendOrder(
+      world,
+      producer,
+      isGiven ? { account: firstAccount, course: 'good' } : nextOrder(world),
+    );
+    if (order.course === 'good' && order.account !== null && rng.chance(0.1)) await producer.send(recordOf(order));
   }
+}
+
+async function sendOrder(
+  { orders, coverage }: HoldingWorld,
+  producer: Producer,
+  { account, course }: Pick<Order, 'account' | 'course'>,
+): Promise<LiveOrder> {
+  const name = `order-${String(orders.size).padStart(2, '0')}`;
+  const { partition, offset, timestamp } = await producer.send(recordOf({ name, account }));
+  const state = { attempts: 0, isFixed: false, isSkipped: false, isExpired: false };
+  const order = { name, account, partition, offset: Number(offset), timestamp, course, ...state };
+  orders.set(name, order);
+  coverage.add(`orders: ${course}`);
+  return order;
+}
+
+function recordOf({ name, account }: Pick<Order, 'name' | 'account'>): ProducerRecord {
+  return { topic, key: account, value: name, headers: { 'idempotency-key': name } };
 }
 
 function nextOrder({ plan, rng, orders }: HoldingWorld): Pick<Order, 'account' | 'course'> {

@@ -1,14 +1,14 @@
-import type { createClient } from '@sendonce/client';
 import type { Scenario } from '../seeds.testkit.ts';
 import { planHolding } from './plan.ts';
 import { runHoldingSeed } from './run-seed.ts';
+import type { EarlierRelease } from './world.ts';
 
 /** The seeds of `npm test`. They pass without patches, and each of `brokenHoldings` fails one of them. */
-export const quickSeeds: readonly number[] = [36, 9, 32, 14];
+export const quickSeeds: readonly number[] = [36, 9, 32, 245, 14];
 
-export function holding(createEarlierClient: typeof createClient | null = null): Scenario {
+export function holding(earlier: EarlierRelease | null = null): Scenario {
   return {
-    run: (db, seed) => runHoldingSeed(db, seed, createEarlierClient),
-    plan: (seed) => planHolding(seed, createEarlierClient !== null),
+    run: (db, seed) => runHoldingSeed(db, seed, earlier),
+    plan: (seed) => planHolding(seed, earlier !== null),
   };
 }

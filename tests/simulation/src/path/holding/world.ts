@@ -18,17 +18,33 @@ export interface LiveOrder extends Order {
   isExpired: boolean;
 }
 
+export interface EarlierRelease {
+  readonly createClient: typeof createClient;
+  readonly holdsKeys: boolean;
+}
+
+/** The state of the outage in `outage.ts`. */
+export interface Outage {
+  /** Of the members that start from now on. */
+  readonly concurrency: number;
+  isDown: boolean;
+  requests: number;
+  readonly failed: Set<LiveOrder>;
+  readonly finished: Set<LiveOrder>;
+}
+
 export interface HoldingWorld extends World {
   readonly plan: HoldingPlan;
   readonly database: ServiceDatabase;
   readonly provider: Provider | null;
-  /** Of the release that a rollback deploys; `null` for this one without `holdKeys`. */
-  readonly createEarlierClient: typeof createClient | null;
+  /** What a rollback deploys; `null` for this release without `holdKeys`. */
+  readonly earlier: EarlierRelease | null;
   /** By name, in the order in which they were sent. */
   readonly orders: Map<string, LiveOrder>;
   /** The skips that members without a dead-letter topic have reported. */
   readonly drops: Outcome[];
   readonly disruptions: Disruption[];
+  outage: Outage | null;
 }
 
 /** Returns the disruption, so that the caller can extend it. */
