@@ -191,6 +191,7 @@ export class CrashCount {
     if (this.#running !== null && this.#running >= handling.handledTo && isActive)
       byOffset.set(this.#running, this.crashesOf(this.#running) + 1);
     const wasCaughtUp = fetching.firstReadableTo >= 0 && fetching.firstReadableTo <= handling.handledTo;
+    if (wasCaughtUp) this.#searchLimitMs = null;
     const hasAdvanced = handling.passedTo > this.#position && handling.lanes?.hasUntriedKeys !== true;
     const starts = !isActive || wasCaughtUp || hasAdvanced ? 0 : this.#starts;
     return starts === 0 && byOffset.size === 0 ? null : { starts, byOffset };

@@ -400,6 +400,30 @@ describe('H2: with holdKeys', () => {
     },
   );
 
+  it('a new owner does not run a skipped message although the broker takes 25 s to name the skips', async () => {
+    const { group, failing, handled, failed, send, consume, skip } = setUp();
+    const slow = group.cluster.transport();
+    const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
+      if (api.name === 'OffsetFetch' && options.connection === 'skips') {
+        await group.pause(Math.min(25_000, options.timeoutMs));
+        if (options.timeoutMs < 25_000) throw new Error('The request has timed out.');
+      }
+      return slow.request(brokerId, api, body, options);
+    };
+    await group.play(async () => {
+      failing.add('a-1');
+      await send('a-1', 'a-2');
+      const first = await consume();
+      await group.until(() => failed.length > 0);
+      await first.close();
+      await skip(failed[0]!);
+      failing.clear();
+      await consume({ transport: changedTransport(slow, { request }) });
+      await group.until(() => group.committed() === 2);
+      expect(handled).toEqual(['a-2']);
+    });
+  });
+
   it('options that do not fit are refused by name', async () => {
     const { group, consume } = setUp();
     await group.play(async () => {
