@@ -43,7 +43,7 @@ export interface ConsumeOptions<
     | undefined;
   /**
    * Where a message goes after its last attempt, or at once if it is invalid. With `holdKeys`, the number of attempts is unlimited, so only
-   * invalid messages go there. The topic must exist.
+   * invalid and skipped messages go there, and those that keep crashing the process. The topic must exist.
    * @defaultValue none: a failing message is retried for ever, and blocks its partition
    */
   readonly deadLetterTopic?: string | undefined;
