@@ -71,7 +71,7 @@ export class Committer {
   #unacknowledgedIn: number | null = null;
   /** Partitions that cannot handle their records until their start offset is committed, and for which that commit has failed. */
   readonly #blocked = new WeakSet<Partition>();
-  /** The most characters of metadata that a commit may have. No request reveals the brokers' limit, so each refusal lowers this. */
+  /** The most characters of a commit's metadata. Reading the brokers' limit would need an ACL, so each refusal lowers this. */
   #metadataMax = Number.POSITIVE_INFINITY;
 
   constructor(deps: Dependencies) {
