@@ -12,7 +12,7 @@ import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { SimulatedProcess } from '../../simulated-process.ts';
 import { quiet } from '../world.ts';
 import type { Disruption } from './audit.ts';
-import { callDependency } from './outage.ts';
+import { callDependency } from './dependency.ts';
 import { deadLetterTopic, groupId, type HoldingWorld, noteDisruption, topic } from './world.ts';
 
 const never = new Promise<never>(() => {});

@@ -3,14 +3,12 @@
  * checks that the outcomes are right. This act also checks what they cost: the requests to the provider while it is down, the time of the
  * catch-up, and whether `health()` reports the lag that the handlers have really left.
  */
-import type { Call } from '@sendonce/client';
-import { sleep } from '../world.ts';
+import { responseMs } from './dependency.ts';
 import type { Fleet } from './fleet.ts';
 import type { OutagePlan } from './plan.ts';
 import type { HoldingWorld, LiveOrder, Outage } from './world.ts';
 
 const concurrency = 10;
-const responseMs = 400;
 const orderCount = 120;
 /** Every so many orders is of one busy account, which still has a backlog when the others have finished. */
 const busyEvery = 6;
@@ -26,17 +24,6 @@ interface Scene {
   readonly world: HoldingWorld;
   readonly fleet: Fleet;
   send(account: string): Promise<LiveOrder>;
-}
-
-/** The handler's call for an order of the course `dependent`. */
-export async function callDependency(world: HoldingWorld, order: LiveOrder, call: Call): Promise<void> {
-  const outage = world.outage!;
-  await call('notify', async () => {
-    outage.requests++;
-    if (!outage.isDown) return sleep(world, responseMs);
-    outage.failed.add(order);
-    throw Object.assign(new Error('The provider responded 503.'), { retriable: true, status: 503 });
-  });
 }
 
 /** Returns the violations. */
