@@ -1,8 +1,12 @@
-import { offsetCommit } from '@sendonce/kafka-protocol';
+import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { describe, expect, it } from 'vitest';
 import { Coordinator } from '../group/coordinator.ts';
 import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '../index.ts';
-import { encodeSkips, skipGroupOf } from '../partition/skips.ts';
+import { markAsOutage } from '../middleware/delivery.ts';
+import { encodeSkips, heldKeysIn, keyHashOf, timestampOfDeleted } from '../partition/commit-metadata.ts';
+import { skipGroupOf } from '../partition/skips.ts';
+import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 /** One partition. A message's value is its key and a number, and `failing` has the values or keys whose handler throws. */
@@ -42,6 +46,19 @@ function setUp(options = {}) {
     await transport.close();
   }
   return { group, failing, handled, failed, send, consume, deadLetters, skip };
+}
+
+/** Returns a transport whose commits of one partition are refused as too large unless `accepts` their metadata. */
+function tapCommits(group: SimulatedGroup, accepts: (metadata: string) => boolean): ProtocolTransport {
+  const transport = group.cluster.transport();
+  const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
+    const [topic] = (body as { topics?: { partitions: { committedMetadata: string }[] }[] }).topics ?? [];
+    if (api.name !== 'OffsetCommit' || accepts(topic!.partitions[0]!.committedMetadata))
+      return transport.request(brokerId, api, body, options);
+    const partitions = [{ partitionIndex: 0, errorCode: protocolErrorCodes.OFFSET_METADATA_TOO_LARGE }];
+    return { version: 9, body: { topics: [{ name: 'payments', partitions }] } } as never;
+  };
+  return changedTransport(transport, { request });
 }
 
 const healthy = (count: number, from = 0): string[] => numbers(count, from).map((n) => `k${n}-1`);
@@ -183,6 +200,78 @@ describe('H2: with holdKeys', () => {
     });
   });
 
+  it.each([
+    ['an outage', 5_000],
+    ['an ordinary error', 30_000],
+  ])(
+    'a provider that fails all keys with %s gets a few requests a second, and they recover',
+    async (kind, backoffMs) => {
+      const group = new SimulatedGroup(3);
+      let [isDown, requests, handled] = [true, 0, 0];
+      await group.play(async () => {
+        for (const partition of [0, 1, 2]) await group.send(numbers(300), partition);
+        await group.consume({
+          holdKeys: true,
+          handle() {
+            requests++;
+            if (!isDown) return void handled++;
+            const error = new Error('The provider responded 503.');
+            if (kind === 'an outage') markAsOutage(error, 0);
+            throw error;
+          },
+        });
+        await group.pause(25_000);
+        requests = 0;
+        await group.pause(30_000);
+        expect(requests / 30).toBeLessThan(5);
+        expect(group.warnings.length).toBeLessThan(15);
+        isDown = false;
+        await group.pause(1.2 * backoffMs);
+        expect(handled).toBe(900);
+      });
+    },
+  );
+
+  it('an outage of one provider does not delay the retries of another error, or of a key that fails once', async () => {
+    const { group, send, consume } = setUp();
+    const tries = new Map<string, number>();
+    await group.play(async () => {
+      await send(...healthy(150));
+      await consume({
+        handle({ key }: ConsumerMessage) {
+          const name = String(key);
+          tries.set(name, (tries.get(name) ?? 0) + 1);
+          if (tries.get(name)! > ({ once: 1, other: 5 }[name] ?? Number.POSITIVE_INFINITY)) return;
+          const error = Object.assign(new Error('down'), { code: name === 'other' ? 'OTHER' : 'DOWN' });
+          markAsOutage(error, 0);
+          throw error;
+        },
+      });
+      await group.pause(10_000);
+      await send('once-1', 'other-1');
+      await group.pause(5_000);
+      expect([tries.get('once'), tries.get('other')]).toEqual([2, 6]);
+    });
+  });
+
+  it.each(['refuses', 'does not acknowledge'])('a dead letter that Kafka %s holds only its key', async (how) => {
+    const { group, handled, send, consume } = setUp();
+    const accepted = Promise.withResolvers<void>();
+    let isRefused = how === 'refuses';
+    const producer = { send: () => (isRefused ? Promise.reject(new Error('refused')) : accepted.promise) };
+    await group.play(async () => {
+      await send('invalid-1', 'invalid-2', ...healthy(100));
+      const consumer = await consume({ onFailure: retryThenDeadLetter({ producer, topic: 'dlq' }) });
+      await group.pause(20_000);
+      const waitingKeys = [{ key: 'invalid', code: 'NOT_PARKED', messages: 2 }];
+      expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [], partitions: [{ waitingKeys }] });
+      expect([handled.length, group.committed()]).toEqual([100, 0]);
+      isRefused = false;
+      accepted.resolve();
+      await group.until(() => group.committed() === 102);
+    });
+  });
+
   it('an outage of the deduplicator holds no key', async () => {
     const { group, send, consume } = setUp({ concurrency: 2 });
     const tried = new Set<bigint>();
@@ -211,6 +300,127 @@ describe('H2: with holdKeys', () => {
       await consume();
       await group.until(() => group.committed() === 3);
       expect([handled, group.eventsOf('messages-missed').length]).toEqual([['b-1', 'a-2'], 1]);
+      expect(group.warnings.join()).toContain('payments:0:0, with the key "a". It is lost');
+    });
+  });
+
+  it('a waiting message that retention removes is logged with its key, and can still be skipped', async () => {
+    const { group, failing, handled, failed, send, consume, deadLetters, skip } = setUp();
+    await group.play(async () => {
+      failing.add('a-1');
+      await send('a-1', 'a-2');
+      await consume(await deadLetters());
+      await group.until(() => failed.length > 0);
+      group.cluster.partition('payments', 0).deleteRecordsBefore(2);
+      await skip({ ...failed[0]!, timestamp: timestampOfDeleted(keyHashOf(Buffer.from('b'))) });
+      await group.pause(20_000);
+      expect(handled, 'the skip is of another key').toEqual([]);
+      expect(group.warnings.filter((line) => line.includes('payments:0:0, with the key "a"'))).toHaveLength(1);
+      await skip({ ...failed[0]!, timestamp: timestampOfDeleted(keyHashOf(Buffer.from('a'))) });
+      await group.until(() => group.committed() === 2);
+      expect([handled, group.cluster.records('dlq').length]).toEqual([['a-2'], 1]);
+    });
+  });
+
+  it('the lag is what a recovered key has left, in health() and in the commit, and its draining is no standstill', async () => {
+    const { group, send, consume } = setUp();
+    let [isBroken, left] = [true, 200];
+    let metadata = '';
+    const transport = tapCommits(group, (committed) => {
+      metadata = committed;
+      return true;
+    });
+    await group.play(async () => {
+      await send(...numbers(1_000).map((n) => (Number(n) % 5 === 0 ? `a-${n}` : `k${n}-1`)));
+      async function handle({ key }: ConsumerMessage): Promise<void> {
+        if (String(key) !== 'a') return;
+        if (isBroken) throw new Error('declined');
+        await group.pause(1_000);
+        left--;
+      }
+      const consumer = await consume({ handle, transport });
+      await group.pause(10_000);
+      expect(consumer.health().lag).toBe(0);
+      isBroken = false;
+      await group.until(() => left === 100);
+      expect(consumer.health()).toMatchObject({ lag: 100, standstill: null, blocked: [] });
+      await consumer.close();
+      expect(heldKeysIn(metadata, group.committed()!)).toMatchObject({ readTo: 1_000, backlog: left });
+      const next = await consume({ handle });
+      await group.until(() => left === 90);
+      expect(next.health().lag).toBe(90);
+    });
+  });
+
+  it('a new owner does not count finished messages as lag, and says that it reads them again', async () => {
+    const { group, failing, handled, send, consume } = setUp();
+    await group.play(async () => {
+      failing.add('a');
+      await send('a-1');
+      for (const round of numbers(30)) await send(...healthy(20, Number(round) * 20).map((each) => each.padEnd(1_000)));
+      const first = await consume();
+      await group.until(() => handled.length === 600);
+      await first.close();
+      await send('b-1');
+      const slow = group.cluster.transport();
+      const request: ProtocolTransport['request'] = async (...given) => {
+        if (given[1].name === 'Fetch') await group.pause(1_000);
+        return slow.request(...given);
+      };
+      const next = await consume({ transport: changedTransport(slow, { request }), fetchAheadBytes: 50_000 });
+      await group.pause(15_000);
+      expect(next.health()).toMatchObject({ canHandle: true, lag: 1, standstill: { cause: 'rereading' } });
+      await group.until(() => handled.length === 601);
+      expect(next.health()).toMatchObject({ lag: 0, standstill: null });
+    });
+  });
+
+  it.each([
+    [1_024, 0],
+    [300, 480],
+    [60, 480],
+  ])(
+    'a limit of %i characters of metadata stops no commit, and %i finished messages are repeated',
+    async (limit, repeats) => {
+      const { group, failing, handled, send, consume } = setUp();
+      const limited = () => ({ transport: tapCommits(group, (metadata) => metadata.length <= limit) });
+      await group.play(async () => {
+        for (const value of healthy(120, 1)) failing.add(value);
+        await send(...healthy(601));
+        const first = await consume(limited());
+        await group.pause(20_000);
+        expect([group.committed(), first.health().blocked]).toEqual([1, []]);
+        expect(group.warnings.filter((line) => line.includes('offset.metadata.max.bytes'))).toHaveLength(1);
+        await first.close();
+        failing.clear();
+        await consume(limited());
+        await group.until(() => group.committed() === 601);
+        expect([new Set(handled).size, handled.length - 601]).toEqual([601, repeats]);
+      });
+    },
+  );
+
+  it('a new owner does not run a skipped message although the broker takes 25 s to name the skips', async () => {
+    const { group, failing, handled, failed, send, consume, skip } = setUp();
+    const slow = group.cluster.transport();
+    const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
+      if (api.name === 'OffsetFetch' && options.connection === 'skips') {
+        await group.pause(Math.min(25_000, options.timeoutMs));
+        if (options.timeoutMs < 25_000) throw new Error('The request has timed out.');
+      }
+      return slow.request(brokerId, api, body, options);
+    };
+    await group.play(async () => {
+      failing.add('a-1');
+      await send('a-1', 'a-2');
+      const first = await consume();
+      await group.until(() => failed.length > 0);
+      await first.close();
+      await skip(failed[0]!);
+      failing.clear();
+      await consume({ transport: changedTransport(slow, { request }) });
+      await group.until(() => group.committed() === 2);
+      expect(handled).toEqual(['a-2']);
     });
   });
 
