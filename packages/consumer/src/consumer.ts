@@ -36,7 +36,7 @@ import { StoreWatch } from './store/store-watch.ts';
 import { Subscription } from './subscription.ts';
 import { coalesced } from './time/coalesced.ts';
 import { Condition } from './time/condition.ts';
-import { createWork, inFlightMaxOf } from './work/create-work.ts';
+import { createWork } from './work/create-work.ts';
 import { withSuspectsAlone } from './work/suspects.ts';
 
 export interface CloseOptions {
@@ -123,7 +123,7 @@ export class Consumer implements AsyncDisposable {
     const hasOwnCommits = commits && options.transactions === undefined;
     this.#starts = new StartFinder({
       ...options,
-      inFlightMax: hasOwnCommits && options.detectCrashes ? inFlightMaxOf(options) : null,
+      countsCrashes: hasOwnCommits && options.detectCrashes,
       cluster,
       coordinator,
       driver,

@@ -1,8 +1,6 @@
 import { causesOf, fieldOf } from '@sendonce/kafka-protocol/common';
 import { isBlockageCode } from './commit-metadata.ts';
 
-export { type Blockage, blockageIn } from './commit-metadata.ts';
-
 /**
  * Returns the first error code in the chain of causes, or the first class name if no error has a code. Ignores `MESSAGE_FAILED` wrappers.
  */

@@ -18,8 +18,6 @@
  */
 import type { Crashes } from './commit-metadata.ts';
 
-export { type Crashes, crashesIn } from './commit-metadata.ts';
-
 const startsBeforeSearch = 2;
 /** A message fails after this many crashes. Fewer could be a coincidence, such as a deployment or a node failure while it ran. */
 export const crashesBeforeFailure = 3;
@@ -59,7 +57,7 @@ export class CrashCount {
   #committed: Crashes | null | undefined;
 
   /** `before` is what the previous owner committed. */
-  constructor(partition: Owner, before: Crashes | null, _inFlightMax?: number) {
+  constructor(partition: Owner, before: Crashes | null) {
     const starts = before?.starts ?? 0;
     const firstSearch = startsBeforeSearch + 1;
     const level = Math.min(Math.max(0, starts - firstSearch), searchLimitsMs.length - 1);

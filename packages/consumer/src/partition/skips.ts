@@ -13,8 +13,6 @@ import { isSkipOf, type Skip, skipsIn } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
 import { committedOffsets } from './start-offsets.ts';
 
-export { encodeSkips, type Skip, skipsIn } from './commit-metadata.ts';
-
 const defaultTimeoutMs = 30_000;
 
 export const skipGroupOf = (groupId: string): string => `${groupId}.sendonce-skips`;

@@ -6,9 +6,8 @@ import { areIncarnationsOfOneTopic, haveOneTopicId } from '../cluster/topic-tag.
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
-import { type CommitMetadata, decodeMetadata } from './commit-metadata.ts';
+import { type CommitMetadata, decodeMetadata, withoutExtension } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
-import { withoutExtension } from './metadata-extension.ts';
 
 // A partition's start offset is committed before its first message. Otherwise a restart with `from: 'latest'` would skip messages. That
 // commit also records the topic's partition count, for the reason given at `initialCountOf` in `start/uncommitted.ts`.

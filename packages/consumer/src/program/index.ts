@@ -1,11 +1,22 @@
 /** The dead-letter command, and the parts of it that the `sendonce` command shares. */
 
 export { addresseeOf } from '../failure/addressee.ts';
-export { type Blockage, blockageIn } from '../partition/blockage.ts';
-export { isOfEarlierTopic } from '../partition/commit-metadata.ts';
-export { type Crashes, crashesBeforeFailure, crashesIn } from '../partition/crashes.ts';
-export { type HeldKey, type HeldKeys, heldKeyFinder, heldKeysIn } from '../partition/held-keys.ts';
-export { encodeSkips, type Skip, skipGroupOf, skipsIn } from '../partition/skips.ts';
+export {
+  type Blockage,
+  blockageIn,
+  type Crashes,
+  crashesIn,
+  encodeSkips,
+  type HeldKey,
+  type HeldKeys,
+  heldKeyFinder,
+  heldKeysIn,
+  isOfEarlierTopic,
+  type Skip,
+  skipsIn,
+} from '../partition/commit-metadata.ts';
+export { crashesBeforeFailure } from '../partition/crashes.ts';
+export { skipGroupOf } from '../partition/skips.ts';
 export { DeadLetterTopic } from '../tools/dead-letters/dead-letter-topic.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from '../tools/dead-letters/resolutions.ts';
 export { fetchPage, type OffsetRange, type Page, type PageRequest } from '../tools/fetch-page.ts';

@@ -1,6 +1,6 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { sourceOf } from '../observe/error-sources.ts';
-import { limitedTo } from '../partition/held-keys.ts';
+import { limitedTo } from '../partition/commit-metadata.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { recordMoveBack } from '../partition/reading.ts';

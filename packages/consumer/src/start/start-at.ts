@@ -6,8 +6,8 @@ import { sourceOf } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { ResolvedOptions } from '../options.ts';
+import { type HeldKeys, heldKeysIn, limitedTo } from '../partition/commit-metadata.ts';
 import type { Driver } from '../partition/driver.ts';
-import { type HeldKeys, heldKeysIn, limitedTo } from '../partition/held-keys.ts';
 import { KeyLanes } from '../partition/key-lanes.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -37,11 +37,8 @@ export interface Lookup
   readonly errors: OngoingErrors;
   readonly observer: Observer;
   readonly timeoutMs: number;
-  /**
-   * The most messages of one partition that can be started beyond its committable offset. `CrashCount` needs it to know how many messages
-   * may have caused a crash. It is `null` if crashes cannot be counted.
-   */
-  readonly inFlightMax: number | null;
+  /** Whether commits count the partitions' starts and crashes (see `partition/crashes.ts`). */
+  readonly countsCrashes: boolean;
   /** For each partition that started at a commit without a topic tag, that commit. Earlier releases and other clients write no tag. */
   readonly untagged: WeakMap<Partition, Position>;
   /** The topics whose recreation has already been reported. */

@@ -1,7 +1,8 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { sourceOf, startSource } from '../observe/error-sources.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
-import { CrashCount, crashesIn } from '../partition/crashes.ts';
+import { crashesIn } from '../partition/commit-metadata.ts';
+import { CrashCount } from '../partition/crashes.ts';
 import type { Partition } from '../partition/partition.ts';
 import { committedOffsets } from '../partition/start-offsets.ts';
 import { backoffMs } from '../time/backoff.ts';
@@ -102,12 +103,8 @@ async function startFresh(lookup: Lookup, fresh: readonly Partition[]): Promise<
   for (const partition of known) {
     const commit = committed.get(partition.name);
     if (partition.commits.initialCount === null) partition.commits.noteInitialCount(commit?.initialCount ?? null);
-    if (lookup.inFlightMax !== null)
-      partition.commits.crashes ??= new CrashCount(
-        partition,
-        crashesIn(commit?.metadata, commit?.offset ?? -1),
-        lookup.inFlightMax,
-      );
+    if (lookup.countsCrashes)
+      partition.commits.crashes ??= new CrashCount(partition, crashesIn(commit?.metadata, commit?.offset ?? -1));
     if (commit?.topicTag === null) lookup.untagged.set(partition, commit);
   }
   if (lookup.dedup?.commitsOffsets) return startFromStore(lookup, known, committed);

@@ -11,7 +11,7 @@ import type { DeletedMessages } from '../progress/deleted-messages.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
-import { aheadPerHandler, type DeliveryStrategy } from './delivery-strategy.ts';
+import type { DeliveryStrategy } from './delivery-strategy.ts';
 import { FailureHandler } from './failure-handler.ts';
 import { HeldKeyLog } from './held-key-log.ts';
 import { HoldingKeys } from './holding-keys.ts';
@@ -35,16 +35,6 @@ interface Dependencies {
   /** Called when space in the fetch buffer is freed, so that the fetcher can fetch more. */
   readonly onRoom: () => void;
   readonly onInternalError: (error: unknown) => void;
-}
-
-/** Returns how many messages a partition may have started beyond its committable offset. */
-export function inFlightMaxOf({
-  handle,
-  concurrency,
-  maxBatchMessages,
-  messagesPerTransaction,
-}: ResolvedOptions): number {
-  return Math.max(concurrency * aheadPerHandler, handle === undefined ? maxBatchMessages : messagesPerTransaction);
 }
 
 /**

@@ -12,7 +12,7 @@ export const messagesPerPiece = 16;
  * How many messages may be in flight from the oldest unfinished one on, per unit of `concurrency`. This bounds how many are redelivered if
  * the oldest is still unfinished when the partition is revoked.
  */
-export const aheadPerHandler = 32;
+const aheadPerHandler = 32;
 /**
  * The limit for unfinished messages per unit of `concurrency` while the memory budget is nearly full, since their memory cannot be freed.
  */
