@@ -1,4 +1,5 @@
 import type { ClusterView } from './cluster/cluster-view.ts';
+import { defaultRequestTimeoutMs } from './cluster/request-watch.ts';
 import { GroupError } from './group/group-errors.ts';
 import type { Membership } from './group/membership.ts';
 import { nameOf } from './model/topic-partition.ts';
@@ -176,6 +177,10 @@ export class GroupLoop {
       // The event loop was blocked for longer than the session timeout: the partitions may have
       // been reassigned.
       if (lateMs + heartbeatIntervalMs >= sessionTimeoutMs) this.#wasFrozen(lateMs);
+      // After a session timeout the partitions may have been reassigned. So this member stops starting messages: otherwise it and the new
+      // owner would both handle every message until the coordinator responds.
+      const sessionLeftMs = this.#confirmedAtMs + sessionTimeoutMs - runtime.monotonicMs();
+      const expiry = runtime.schedule(Math.max(sessionLeftMs, heartbeatIntervalMs), () => this.#holdIfExpired());
       try {
         if (await membership.heartbeat(assigned.list)) this.#rejoin();
         this.#confirmedAtMs = runtime.monotonicMs();
@@ -189,10 +194,11 @@ export class GroupLoop {
         failures++;
         this.#handleGroupError(error);
         // If the member must rejoin, the heartbeat's error is not reported: the join reports its own.
-        if (!this.#isRejoinDue) errors.failed(groupSource, error, graceMs);
-        // After a session timeout the partitions may have been reassigned. So this member stops starting messages: otherwise it and the new
-        // owner would both handle every message until the coordinator responds.
-        if (this.#isUnconfirmedFor(sessionTimeoutMs)) this.#hold();
+        if (!this.#isRejoinDue)
+          errors.failed(groupSource, error, this.#isUnconfirmedFor(defaultRequestTimeoutMs) ? 0 : graceMs);
+        this.#holdIfExpired();
+      } finally {
+        runtime.cancel(expiry);
       }
     }
   }
@@ -209,6 +215,10 @@ export class GroupLoop {
   /** Whether the coordinator has not confirmed this membership for `ms`. */
   #isUnconfirmedFor(ms: number): boolean {
     return this.#deps.runtime.monotonicMs() - this.#confirmedAtMs >= ms;
+  }
+
+  #holdIfExpired(): void {
+    if (this.#isUnconfirmedFor(this.#deps.sessionTimeoutMs)) this.#hold();
   }
 
   /** Stops all partitions from starting messages until a heartbeat confirms the membership. */

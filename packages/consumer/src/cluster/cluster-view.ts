@@ -13,6 +13,8 @@ export interface Leader {
 
 const noLeader: Leader = { brokerId: -1, epoch: -1 };
 
+type Wait = (request: Promise<void>) => Promise<unknown>;
+
 interface KnownTopic {
   readonly errorCode: number;
   readonly topicId: string | undefined;
@@ -149,9 +151,15 @@ export class ClusterView {
     return (this.#known.get(topic)?.leaders ?? []).map((_, partition) => ({ topic, partition }));
   }
 
-  /** Requests the current partition counts of `topics`, which may include topics that only other members subscribe to. */
-  async countPartitions(topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    const known = await this.#requestOrCached([...new Set([...this.#topics, ...topics])]);
+  /**
+   * Requests the current partition counts of `topics`, which may include topics that only other members subscribe to. If `wait` ends before
+   * the request does, cached counts are returned.
+   */
+  async countPartitions(
+    topics: readonly string[],
+    wait: Wait = (request) => request,
+  ): Promise<ReadonlyMap<string, number>> {
+    const known = await this.#requestOrCached([...new Set([...this.#topics, ...topics])], wait);
     const unresolved = [...known].find(([, { errorCode }]) => !finalCodes.includes(errorCode));
     // After a transient error a topic's count is unknown. Reporting 0 would make the assignor revoke its partitions from their owners.
     if (unresolved !== undefined) {
@@ -164,14 +172,17 @@ export class ClusterView {
   }
 
   /**
-   * Refreshes the metadata of `topics`. If that fails and all of them are cached, returns the cached metadata, so that the failure does not
-   * delay the assignment of known partitions.
+   * Refreshes the metadata of `topics`. If that fails or is slow and all of them are cached, returns the cached metadata, so that it does
+   * not delay the assignment of known partitions.
    */
-  async #requestOrCached(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
+  async #requestOrCached(topics: readonly string[], wait: Wait): Promise<ReadonlyMap<string, KnownTopic>> {
+    const areCached = (): boolean => topics.every((topic) => this.#known.has(topic));
+    const updating = this.#update(topics);
     try {
-      await this.#update(topics);
+      await wait(updating);
+      if (!areCached()) await updating;
     } catch (error) {
-      if (!topics.every((topic) => this.#known.has(topic))) throw error;
+      if (!areCached()) throw error;
     }
     return this.#known;
   }

@@ -1,8 +1,7 @@
 import { metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-
-const timeoutMs = 10_000;
+import { defaultRequestTimeoutMs } from './request-watch.ts';
 
 /**
  * Returns the sorted names of the topics that match any pattern. Internal topics never match, nor do those that the user may not
@@ -15,7 +14,7 @@ export async function matchingTopics(transport: ProtocolTransport, patterns: rea
     null,
     metadata,
     { topics: null },
-    { timeoutMs, connection: 'topics', versions: { min: 1, max: metadata.versions.max } },
+    { timeoutMs: defaultRequestTimeoutMs, connection: 'topics', versions: { min: 1, max: metadata.versions.max } },
   );
   if (body.errorCode !== protocolErrorCodes.NONE) {
     const what = `Cannot list the cluster's topics: the broker returned ${protocolErrorName(body.errorCode)}.`;

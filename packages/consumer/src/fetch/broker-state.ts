@@ -1,4 +1,3 @@
-import { AdaptiveTimeout } from '@sendonce/kafka-protocol/common';
 import type { Connections, PlannedFetch } from './fetch-plan.ts';
 import { FetchSession } from './fetch-session.ts';
 import { ResponseSize } from './response-size.ts';
@@ -12,7 +11,7 @@ const backlogConnections = ['fetch 1', 'fetch 2'];
 const longestThrottleMs = 300_000;
 const reportThrottleEveryMs = 60_000;
 
-/** The fetcher's state for one broker: its connections, fetch session, response size, timeout and throttling. */
+/** The fetcher's state for one broker: its connections, fetch session, response size and throttling. */
 export class BrokerState {
   readonly brokerId: number;
   /** When bytes of a late response last arrived. This distinguishes a slow link from a stalled broker. */
@@ -21,7 +20,6 @@ export class BrokerState {
   overdueAtMs = Number.NEGATIVE_INFINITY;
   readonly session = new FetchSession();
   readonly size = new ResponseSize();
-  readonly timeout = new AdaptiveTimeout();
   /** Until this time, requests to this leader omit the consumer's rack, because a follower that it recommended has failed. */
   withoutRackUntilMs = Number.NEGATIVE_INFINITY;
   readonly #busy = new Map<string, { readonly kind: Use['kind']; readonly waitsUntilMs: number }>();

@@ -1,6 +1,7 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { fieldOf, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { defaultRequestTimeoutMs, RequestWatch } from '../cluster/request-watch.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -45,10 +46,13 @@ const { NONE, OFFSET_OUT_OF_RANGE } = protocolErrorCodes;
  * itself, instead of recommending the same follower again at once.
  */
 const withoutRackMs = 30_000;
+/** When a fetch is checked for a lost response, not counting the time for which the broker may hold it. */
+const checkAfterMs = 3_000;
 
 /** Sends the fetcher's requests, and applies their responses to the partitions. An exchange is one request with its response. */
 export class Exchanges {
   readonly #deps: Dependencies;
+  readonly #requests: RequestWatch;
   readonly #brokers = new Map<number, BrokerState>();
   /** A counter that rises whenever a partition receives records. It provides `servedAt`, by which partitions take turns. */
   #served = 0;
@@ -56,6 +60,7 @@ export class Exchanges {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#requests = new RequestWatch(deps.transport, deps.runtime);
   }
 
   brokerOf(brokerId: number): BrokerState {
@@ -73,7 +78,7 @@ export class Exchanges {
 
   /** Asks a new leader whether its log contains the partitions' fetch positions (KIP-320). Does nothing if no connection is free. */
   validate(brokerId: number, states: readonly FetchState[]): void {
-    const { recovery, supervisor, transport } = this.#deps;
+    const { recovery, supervisor } = this.#deps;
     const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (entries, options) => {
       const leaders = states.map(({ leader }) => leader);
       const queries = states.map(({ partition: { topic, partition, fetching }, leader }) => ({
@@ -82,7 +87,7 @@ export class Exchanges {
         currentLeaderEpoch: leader.epoch,
         leaderEpoch: fetching.epochs.last,
       }));
-      const ends = await epochEnds(transport, brokerId, queries, options);
+      const ends = await epochEnds(this.#requests, brokerId, queries, options);
       for (const [index, entry] of entries.entries()) {
         const { partition } = entry.state;
         if (entry.state.awaits(entry)) recovery.validated(partition, leaders[index]!, ends.get(partition.name));
@@ -120,14 +125,16 @@ export class Exchanges {
     const onProgress = (): void => {
       progressAtMs = runtime.monotonicMs();
     };
-    const timeoutMs = use.maxWaitMs + (requestTimeoutMs ?? broker.timeout.ms);
     try {
-      await request(entries, { timeoutMs, connection, onProgress });
-      broker.timeout.succeeded(runtime.monotonicMs() - sentAtMs - use.maxWaitMs);
+      await request(entries, {
+        timeoutMs: use.maxWaitMs + (requestTimeoutMs ?? defaultRequestTimeoutMs),
+        checkAfterMs: use.maxWaitMs + (requestTimeoutMs ?? checkAfterMs),
+        fallbackId: states.find(({ replica }) => replica !== null)?.leader.brokerId,
+        connection,
+        onProgress,
+      });
     } catch (error) {
-      const nowMs = runtime.monotonicMs();
-      broker.timeout.failed(nowMs - sentAtMs);
-      if (nowMs - sentAtMs >= timeoutMs) broker.size.timedOut(nowMs);
+      if (fieldOf(error, 'code') === 'REQUEST_TIMEOUT') broker.size.timedOut(runtime.monotonicMs());
       this.#failAll(entries, ({ partition }) => recovery.failed(partition, error));
     } finally {
       runtime.cancel(lateTimer);
@@ -142,7 +149,7 @@ export class Exchanges {
     entries: readonly RequestEntry[],
     options: RequestOptions,
   ): Promise<void> {
-    const { isolation, rack = '', recovery, runtime, transport } = this.#deps;
+    const { isolation, rack = '', recovery, runtime } = this.#deps;
     const { brokerId, maxWaitMs, minBytes, maxBytes } = planned;
     const broker = this.brokerOf(brokerId);
     const targets = planned.partitions.map(({ candidate, maxBytes, reservedBytes }, index): Requested => {
@@ -168,7 +175,10 @@ export class Exchanges {
     const sentAtMs = runtime.monotonicMs();
     let response: FetchResponse;
     try {
-      response = await sendFetch(transport, brokerId, request, parameters, usesTopicIds, { ...options, onProgress });
+      response = await sendFetch(this.#requests, brokerId, request, parameters, usesTopicIds, {
+        ...options,
+        onProgress,
+      });
     } catch (error) {
       session?.failed();
       unreserve(targets);
@@ -177,7 +187,9 @@ export class Exchanges {
     const nowMs = runtime.monotonicMs();
     const { errorCode, throttleTimeMs, recordBytes } = response;
     session?.responded(response);
-    broker.size.received(recordBytes, nowMs - (firstByteAtMs ?? nowMs), nowMs);
+    // Without a report of progress, a late response may have been in transit all that time, so it says nothing about the link.
+    if (firstByteAtMs !== undefined || nowMs - sentAtMs <= maxWaitMs + lateAfterMs)
+      broker.size.received(recordBytes, nowMs - (firstByteAtMs ?? nowMs), nowMs);
     if (throttleTimeMs > 0 && broker.throttle(throttleTimeMs, nowMs)) this.#reportThrottle(brokerId, throttleTimeMs);
     if (errorCode === NONE && !(throttleTimeMs > 0 && response.isEmpty)) {
       const partitions = targets.map(({ entry }) => entry.state.partition);

@@ -1,11 +1,11 @@
 import { fetch, offsetForLeaderEpoch, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { Requests, WatchedOptions } from '../cluster/request-watch.ts';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { FetchTarget, SessionRequest } from './fetch-session.ts';
 
-export type RequestOptions = Omit<ProtocolRequestOptions, 'versions'>;
+export type RequestOptions = Omit<WatchedOptions, 'versions'>;
 type FetchBody = ReturnType<typeof fetch.decodeResponse>['body'];
 export type PartitionResponse = FetchBody['responses'][number]['partitions'][number];
 
@@ -29,7 +29,7 @@ const lastVersionWithNames = 12;
 const newestVersion = 18;
 
 export async function sendFetch(
-  transport: ProtocolTransport,
+  requests: Requests,
   brokerId: number,
   { sessionId, sessionEpoch, sent, forgotten }: SessionRequest,
   parameters: FetchParameters,
@@ -49,7 +49,7 @@ export async function sendFetch(
     forgottenTopicsData: byTopic(forgotten, ({ partition }) => partition),
   };
   const versions = { min: 4, max: usesTopicIds ? newestVersion : lastVersionWithNames };
-  const { version, body } = await transport.request(brokerId, fetch, request, { ...options, versions });
+  const { version, body } = await requests.request(brokerId, fetch, request, { ...options, versions });
   const keyOf = ({ topic, topicId }: Pick<FetchTarget, 'topic' | 'topicId'>) =>
     version > lastVersionWithNames ? topicId : topic;
   const topics = new Map<string | undefined, Map<number, PartitionResponse>>();
@@ -101,14 +101,14 @@ const epochVersions = { min: 3, max: 4 };
  * Asks a leader where the given epochs end, by partition name. If the broker does not support the request, every result is -1 (unknown).
  */
 export async function epochEnds(
-  transport: ProtocolTransport,
+  requests: Requests,
   brokerId: number,
   queries: readonly EpochQuery[],
   options: RequestOptions,
 ): Promise<ReadonlyMap<string, EpochEnd>> {
   try {
     const request = { replicaId: -1, topics: groupByTopic(queries) };
-    const { body } = await transport.request(brokerId, offsetForLeaderEpoch, request, {
+    const { body } = await requests.request(brokerId, offsetForLeaderEpoch, request, {
       ...options,
       versions: epochVersions,
     });

@@ -6,6 +6,9 @@ import {
   protocolErrorCodes,
   syncGroup,
 } from '@sendonce/kafka-protocol';
+import { within } from '@sendonce/kafka-protocol/common';
+import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
+import { defaultRequestTimeoutMs, type WatchedOptions } from '../cluster/request-watch.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, keepOwners, protocolNames } from './assignment.ts';
 import { GroupError, groupActionFor } from './group-errors.ts';
@@ -26,10 +29,12 @@ import {
 } from './member-messages.ts';
 
 /**
- * The timeout of JoinGroup and SyncGroup. The coordinator responds only once all members have joined, but this can still be short:
- * repeating a request keeps the member's registration, and recovers a lost response at once.
+ * When JoinGroup and SyncGroup are checked for a lost response. The coordinator responds only once all members have joined, so the check
+ * often mistakes that wait for a loss. This is harmless: repeating a request keeps the member's registration.
  */
-const joinTimeoutMs = 10_000;
+const joinCheckAfterMs = 10_000;
+/** How long the leader waits for fresh partition counts if it has cached ones. Its session would not outlast two slow responses. */
+const freshCountsMs = 5_000;
 /** After this many heartbeats since the last join, a JoinGroup request that timed out earlier is no longer expected to reach the broker. */
 const lateJoinHeartbeats = 5;
 
@@ -142,7 +147,7 @@ export class ClassicMember implements GroupMember {
         protocolName: joined.protocolName,
         assignments,
       },
-      { connection: 'join', timeoutMs: joinTimeoutMs },
+      this.#joinOptions,
     );
     this.#check(body.errorCode, 'SyncGroup');
     this.#become('stable');
@@ -171,7 +176,8 @@ export class ClassicMember implements GroupMember {
     const { body } = await coordinator.request(
       heartbeat,
       { groupId, generationId: generation, memberId, groupInstanceId },
-      { timeoutMs: coordinator.heartbeatTimeoutMs(sessionTimeoutMs) },
+      // The join's connection is open and idle. Opening another one to a slow broker could take the rest of the session.
+      { connection: 'join', checkAfterMs: coordinator.heartbeatTimeoutMs(sessionTimeoutMs) },
     );
     // Ignore the response if it belongs to an earlier generation, or if the member is already rejoining.
     if (this.#state !== 'stable' || generation !== this.#generation) return false;
@@ -195,6 +201,12 @@ export class ClassicMember implements GroupMember {
     await coordinator.deliver(timeoutMs, (options) =>
       coordinator.request(leaveGroup, { groupId, memberId, members: [{ memberId }] }, options),
     );
+  }
+
+  /** The coordinator may hold JoinGroup and SyncGroup for the rebalance timeout, before its response even starts on its way. */
+  get #joinOptions(): WatchedOptions {
+    const timeoutMs = Math.min(longestTimerMs, this.#deps.rebalanceTimeoutMs + defaultRequestTimeoutMs);
+    return { connection: 'join', timeoutMs, checkAfterMs: joinCheckAfterMs };
   }
 
   /** Resets the member's state after it has left the group or was removed from it. */
@@ -222,7 +234,7 @@ export class ClassicMember implements GroupMember {
       const { body } = await coordinator.request(
         joinGroup,
         { ...request, memberId: this.#memberId },
-        { connection: 'join', timeoutMs: joinTimeoutMs },
+        this.#joinOptions,
       );
       return body;
     };
@@ -266,9 +278,9 @@ export class ClassicMember implements GroupMember {
   ): Promise<{ memberId: string; assignment: Buffer }[]> {
     checkGroupSize(members.length, 0);
     const subscribers = members.map(({ memberId, metadata }) => decodeSubscription(memberId, metadata));
-    this.#assignedCounts = await this.#deps.cluster.countPartitions([
-      ...new Set(subscribers.flatMap(({ topics }) => topics)),
-    ]);
+    const { cluster, runtime } = this.#deps;
+    const wanted = [...new Set(subscribers.flatMap((each) => each.topics))];
+    this.#assignedCounts = await cluster.countPartitions(wanted, (request) => within(freshCountsMs, request, runtime));
     // When the group switches to an eager protocol, cooperative members have joined without revoking their partitions, and cannot commit
     // until they have received this assignment. So this assignment leaves all partitions with their owners, which can then finish and
     // commit. Another rebalance follows and moves the partitions.

@@ -151,9 +151,9 @@ export class ConsumerMember implements GroupMember {
   async #send(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
     const { coordinator, groupId, groupInstanceId: instanceId } = this.#deps;
     const { memberId } = this;
-    const timeoutMs = coordinator.heartbeatTimeoutMs(this.#deps.sessionTimeoutMs);
+    const checkAfterMs = coordinator.heartbeatTimeoutMs(this.#deps.sessionTimeoutMs);
     const { body } = await coordinator
-      .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId }, { timeoutMs })
+      .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId }, { checkAfterMs })
       .catch((error) => {
         this.#mayHaveMissed = true;
         if (!isUnsupportedApi(error)) throw error;

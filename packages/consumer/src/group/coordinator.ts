@@ -7,15 +7,15 @@ import {
   type ProtocolResponse,
   type ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
+import { defaultRequestTimeoutMs, RequestWatch, type WatchedOptions } from '../cluster/request-watch.ts';
+import { unlessMoved } from '../cluster/unless-moved.ts';
 import { Condition } from '../time/condition.ts';
 import { type GroupAction, GroupError, groupActionFor, groupErrorText } from './group-errors.ts';
 
-/** The default timeout of coordinator requests. It is longer than a broker waits for a commit to be replicated. */
-const requestTimeoutMs = 7_000;
-/** The timeout of FindCoordinator. Any broker can respond at once, so a slow one is assumed to be frozen, and another is tried. */
-const findTimeoutMs = 3_000;
-/** If a response is this late, the consumer checks whether the coordinator has moved. */
-const lateAfterMs = 2_000;
+/** When a request is checked for a lost response. It is longer than a broker waits for a commit to be replicated. */
+const checkAfterMs = 7_000;
+/** The timeout of FindCoordinator while brokers are known to be quick. It moves the lookup away from a broker that has frozen since. */
+const quickLookUpMs = 3_000;
 const finalAttempts = 5;
 /** How long `deliver` waits for the response to one attempt before it starts the next. */
 const finalAttemptMs = 500;
@@ -27,21 +27,25 @@ export class Coordinator {
   readonly #transport: ProtocolTransport;
   readonly #groupId: string;
   readonly #runtime: Runtime;
-  readonly #timeoutMs: number;
+  readonly #requests: RequestWatch;
+  readonly #timeoutMs: number | undefined;
   readonly #connection: string;
   #finding: Promise<number> | null = null;
+  #wasLookUpQuick = false;
 
+  /** With a `timeoutMs`, a request waits for all of that time, even if its response seems to be lost. */
   constructor(
     transport: ProtocolTransport,
     groupId: string,
     runtime: Runtime,
-    timeoutMs = requestTimeoutMs,
+    timeoutMs?: number,
     connection = 'group',
   ) {
     this.#connection = connection;
     this.#transport = transport;
     this.#groupId = groupId;
     this.#runtime = runtime;
+    this.#requests = new RequestWatch(transport, runtime);
     this.#timeoutMs = timeoutMs;
   }
 
@@ -52,22 +56,27 @@ export class Coordinator {
   async request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
-    options: Partial<ProtocolRequestOptions> = {},
+    options: Partial<WatchedOptions> = {},
   ): Promise<ProtocolResponse<R>> {
     const finding = this.#find();
     try {
       const brokerId = await finding;
-      const given = { timeoutMs: this.#timeoutMs, connection: this.#connection, ...options };
-      return await this.#unlessMoved(brokerId, this.#transport.request(brokerId, api, body, given));
+      const response = this.#requests.request(brokerId, api, body, {
+        timeoutMs: this.#timeoutMs ?? defaultRequestTimeoutMs,
+        checkAfterMs: this.#timeoutMs ?? checkAfterMs,
+        connection: this.#connection,
+        ...options,
+      });
+      return await unlessMoved(response, () => this.#findMove(brokerId), this.#runtime);
     } catch (error) {
       if (error instanceof TransportError && this.#finding === finding) this.forget();
       throw error;
     }
   }
 
-  /** Returns a heartbeat timeout that leaves time for a retry before the session expires, even if other requests have a longer timeout. */
+  /** Returns when a heartbeat is checked for a lost response: in time for a retry within the session, even if others wait for longer. */
   heartbeatTimeoutMs(sessionTimeoutMs: number): number {
-    return Math.min(this.#timeoutMs, Math.max(requestTimeoutMs, sessionTimeoutMs / 2));
+    return Math.min(this.#timeoutMs ?? checkAfterMs, Math.max(checkAfterMs, sessionTimeoutMs / 2));
   }
 
   /**
@@ -130,48 +139,27 @@ export class Coordinator {
     return finding;
   }
 
-  /**
-   * Waits for `response`, but rejects early if the response is late and the coordinator has moved. Otherwise a frozen broker would block
-   * the group until the request times out, long after it was replaced.
-   */
-  #unlessMoved<T>(brokerId: number, response: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      let hasResponded = false;
-      const checkCoordinator = async (): Promise<void> => {
-        const found = await this.#lookUp().catch(() => brokerId);
-        if (hasResponded) return;
-        if (found === brokerId) {
-          timer = this.#runtime.schedule(lateAfterMs, checkCoordinator);
-          return;
-        }
-        this.#finding = Promise.resolve(found);
-        reject(
-          new SendonceError(
-            `Broker ${brokerId} did not respond, and the group coordinator has moved to broker ${found}.`,
-            {
-              code: 'COORDINATOR_MOVED',
-              retriable: true,
-            },
-          ),
-        );
-      };
-      let timer = this.#runtime.schedule(lateAfterMs, checkCoordinator);
-      response.then(resolve, reject).finally(() => {
-        hasResponded = true;
-        this.#runtime.cancel(timer);
-      });
-    });
+  async #findMove(from: number): Promise<SendonceError | null> {
+    const found = await this.#lookUp();
+    if (found === from) return null;
+    this.#finding = Promise.resolve(found);
+    const what = `Broker ${from} did not respond, and the group coordinator has moved to broker ${found}.`;
+    return new SendonceError(what, { code: 'COORDINATOR_MOVED', retriable: true });
   }
 
   async #lookUp(): Promise<number> {
     const groupId = this.#groupId;
+    const sentAtMs = this.#runtime.monotonicMs();
+    const timeoutMs = this.#wasLookUpQuick ? quickLookUpMs : defaultRequestTimeoutMs;
     const found = await lookUpCoordinator(
       this.#transport,
       { key: groupId, keyType: 0 },
       // The lookup uses its own connection. If a failed lookup broke a connection that it shared with other requests, later requests would
       // go out on a new connection, and could overtake those still in flight to the coordinator.
-      { timeoutMs: findTimeoutMs, connection: 'find' },
-    );
+      { timeoutMs, connection: 'find' },
+    ).finally(() => {
+      this.#wasLookUpQuick = this.#runtime.monotonicMs() - sentAtMs < quickLookUpMs / 2;
+    });
     if (found.errorCode === protocolErrorCodes.NONE) return found.nodeId;
     throw new SendonceError(`No coordinator is available for group "${groupId}": ${groupErrorText(found.errorCode)}`, {
       code: 'NO_COORDINATOR',

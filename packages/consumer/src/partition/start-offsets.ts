@@ -1,8 +1,10 @@
 import { listOffsets, offsetFetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
-import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
+import { defaultRequestTimeoutMs, type Requests, type WatchedOptions } from '../cluster/request-watch.ts';
 import { areIncarnationsOfOneTopic, haveOneTopicId } from '../cluster/topic-tag.ts';
+import { unlessMoved } from '../cluster/unless-moved.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
@@ -19,7 +21,7 @@ export interface GroupOffset extends TopicPartition, Position, CommitMetadata {
   readonly metadata?: string | null;
 }
 
-const requestTimeoutMs = 30_000;
+const requestOptions = { timeoutMs: defaultRequestTimeoutMs, checkAfterMs: 5_000, connection: 'offsets' };
 
 /** ListOffsets uses -1 for the log end and -2 for its start. */
 function timestampOf(position: StartPosition): bigint {
@@ -108,16 +110,17 @@ export interface LogLookup {
   readonly transport: ProtocolTransport;
   readonly cluster: ClusterView;
   readonly isolation: 'read_committed' | 'read_uncommitted';
-  readonly timeoutMs?: number;
+  /** With this, a lookup fails early if its response is lost or its leader is replaced. It is for callers that retry. */
+  readonly watch?: { readonly requests: Requests; readonly runtime: Runtime };
 }
 
 /** Sends one ListOffsets request. */
 export async function listOffsetsAt(
-  { transport, isolation }: Pick<LogLookup, 'transport' | 'isolation'>,
+  { requests, isolation }: Pick<LogLookup, 'isolation'> & { readonly requests: Requests },
   brokerId: number,
   led: readonly TopicPartition[],
   position: StartPosition,
-  options: ProtocolRequestOptions,
+  options: WatchedOptions,
 ): Promise<(Position & { readonly name: string; readonly errorCode: number })[]> {
   const timestamp = timestampOf(position);
   const topics = groupByTopic(led).map(({ topic, partitions }) => ({
@@ -126,7 +129,7 @@ export async function listOffsetsAt(
   }));
   const isolationLevel = isolation === 'read_committed' ? 1 : 0;
   const request = { replicaId: -1, isolationLevel, timeoutMs: options.timeoutMs, topics };
-  const { body } = await transport.request(brokerId, listOffsets, request, options);
+  const { body } = await requests.request(brokerId, listOffsets, request, options);
   return body.topics.flatMap(({ name: topic, partitions }) =>
     partitions.map(({ partitionIndex: partition, errorCode, offset, leaderEpoch }) => {
       return { name: nameOf({ topic, partition }), errorCode, offset: Number(offset), leaderEpoch };
@@ -140,10 +143,14 @@ export async function positionsAt(
   partitions: readonly TopicPartition[],
   position: StartPosition,
 ): Promise<Map<string, Position>> {
-  const { cluster, timeoutMs = requestTimeoutMs } = lookup;
+  const { cluster, isolation, transport, watch } = lookup;
   const found = new Map<string, Position>();
   const request = async (brokerId: number, led: readonly TopicPartition[]): Promise<void> => {
-    const listed = await listOffsetsAt(lookup, brokerId, led, position, { timeoutMs, connection: 'offsets' });
+    const requests = watch?.requests ?? transport;
+    const listing = listOffsetsAt({ requests, isolation }, brokerId, led, position, requestOptions);
+    const listed = await (watch
+      ? unlessMoved(listing, () => findMove(cluster, brokerId, led), watch.runtime)
+      : listing);
     for (const { name, errorCode, offset, leaderEpoch } of listed) {
       if (errorCode === protocolErrorCodes.NONE) found.set(name, { offset, leaderEpoch });
       if (errorCode !== protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) continue;
@@ -161,6 +168,14 @@ export async function positionsAt(
   const ends = await positionsAt(lookup, beyond, 'latest');
   for (const partition of beyond) found.delete(nameOf(partition));
   return new Map([...found, ...ends]);
+}
+
+async function findMove(cluster: ClusterView, from: number, led: readonly TopicPartition[]): Promise<Error | null> {
+  await cluster.refresh();
+  const moved = led.find((partition) => cluster.leaderOf(partition) !== from);
+  if (moved === undefined) return null;
+  const what = `Broker ${from} did not respond, and is no longer the leader of ${nameOf(moved)}.`;
+  return new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true });
 }
 
 /** Like {@link positionsAt}, but returns only the offsets, without their leader epochs. */

@@ -2,8 +2,12 @@ import { type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/co
 import { textOf } from '../observe/error-text.ts';
 import type { Partition } from './partition.ts';
 
-/** The longest wait for the database. After it, the partitions whose offsets were stored are committed to Kafka without the others. */
-const timeoutMs = 5_000;
+/** The wait for the database. After it, the partitions whose offsets were stored are committed to Kafka without the others. */
+const firstTryMs = 5_000;
+/** Replaces `firstTryMs` after a try that was too short, so that a slow database does not prevent every commit. */
+const secondTryMs = 30_000;
+/** The partitions whose latest checkpoint took longer than `firstTryMs`, although it succeeded. */
+const slow = new WeakSet<Partition>();
 
 /**
  * Stores the partitions' offsets in the deduplicator's database before they are committed to Kafka. If Kafka were ahead of the database,
@@ -16,10 +20,14 @@ export async function storeCheckpoints(
 ): Promise<{ readonly stored: readonly Partition[]; readonly error: SendonceError | null }> {
   const stored: Partition[] = [];
   let cause: unknown;
+  const startMs = runtime.monotonicMs();
+  const timeoutMs = partitions.some((partition) => slow.has(partition)) ? secondTryMs : firstTryMs;
+  for (const partition of partitions) slow.delete(partition);
   const store = async (partition: Partition): Promise<void> => {
     try {
       await partition.commits.checkpoint?.store();
       stored.push(partition);
+      if (runtime.monotonicMs() - startMs >= firstTryMs) slow.add(partition);
     } catch (error) {
       cause = error;
     }

@@ -2,6 +2,7 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
+import { defaultRequestTimeoutMs, RequestWatch } from '../cluster/request-watch.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import { listOffsetsAt } from '../partition/start-offsets.ts';
@@ -13,7 +14,12 @@ const lookUpEveryMs = 10_000;
  * End offset lookups use their own connection, so that a timeout does not also fail a seek or a start offset lookup. Versions 2 and 3 are
  * the smallest ListOffsets requests that have an isolation level.
  */
-const requestOptions = { timeoutMs: 9_000, connection: 'ends', versions: { min: 2, max: 3 } };
+const requestOptions = {
+  timeoutMs: defaultRequestTimeoutMs,
+  checkAfterMs: 9_000,
+  connection: 'ends',
+  versions: { min: 2, max: 3 },
+};
 
 interface Tracked extends TopicPartition {
   readonly progress: PartitionProgress;
@@ -35,10 +41,12 @@ interface Dependencies {
  */
 export class EndOffsets {
   readonly #deps: Dependencies;
+  readonly #requests: RequestWatch;
   readonly #busyBrokers = new Set<number>();
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    this.#requests = new RequestWatch(deps.transport, deps.runtime);
   }
 
   /**
@@ -88,7 +96,7 @@ export class EndOffsets {
   /** Returns the end offsets by partition name, omitting partitions for which the broker returned none. Never rejects. */
   async #request(brokerId: number, led: Tracked[], isolation: Dependencies['isolation']): Promise<Map<string, number>> {
     if (brokerId < 0 || led.length === 0) return new Map();
-    const lookup = { transport: this.#deps.transport, isolation };
+    const lookup = { requests: this.#requests, isolation };
     // Errors are ignored here, since the fetcher reports unreachable brokers.
     const listed = await listOffsetsAt(lookup, brokerId, led, 'latest', requestOptions).catch(() => []);
     const found = listed.filter(({ errorCode, offset }) => errorCode === protocolErrorCodes.NONE && offset >= 0);

@@ -12,11 +12,13 @@ import { KeyLanes } from '../partition/key-lanes.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { type InheritedState, newReading } from '../partition/reading.ts';
-import type { GroupOffset } from '../partition/start-offsets.ts';
+/** The options and services that one round of start offset lookups needs. */ import type {
+  GroupOffset,
+  LogLookup,
+} from '../partition/start-offsets.ts';
 import { ConcurrentOffsets } from './concurrent-offsets.ts';
 import { isOfLaterOwner } from './stored-start.ts';
 
-/** The options and services that one round of start offset lookups needs. */
 export interface Lookup
   extends Pick<
     ResolvedOptions,
@@ -36,6 +38,8 @@ export interface Lookup
   readonly driver: Driver | undefined;
   readonly errors: OngoingErrors;
   readonly observer: Observer;
+  readonly watch: NonNullable<LogLookup['watch']>;
+  /** How long the deduplicator's database may take to return its offsets. */
   readonly timeoutMs: number;
   /**
    * The most messages of one partition that can be started beyond its committable offset. `CrashCount` needs it to know how many messages

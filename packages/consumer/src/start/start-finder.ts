@@ -1,4 +1,5 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { RequestWatch } from '../cluster/request-watch.ts';
 import { sourceOf, startSource } from '../observe/error-sources.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import { CrashCount, crashesIn } from '../partition/crashes.ts';
@@ -14,13 +15,13 @@ import { startUncommitted } from './uncommitted.ts';
 const graceMs = 5_000;
 const longestPauseMs = 5_000;
 /**
- * The timeout of the first attempt to look up start offsets. It doubles with each retry. It is short because a partition leader that
- * responds slowly may be frozen and already replaced.
+ * The timeout of the first attempt to read the offsets in the deduplicator's database. It is short because a server that has vanished does
+ * not reset its connections. It doubles with each retry.
  */
 const initialTimeoutMs = 5_000;
 const maxTimeoutMs = 30_000;
 
-interface Dependencies extends Omit<Lookup, 'timeoutMs' | 'untagged' | 'reported'> {
+interface Dependencies extends Omit<Lookup, 'timeoutMs' | 'untagged' | 'reported' | 'watch'> {
   readonly partitions: ReadonlyMap<string, Partition>;
   readonly supervisor: Supervisor;
 }
@@ -34,7 +35,8 @@ export class StartFinder {
   #isFinding = false;
 
   constructor(deps: Dependencies) {
-    this.#deps = { ...deps, untagged: new WeakMap(), reported: new WeakSet() };
+    const watch = { requests: new RequestWatch(deps.transport, deps.runtime), runtime: deps.runtime };
+    this.#deps = { ...deps, watch, untagged: new WeakMap(), reported: new WeakSet() };
     this.#wakeUp = new Condition(deps.runtime);
     deps.supervisor.onClose(() => this.#wakeUp.notify());
   }

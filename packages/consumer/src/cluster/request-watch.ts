@@ -1,0 +1,173 @@
+/**
+ * Tells a lost response from a slow one. A short timeout cannot: it closes the connection (T4), so with a slow broker every try fails, and
+ * each must first connect again. A long timeout alone makes a lost response cost all of it. So a request gets the whole request timeout,
+ * and its silence only starts a check:
+ *
+ * 1. When the request has been silent for `checkAfterMs`, the broker is sent ApiVersions on another connection. That is the *probe*.
+ * 2. If the probe is slow or fails, the broker or the link is slow too, and the request keeps waiting. The check is repeated later.
+ * 3. If the probe is quick and the request is still silent, its connection is given up. Its requests reject, and their retries get a new one.
+ * 4. A connection that was given up stays open until its requests time out. If a response arrives after all, the broker is slow at this
+ *    kind of request, and such requests get twice that time before their check.
+ *
+ * A pause of this process gives up nothing and teaches nothing, because a response that arrived during it is read before any probe ends.
+ */
+import { type Api, apiVersions, type Fields, type Given, type ValueOf } from '@sendonce/kafka-protocol';
+import { type Runtime, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
+import type { ProtocolRequestOptions, ProtocolResponse, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+
+/** How long a broker may stay silent after a request, as in Java's client. */
+export const defaultRequestTimeoutMs = 30_000;
+const probeTimeoutMs = 2_000;
+/** How long a slow response postpones the checks of later requests. */
+const slownessLastsMs = 60_000;
+
+export interface WatchedOptions extends ProtocolRequestOptions {
+  /** After this much silence, the request is checked for a lost response. Without it, only `timeoutMs` ends the wait. */
+  readonly checkAfterMs?: number | undefined;
+  /** The broker that a retry would go to, if that is another one. It is then the broker that is probed. */
+  readonly fallbackId?: number | undefined;
+}
+
+/** A transport, or a {@link RequestWatch}. Only the latter heeds `checkAfterMs`. */
+export type Requests = Pick<RequestWatch, 'request'>;
+
+interface Connection {
+  readonly name: string;
+  /** The functions that reject its requests. A request stays here until the transport has settled it. */
+  readonly pending: ((error: TransportError) => void)[];
+}
+
+interface Broker {
+  /** By the name that callers use: the connection in use, followed by those that were given up. */
+  readonly connections: Map<string, Connection[]>;
+  /** By API key: how long a request waits for its check after a slow response, and until when that applies. */
+  readonly slowness: Map<number, { readonly waitMs: number; readonly untilMs: number }>;
+  probing: Promise<boolean> | null;
+}
+
+/** Sends requests to named brokers, and rejects those whose responses are lost before they time out. */
+export class RequestWatch {
+  readonly #transport: ProtocolTransport;
+  readonly #runtime: Runtime;
+  readonly #brokers = new Map<number, Broker>();
+
+  constructor(transport: ProtocolTransport, runtime: Runtime) {
+    this.#transport = transport;
+    this.#runtime = runtime;
+  }
+
+  request<Q extends Fields, R extends Fields>(
+    brokerId: number,
+    api: Api<Q, R>,
+    body: Given<ValueOf<Q>>,
+    { checkAfterMs = Number.POSITIVE_INFINITY, fallbackId = brokerId, ...options }: WatchedOptions,
+  ): Promise<ProtocolResponse<R>> {
+    const runtime = this.#runtime;
+    const broker = this.#brokerOf(brokerId);
+    const connection = connectionOf(broker, options.connection);
+    const { promise, resolve, reject } = Promise.withResolvers<ProtocolResponse<R>>();
+    let heardAtMs = runtime.monotonicMs();
+    let longestSilenceMs = 0;
+    let wasProbed = false;
+    let isSettled = false;
+    const hear = (): void => {
+      const nowMs = runtime.monotonicMs();
+      longestSilenceMs = Math.max(longestSilenceMs, nowMs - heardAtMs);
+      heardAtMs = nowMs;
+    };
+    const isWatched = (): boolean => !isSettled && connection === connectionOf(broker, options.connection);
+    const leftMs = (): number =>
+      heardAtMs + Math.max(checkAfterMs, this.#learnedWaitMs(broker, api.key)) - runtime.monotonicMs();
+    const check = async (): Promise<void> => {
+      const isDue = isWatched() && leftMs() < 1;
+      const isQuick = isDue && (await this.#probe(fallbackId));
+      wasProbed ||= isDue;
+      if (!isWatched()) return;
+      if (isQuick && leftMs() < 1) giveUp(broker, options.connection, lostResponse(brokerId, api.name));
+      else timer = runtime.schedule(Math.max(leftMs(), isDue ? checkAfterMs : 0), check);
+    };
+    const onProgress = (): void => {
+      hear();
+      options.onProgress?.();
+    };
+    const given = { ...options, connection: connection.name, onProgress };
+    const response = this.#transport.request(brokerId, api, body, given);
+    let timer: TimerHandle | null = checkAfterMs < options.timeoutMs ? runtime.schedule(checkAfterMs, check) : null;
+    const end = (): void => {
+      isSettled = true;
+      if (timer !== null) runtime.cancel(timer);
+      connection.pending.splice(connection.pending.indexOf(reject), 1);
+    };
+    connection.pending.push(reject);
+    response.then(
+      (value) => {
+        end();
+        hear();
+        if (longestSilenceMs >= checkAfterMs) this.#learn(broker, api.key, longestSilenceMs, wasProbed);
+        resolve(value);
+      },
+      (error: unknown) => {
+        end();
+        reject(error);
+      },
+    );
+    return promise;
+  }
+
+  #learnedWaitMs({ slowness }: Broker, apiKey: number): number {
+    const known = slowness.get(apiKey);
+    return known !== undefined && this.#runtime.monotonicMs() < known.untilMs ? known.waitMs : 0;
+  }
+
+  /** A silence that no probe has witnessed may have been a pause of this process, so it only prolongs what is already known. */
+  #learn(broker: Broker, apiKey: number, silenceMs: number, wasProbed: boolean): void {
+    const neededMs = wasProbed ? Math.min(defaultRequestTimeoutMs, 2 * silenceMs) : 0;
+    const waitMs = Math.max(neededMs, this.#learnedWaitMs(broker, apiKey));
+    broker.slowness.set(apiKey, { waitMs, untilMs: this.#runtime.monotonicMs() + slownessLastsMs });
+  }
+
+  /** Resolves with whether the broker responds quickly. The probe's timeout also closes a probe connection that has itself gone dead. */
+  #probe(brokerId: number): Promise<boolean> {
+    const broker = this.#brokerOf(brokerId);
+    const sentAtMs = this.#runtime.monotonicMs();
+    // Later versions need the client's name.
+    const options = { timeoutMs: probeTimeoutMs, connection: 'probe', versions: { min: 0, max: 2 } };
+    broker.probing ??= this.#transport
+      .request(brokerId, apiVersions, {}, options)
+      .then(
+        () => this.#runtime.monotonicMs() - sentAtMs <= probeTimeoutMs,
+        () => false,
+      )
+      .finally(() => {
+        broker.probing = null;
+      });
+    return broker.probing;
+  }
+
+  #brokerOf(brokerId: number): Broker {
+    if (!this.#brokers.has(brokerId))
+      this.#brokers.set(brokerId, { connections: new Map(), slowness: new Map(), probing: null });
+    return this.#brokers.get(brokerId)!;
+  }
+}
+
+function connectionOf({ connections }: Broker, name: string): Connection {
+  if (!connections.has(name)) connections.set(name, [{ name, pending: [] }]);
+  return connections.get(name)![0]!;
+}
+
+/**
+ * Replaces a connection by one that has no pending request. All of its requests reject, as if it had been closed, so that no caller sees
+ * an old response after a newer one.
+ */
+function giveUp({ connections }: Broker, name: string, error: TransportError): void {
+  const all = connections.get(name)!;
+  const free = all.find(({ pending }) => pending.length === 0) ?? { name: `${name}-${all.length}`, pending: [] };
+  connections.set(name, [free, ...all.filter((each) => each !== free)]);
+  for (const reject of all[0]!.pending) reject(error);
+}
+
+function lostResponse(brokerId: number, request: string): TransportError {
+  const what = `Broker ${brokerId} did not respond to ${request} in time, while another connection responded at once.`;
+  return new TransportError(what, { sent: 'maybe', code: 'REQUEST_TIMEOUT' });
+}
