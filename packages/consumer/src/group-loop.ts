@@ -1,5 +1,5 @@
 import type { ClusterView } from './cluster/cluster-view.ts';
-import { defaultRequestTimeoutMs } from './cluster/request-watch.ts';
+import { defaultRequestTimeoutMs, LostResponseError } from './cluster/request-watch.ts';
 import { GroupError } from './group/group-errors.ts';
 import type { Membership } from './group/membership.ts';
 import { nameOf } from './model/topic-partition.ts';
@@ -193,9 +193,10 @@ export class GroupLoop {
       } catch (error) {
         failures++;
         this.#handleGroupError(error);
+        // A heartbeat that has had its whole timeout needs no further grace.
+        const isOverdue = !(error instanceof LostResponseError) && this.#isUnconfirmedFor(defaultRequestTimeoutMs);
         // If the member must rejoin, the heartbeat's error is not reported: the join reports its own.
-        if (!this.#isRejoinDue)
-          errors.failed(groupSource, error, this.#isUnconfirmedFor(defaultRequestTimeoutMs) ? 0 : graceMs);
+        if (!this.#isRejoinDue) errors.failed(groupSource, error, isOverdue ? 0 : graceMs);
         this.#holdIfExpired();
       } finally {
         runtime.cancel(expiry);

@@ -31,6 +31,14 @@ export interface WatchedOptions extends ProtocolRequestOptions {
 /** A transport, or a {@link RequestWatch}. Only the latter heeds `checkAfterMs`. */
 export type Requests = Pick<RequestWatch, 'request'>;
 
+/** The error of the requests on a connection that was given up. */
+export class LostResponseError extends TransportError {
+  constructor(brokerId: number, request: string) {
+    const what = `Broker ${brokerId} did not respond to ${request} in time, while another connection responded at once.`;
+    super(what, { sent: 'maybe', code: 'REQUEST_TIMEOUT' });
+  }
+}
+
 interface Connection {
   readonly name: string;
   /** The functions that reject its requests. A request stays here until the transport has settled it. */
@@ -83,7 +91,7 @@ export class RequestWatch {
       const isQuick = isDue && (await this.#probe(fallbackId));
       wasProbed ||= isDue;
       if (!isWatched()) return;
-      if (isQuick && leftMs() < 1) giveUp(broker, options.connection, lostResponse(brokerId, api.name));
+      if (isQuick && leftMs() < 1) giveUp(broker, options.connection, new LostResponseError(brokerId, api.name));
       else timer = runtime.schedule(Math.max(leftMs(), isDue ? checkAfterMs : 0), check);
     };
     const onProgress = (): void => {
@@ -165,9 +173,4 @@ function giveUp({ connections }: Broker, name: string, error: TransportError): v
   const free = all.find(({ pending }) => pending.length === 0) ?? { name: `${name}-${all.length}`, pending: [] };
   connections.set(name, [free, ...all.filter((each) => each !== free)]);
   for (const reject of all[0]!.pending) reject(error);
-}
-
-function lostResponse(brokerId: number, request: string): TransportError {
-  const what = `Broker ${brokerId} did not respond to ${request} in time, while another connection responded at once.`;
-  return new TransportError(what, { sent: 'maybe', code: 'REQUEST_TIMEOUT' });
 }

@@ -1,21 +1,26 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type Runtime, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError, TransportError, within } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
   type ProtocolResponse,
   type ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
-import { defaultRequestTimeoutMs, RequestWatch, type WatchedOptions } from '../cluster/request-watch.ts';
+import {
+  defaultRequestTimeoutMs,
+  LostResponseError,
+  RequestWatch,
+  type WatchedOptions,
+} from '../cluster/request-watch.ts';
 import { unlessMoved } from '../cluster/unless-moved.ts';
 import { Condition } from '../time/condition.ts';
 import { type GroupAction, GroupError, groupActionFor, groupErrorText } from './group-errors.ts';
 
 /** When a request is checked for a lost response. It is longer than a broker waits for a commit to be replicated. */
 const checkAfterMs = 7_000;
-/** The timeout of FindCoordinator while brokers are known to be quick. It moves the lookup away from a broker that has frozen since. */
-const quickLookUpMs = 3_000;
+/** If FindCoordinator takes this long, its broker may be frozen. */
+const lookUpLateMs = 1_000;
 const finalAttempts = 5;
 /** How long `deliver` waits for the response to one attempt before it starts the next. */
 const finalAttemptMs = 500;
@@ -31,7 +36,8 @@ export class Coordinator {
   readonly #timeoutMs: number | undefined;
   readonly #connection: string;
   #finding: Promise<number> | null = null;
-  #wasLookUpQuick = false;
+  /** The lookup in flight. Callers share it, or their lookups would queue up at a slow broker. */
+  #lookingUp: Promise<number> | null = null;
 
   /** With a `timeoutMs`, a request waits for all of that time, even if its response seems to be lost. */
   constructor(
@@ -69,7 +75,8 @@ export class Coordinator {
       });
       return await unlessMoved(response, () => this.#findMove(brokerId), this.#runtime);
     } catch (error) {
-      if (error instanceof TransportError && this.#finding === finding) this.forget();
+      const isUnreachable = error instanceof TransportError && !(error instanceof LostResponseError);
+      if (isUnreachable && this.#finding === finding) this.forget();
       throw error;
     }
   }
@@ -147,19 +154,38 @@ export class Coordinator {
     return new SendonceError(what, { code: 'COORDINATOR_MOVED', retriable: true });
   }
 
-  async #lookUp(): Promise<number> {
+  #lookUp(): Promise<number> {
+    this.#lookingUp ??= this.#lookUpWithSecondTry().finally(() => {
+      this.#lookingUp = null;
+    });
+    return this.#lookingUp;
+  }
+
+  /**
+   * A short timeout would close the metadata connection of a broker that is only slow. So a late lookup is followed by a metadata request,
+   * for which the transport leaves a silent broker. If that request ends first, a second lookup races the first.
+   */
+  async #lookUpWithSecondTry(): Promise<number> {
+    const first = this.#askAnyBroker();
+    if (await within(lookUpLateMs, first, this.#runtime)) return first;
+    const isOvertaken = this.#transport.metadata([]).then(
+      () => true,
+      () => true,
+    );
+    return (await Promise.race([first.then(() => false), isOvertaken]))
+      ? Promise.race([first, this.#askAnyBroker()])
+      : first;
+  }
+
+  async #askAnyBroker(): Promise<number> {
     const groupId = this.#groupId;
-    const sentAtMs = this.#runtime.monotonicMs();
-    const timeoutMs = this.#wasLookUpQuick ? quickLookUpMs : defaultRequestTimeoutMs;
     const found = await lookUpCoordinator(
       this.#transport,
       { key: groupId, keyType: 0 },
       // The lookup uses its own connection. If a failed lookup broke a connection that it shared with other requests, later requests would
       // go out on a new connection, and could overtake those still in flight to the coordinator.
-      { timeoutMs, connection: 'find' },
-    ).finally(() => {
-      this.#wasLookUpQuick = this.#runtime.monotonicMs() - sentAtMs < quickLookUpMs / 2;
-    });
+      { timeoutMs: defaultRequestTimeoutMs, connection: 'find' },
+    );
     if (found.errorCode === protocolErrorCodes.NONE) return found.nodeId;
     throw new SendonceError(`No coordinator is available for group "${groupId}": ${groupErrorText(found.errorCode)}`, {
       code: 'NO_COORDINATOR',
