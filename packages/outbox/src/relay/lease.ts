@@ -5,6 +5,9 @@ import type { OutboxTable } from '../postgres/table.ts';
 const renewalsPerLease = 3;
 const standbyPollMs = 500;
 const pollsPerOffer = 3;
+/** A term covers at least this many of a slow database's responses, but that makes it no longer than `longestSlowTermMs`. */
+const responsesPerTerm = 3;
+const longestSlowTermMs = 90_000;
 
 /** Elects the one active relay of a table. The lease only avoids duplicates: order holds even if two relays believe that they have it. */
 export class Lease {
@@ -13,6 +16,10 @@ export class Lease {
   readonly #leaseMs: number;
   readonly #runtime: Runtime;
   #renewedAtMs = Number.NEGATIVE_INFINITY;
+  /** How long the latest renewal lasts. */
+  #termMs = 0;
+  /** How long the last two renewals took. A single slow one may have been an outage, or a pause of this process. */
+  #tookMs = [0, 0];
   #takenAtMs = 0;
   #offeredUntilMs = Number.NEGATIVE_INFINITY;
 
@@ -36,15 +43,22 @@ export class Lease {
    * expired before the database does.
    */
   isHeld(nowMs = this.#runtime.monotonicMs()): boolean {
-    return nowMs - this.#renewedAtMs < this.#leaseMs;
+    return nowMs - this.#renewedAtMs < this.#termMs;
   }
 
-  /** Takes the lease if it is free, or renews it if that is due. */
+  /** Takes the lease if it is free, or renews it if that is due. A slow database gets a longer term, or each would be over on arrival. */
   async keep(): Promise<void> {
     const nowMs = this.#runtime.monotonicMs();
     if (nowMs - this.#renewedAtMs < this.#leaseMs / renewalsPerLease || nowMs < this.#offeredUntilMs) return;
     if (!this.isHeld(nowMs)) this.#takenAtMs = nowMs;
-    if (await this.#table.lease(this.holder, this.#leaseMs)) this.#renewedAtMs = nowMs;
+    const slowTermMs = Math.min(longestSlowTermMs, Math.ceil(responsesPerTerm * Math.min(...this.#tookMs)));
+    const termMs = Math.max(this.#leaseMs, slowTermMs);
+    // The database may replace a long term by this one before its response arrives.
+    this.#termMs = Math.min(this.#termMs, nowMs - this.#renewedAtMs + termMs);
+    const isGranted = await this.#table.lease(this.holder, termMs);
+    this.#tookMs = [this.#tookMs[1]!, this.#runtime.monotonicMs() - nowMs];
+    this.#termMs = termMs;
+    if (isGranted) this.#renewedAtMs = nowMs;
     else this.lost();
   }
 

@@ -273,9 +273,12 @@ export class Relay implements OutboxRelay {
 
   #blockedTopics(): BlockedTopic[] {
     const { runtime } = this.#settings;
-    return [...this.#forwarder.buffer.topics.values()].flatMap(({ name, rows, lanes, error, progressAtMs }) => {
+    return [...this.#forwarder.buffer.topics.values()].flatMap((topic) => {
+      const { name, rows, lanes, error, progressAtMs, sendingRows, sendingSinceMs } = topic;
       const waitedMs = runtime.monotonicMs() - progressAtMs;
-      if (rows === 0 || (error === null && waitedMs < unresponsiveAfterMs)) return [];
+      // Only time in flight counts against the topic. A row that is not in flight waits for the database.
+      const silentMs = sendingRows === 0 ? 0 : Math.min(waitedMs, runtime.monotonicMs() - sendingSinceMs);
+      if (rows === 0 || (error === null && silentMs < unresponsiveAfterMs)) return [];
       const id = [...lanes.values()].reduce(
         (least, lane) => Math.min(least, lane.rows[0]?.id ?? least),
         Number.MAX_SAFE_INTEGER,

@@ -173,7 +173,9 @@ export class RowBuffer {
   next(topic: TopicQueue, nowMs: number): Lane | undefined {
     if (nowMs < topic.retryAtMs) return undefined;
     const lane = topic.next(this.#mayUse(topic, 1));
-    if (lane !== undefined) this.addToRun(lane);
+    if (lane === undefined) return undefined;
+    if (topic.sendingRows === 0) topic.sendingSinceMs = nowMs;
+    this.addToRun(lane);
     return lane;
   }
 

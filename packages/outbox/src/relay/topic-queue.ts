@@ -88,6 +88,8 @@ export class TopicQueue {
   hasResponded = false;
   /** When a row of the topic was last acknowledged or permanently refused, or when the topic last got a row after having none. */
   progressAtMs = 0;
+  /** When the topic last had a row sent while none was in flight. */
+  sendingSinceMs = 0;
   /** The latest error after which the topic's sends were retried with backoff, or `null` if the topic has made progress since. */
   error: Error | null = null;
   failures = 0;
