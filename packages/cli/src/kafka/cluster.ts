@@ -43,6 +43,9 @@ export function byTopic(partitions: readonly PartitionLayout[]): { name: string;
   );
 }
 
+/** The Kafka transport's default for `requestTimeoutMs`. */
+const transportTimeoutMs = 30_000;
+
 export interface ClusterIdentity {
   readonly id: string | null;
   readonly brokers: readonly string[];
@@ -64,10 +67,11 @@ export class Cluster implements AsyncDisposable {
 
   async connect(): Promise<void> {
     this.#session.onProgress('Connecting to Kafka');
-    const timeout = AbortSignal.timeout(this.#session.timeoutMs);
+    // Connecting takes several round trips, and the transport limits each. Only a shorter --timeout needs a timer of its own.
+    const timeout = this.timeoutMs < transportTimeoutMs ? AbortSignal.timeout(this.timeoutMs) : undefined;
     await this.transport.connect(timeout).catch((error: unknown) => {
       const message = `No broker responded within ${this.#session.timeoutMs / 1_000} s.`;
-      throw timeout.aborted ? new SendonceError(message, { code: 'NO_BROKER_REACHABLE', cause: error }) : error;
+      throw timeout?.aborted ? new SendonceError(message, { code: 'NO_BROKER_REACHABLE', cause: error }) : error;
     });
   }
 

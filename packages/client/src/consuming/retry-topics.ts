@@ -3,7 +3,7 @@ import type { RetryTopic } from '@sendonce/consumer';
 import { metadata, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { listFromText } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { forbiddenSettings, readSettings } from '../kafka/topic-settings.ts';
+import { adminOptions, forbiddenSettings, readSettings } from '../kafka/topic-settings.ts';
 import { type PlannedTopics, replicationFactorOf } from '../kafka/topics.ts';
 import type { Log } from '../model/log.ts';
 import type { ConsumeOptions } from './options.ts';
@@ -36,7 +36,7 @@ export async function topicsFor(
     name !== options.deadLetterTopic && !name.startsWith('__') && patterns.some((each) => name.search(each) >= 0);
   const topics = patterns.length > 0 ? null : [...new Set([...names, ...own])].map((name) => ({ name }));
   const request = { topics, allowAutoTopicCreation: false };
-  const { body } = await transport.request(null, metadata, request, { timeoutMs: 15_000, connection: 'admin' });
+  const { body } = await transport.request(null, metadata, request, adminOptions);
   const facts = new Map<string, TopicFacts>();
   const reasons: string[] = [];
   for (const { name, errorCode, partitions } of body.topics) {

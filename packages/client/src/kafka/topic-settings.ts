@@ -8,6 +8,9 @@ export interface TopicSetting {
   readonly isOwn: boolean;
 }
 
+/** The options of the client's requests about topics. */
+export const adminOptions = { timeoutMs: 30_000, connection: 'admin' };
+
 const topicResource = 2;
 const topicSource = 1;
 
@@ -24,7 +27,7 @@ export async function readSettings(
   if (names.length === 0) return new Map();
   const resources = [{ resourceType: topicResource, resourceName: topic, configurationKeys: [...names] }];
   const response = await transport
-    .request(null, describeConfigs, { resources }, { timeoutMs: 5_000, connection: 'admin' })
+    .request(null, describeConfigs, { resources }, adminOptions)
     .catch((error: unknown) => onUnknown(`The settings of topic "${topic}" cannot be read: ${reasonOf(error)}`));
   const { errorCode = protocolErrorCodes.NONE, configs = [] } = response?.body.results[0] ?? {};
   if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) onUnknown(forbiddenSettings(topic));

@@ -4,7 +4,7 @@ import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendon
 import { maxPartitions, type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Log } from '../model/log.ts';
 import { pause, TimeLimit } from '../model/time.ts';
-import { readSettings } from './topic-settings.ts';
+import { adminOptions, readSettings } from './topic-settings.ts';
 
 export interface TopicOptions {
   /** @defaultValue the broker's `num.partitions` */
@@ -28,7 +28,6 @@ export type PlannedTopics = Readonly<Record<string, TopicOptions & { readonly ca
 export type TopicPlan = (transport: ProtocolTransport) => PlannedTopics | Promise<PlannedTopics>;
 
 const codes = protocolErrorCodes;
-const requestOptions = { timeoutMs: 15_000, connection: 'admin' };
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
 const leadersTimeoutMs = 30_000;
 /** The CreateTopics error codes that do not mean a refusal. After these, the next metadata response shows whether the topic exists. */
@@ -106,7 +105,7 @@ async function createMissing(
 ): Promise<readonly string[]> {
   const names = Object.keys(topics);
   const request = { topics: names.map((name) => ({ name })), allowAutoTopicCreation: false };
-  const { body: cluster } = await transport.request(null, metadata, request, requestOptions);
+  const { body: cluster } = await transport.request(null, metadata, request, adminOptions);
   const missing: string[] = [];
   const pending: string[] = [];
   for (const { name, errorCode, partitions } of cluster.topics) {
@@ -127,7 +126,7 @@ async function createMissing(
       controller,
       createTopics,
       { topics: toCreate, timeoutMs: 10_000 },
-      requestOptions,
+      adminOptions,
     );
     for (const { name, errorCode, errorMessage } of body.topics) {
       if (!undecided.includes(errorCode)) throw refused(name, errorCode, errorMessage);
