@@ -116,7 +116,7 @@ export class Exchanges {
     const entries = states.map((state) => state.begin());
     let progressAtMs = Number.NEGATIVE_INFINITY;
     const onLate = (): void => {
-      if (runtime.monotonicMs() - progressAtMs > lateAfterMs) void recovery.refreshMetadata();
+      if (runtime.monotonicMs() - progressAtMs > lateAfterMs) recovery.checkLeaders();
       broker.receivingAtMs = Math.max(broker.receivingAtMs, progressAtMs);
       broker.overdueAtMs = runtime.monotonicMs();
       lateTimer = runtime.schedule(lateAfterMs, onLate);

@@ -122,7 +122,16 @@ export class Recovery {
       await confirmTopics(this.#deps, partitions);
   }
 
-  async refreshMetadata(): Promise<void> {
+  /** Refreshes metadata because a response is late. A failure is not reported, since it may only mean that more brokers are slow. */
+  checkLeaders(): void {
+    const { cluster, errors } = this.#deps;
+    cluster.refresh().then(
+      () => errors.ended(clusterSource),
+      () => {},
+    );
+  }
+
+  async #refreshMetadata(): Promise<void> {
     const { cluster, errors, supervisor } = this.#deps;
     try {
       await cluster.refresh();
@@ -148,7 +157,7 @@ export class Recovery {
       for (const partition of this.#needsMetadata) failures = Math.max(failures, this.#failures.get(partition) ?? 0);
       await supervisor.sleep(backoffMs(failures, longestPauseMs, runtime));
       // The wait is limited because the broker that serves metadata may be frozen too. The known leaders are then tried again.
-      if (!supervisor.isClosed) await within(lateAfterMs, this.refreshMetadata(), runtime);
+      if (!supervisor.isClosed) await within(lateAfterMs, this.#refreshMetadata(), runtime);
       for (const partition of this.#needsMetadata) {
         if (cluster.leaderOf(partition) >= 0 || partition.state === 'gone') this.#needsMetadata.delete(partition);
         else {
