@@ -88,7 +88,8 @@ export class GroupLoop {
         this.#handleGroupError(error);
         if (!this.#mayJoin) break;
         const isRefused = error instanceof GroupError && error.action === 'refused';
-        errors.failed(groupSource, error, isRefused ? 0 : sessionTimeoutMs);
+        // A join that is only repeated has not failed: the coordinator responds, and may be waiting for other members.
+        if (!(error instanceof LostResponseError)) errors.failed(groupSource, error, isRefused ? 0 : sessionTimeoutMs);
         const longestMs = isRefused ? longestPauseMs : longestRetryMs;
         await supervisor.sleep(backoffMs(++failures, longestMs, runtime));
       }
