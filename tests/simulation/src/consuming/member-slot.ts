@@ -11,7 +11,7 @@ export async function runSlot(world: ConsumingWorld, slot: number): Promise<Memb
     plan.topics.length === 1 ? plan.topics : rng.pick([plan.topics, ...plan.topics.map((topic) => [topic])]);
   let deployment: Deployment = { topics: subscription(), instance: `seat-${slot}`, isStatic: slot < plan.staticSlots };
   for (let incarnation = 1; ; incarnation++) {
-    await pauseFor(world, rng.gapMs(500));
+    await pauseFor(world, rng.gapMs(plan.slowness?.startGapMs ?? 500));
     const member = await startMember(world, `member ${slot}.${incarnation}`, {
       ...deployment,
       isSuccessor: incarnation > 1,
@@ -47,6 +47,7 @@ export async function startMember(world: ConsumingWorld, name: string, deploymen
       return member;
     } catch (error) {
       world.trace.note(member.name, () => `can't start: ${String(error)}`);
+      if (world.plan.mode === 'slow') world.ledger.report('a member starts on a slow network', String(error));
       member.kill();
       await pauseFor(world, 1_000);
     }

@@ -8,6 +8,7 @@ import {
   type TopicPartition,
 } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import { createProducer, type Transaction, type TransactionalProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import type { Violation } from '../evidence.ts';
@@ -117,7 +118,7 @@ export class Member implements RunningMember {
       fetchAheadBytes: plan.fetchAheadBytes,
       maxDecompressedBytes: plan.maxDecompressedBytes,
       maxConcurrentHandlers: Number.isFinite(plan.maxConcurrentHandlers) ? plan.maxConcurrentHandlers : undefined,
-      metadataMaxAgeMs: 5_000,
+      metadataMaxAgeMs: plan.mode === 'slow' ? undefined : 5_000,
       onFailure: ({ message, attempt, error }) => {
         this.#failing.set(String(message.value), ledger.partition(message));
         if (error === lastingFailure) return { outcome: 'retry', afterMs: 3_000 };
@@ -228,9 +229,10 @@ export class Member implements RunningMember {
   }
 
   #connect(): ProtocolTransport {
-    const { network, cluster, ledger } = this.#world;
+    const { network, slowNetwork, cluster, ledger } = this.#world;
     const report = ({ property, message }: Violation) => ledger.report(property, `${this.name}: ${message}`);
     const transport =
+      slowNetwork?.transport(this.#process) ??
       network?.transport(this.#process, { requestTimeoutMs: 5_000 }, report) ??
       cluster.transport({ connectTimeoutMs: 2_000, requestTimeoutMs: 5_000 });
     this.#transports.push(transport);
@@ -276,6 +278,8 @@ export class Member implements RunningMember {
     trace.note(this.name, () => `${type} ${JSON.stringify(details, showBigInt)}`);
     if (event.type === 'trouble-ended') this.recoveredAtMs.set(event.source!, this.#world.runtime.monotonicMs());
     if (event.type === 'trouble' && event.reason.includes('FENCED_INSTANCE_ID')) this.isFenced = true;
+    if (this.#world.plan.mode === 'slow' && isFailure(event))
+      ledger.report('slowness is not reported as a failure', `${this.name}: ${JSON.stringify(event, showBigInt)}`);
     if ('partitions' in event) {
       const partitions = event.partitions.map((each) => ledger.partition(each));
       if (event.type !== 'partitions-assigned') this.#release(partitions);
@@ -291,6 +295,13 @@ export class Member implements RunningMember {
         `${this.name}: ${type} of ${ledger.partition(event).name}`,
       );
   }
+}
+
+/** A standstill, or a commit that waits for a rebalance, is no failure: its report says truly what the consumer is waiting for. */
+function isFailure(event: ConsumerEvent): boolean {
+  if (event.type !== 'trouble') return event.type === 'partitions-lost' || event.type === 'frozen';
+  const code = fieldOf(event.error, 'code');
+  return code !== 'STANDSTILL' && code !== 'NO_ASSIGNMENT' && !event.reason.includes('REBALANCE_IN_PROGRESS');
 }
 
 function showBigInt(_: string, value: unknown): unknown {

@@ -8,8 +8,10 @@ import { Rng } from '../rng.ts';
  *   partitions, log truncation, late commits, database failover, recreated topics and restarts after a long idle time.
  *   Effects in transactions or in a database must be there exactly once.
  * - `stalls`: handlers hang or fail, partitions are paused, transactions stay open and requests get lost, each for up to 90 s. Health must say why.
+ * - `slow`: no faults, only latencies of up to 25 s, narrow links, quotas and pauses within the session. With default options, the group must
+ *   keep committing, handle each message exactly once, and report no failure.
  */
-export const consumingModes = ['calm', 'rough', 'operations', 'stalls'] as const;
+export const consumingModes = ['calm', 'rough', 'operations', 'stalls', 'slow'] as const;
 export type ConsumingMode = (typeof consumingModes)[number];
 
 const roughFaults = [
@@ -43,6 +45,16 @@ export type MemberAction = (typeof memberActions)[number] | 'redeploy';
 
 /** How a member handles its messages. */
 export type Style = 'in order' | 'by key' | 'in batches';
+
+export interface SlownessPlan {
+  readonly latencyMaxMs: number;
+  /** Whether a connection's requests take their latencies one after the other. */
+  readonly isSerial: boolean;
+  readonly pauseMaxMs: number;
+  readonly consumerByteRate: number | undefined;
+  /** Mean time before a member starts. */
+  readonly startGapMs: number;
+}
 
 export interface ConsumingPlan {
   readonly seed: number;
@@ -91,6 +103,8 @@ export interface ConsumingPlan {
   readonly maxConcurrentHandlers: number;
   /** If set, the group ends with a longer idle time than this, and then a restart. */
   readonly offsetsRetentionMs?: number;
+  /** Only in the `slow` mode. */
+  readonly slowness?: SlownessPlan;
   /** Mean time between faults of each kind; those that are missing don't happen. */
   readonly faultGapsMs: Partial<Record<ConsumingFault, number>>;
 }
@@ -98,6 +112,7 @@ export interface ConsumingPlan {
 export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan {
   const runtime = createSimulatedRuntime({ seed }).fork('consuming plan');
   const rng = new Rng(() => runtime.random());
+  if (mode === 'slow') return planSlowness(seed, rng);
   if (mode === 'stalls') return planStalls(seed, rng);
   return mode === 'operations' ? withLifetimes(planOperations(seed, rng), rng) : planGroup(seed, mode, rng);
 }
@@ -166,6 +181,45 @@ function planStalls(seed: number, rng: Rng): ConsumingPlan {
     ...(rng.chance(0.4) && { fetchAheadBytes: 1_000, maxDecompressedBytes: 16_384, valueBytes: 9_000 }),
     maxConcurrentHandlers: rng.pick([1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]),
     faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, rng.scale(5_000, 30_000)])) },
+  };
+}
+
+/** Long runs with the default timeouts. */
+function planSlowness(seed: number, rng: Rng): ConsumingPlan {
+  const base = planGroup(seed, 'calm', rng);
+  const latencyMaxMs = rng.pick([1_500, 4_000, 8_000, 13_000, 25_000, 25_000]);
+  const isSerial = latencyMaxMs <= 8_000 && rng.chance(0.3);
+  const durationMs = 90_000 + 32 * latencyMaxMs;
+  // A member's next heartbeat waits for a response, or two if they are serial, for its interval and for the pause.
+  const sessionLeftMs = 45_000 - 8_000 - (isSerial ? 3 : 1) * latencyMaxMs;
+  // A close must fit a commit in flight and its last commit into its timeout, and a rebalance before them.
+  const mayClose = latencyMaxMs <= 4_000 && !isSerial && rng.chance(0.5);
+  return {
+    ...base,
+    mode: 'slow',
+    slots: rng.int(1, 3),
+    durationMs,
+    sendGapMs: durationMs / 60,
+    burstMax: 8,
+    messagesMax: 400,
+    lifetimeMs: durationMs / 3,
+    memberActions: mayClose ? ['close'] : [],
+    handlingMaxMs: Math.min(base.handlingMaxMs, 50),
+    failing: 0,
+    sessionTimeoutMs: 45_000,
+    heartbeatIntervalMs: 3_000,
+    drainTimeoutMs: 30_000,
+    commitIntervalMs: 1_000,
+    fetchAheadBytes: 64_000_000,
+    valueBytes: rng.pick([0, 0, 5_000]),
+    faultGapsMs: {},
+    slowness: {
+      latencyMaxMs,
+      isSerial,
+      pauseMaxMs: !mayClose && rng.chance(0.6) ? sessionLeftMs : 0,
+      consumerByteRate: rng.pick([undefined, 4_000]),
+      startGapMs: rng.pick([500, durationMs / 6]),
+    },
   };
 }
 

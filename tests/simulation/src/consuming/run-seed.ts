@@ -6,12 +6,14 @@ import { planWire } from '../plan.ts';
 import { Trace } from '../trace.ts';
 import { committedView } from '../transactions/committed-view.ts';
 import { SimulatedNetwork } from '../wire/simulated-network.ts';
+import { SlowNetwork } from '../wire/slow-network.ts';
 import { SimulatedDatabase } from './database.ts';
 import { ConsumingFaults } from './faults.ts';
 import type { Member } from './member.ts';
 import { restartFenced, runSlot, startMember } from './member-slot.ts';
 import { MessageLedger } from './message-ledger.ts';
 import { type ConsumingMode, planConsuming } from './plan.ts';
+import { runSlowness, watchCommitProgress } from './slowness.ts';
 import { watchGroupOffsets } from './watch-commits.ts';
 import { watchStandstills } from './watch-standstills.ts';
 import { Workload } from './workload.ts';
@@ -35,7 +37,7 @@ export interface ConsumingRun {
 /** More than any run needs: reaching it means a livelock. */
 const stepsMax = 2_000_000;
 /** Once nothing goes wrong any more, a group has to be done by then. */
-const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000 };
+const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000, slow: 600_000 };
 const restartMs = 8_000;
 
 /** Runs a group of consumers from its plan to the ledger's violations. */
@@ -55,6 +57,7 @@ export async function runConsumingSeed(
     },
     autoCreateTopics: false,
     offsetsRetentionMs: plan.offsetsRetentionMs,
+    consumerByteRate: plan.slowness?.consumerByteRate,
     latencyMs: { minMs: 0, maxMs: 5 },
   });
   // The pinned seeds need their schedules. Seeds on the wire cover silent connections.
@@ -67,6 +70,7 @@ export async function runConsumingSeed(
     runtime,
     cluster,
     network: isOnWire ? new SimulatedNetwork(cluster, plan.brokers, runtime.fork('network'), wire, coverage) : null,
+    slowNetwork: mode === 'slow' ? new SlowNetwork(cluster, plan.brokers, runtime.fork('slow network')) : null,
     ledger: new MessageLedger(plan, cluster, trace),
     coverage,
     trace,
@@ -105,7 +109,8 @@ async function live(world: ConsumingWorld): Promise<void> {
   const faults = new ConsumingFaults(world);
   faults.start();
   const watching = watchGroupOffsets(world);
-  const standstills = watchStandstills(world);
+  const standstills = plan.slowness ? watchCommitProgress(world, plan.slowness) : watchStandstills(world);
+  if (plan.slowness) void runSlowness(world, world.slowNetwork!, plan.slowness);
   const sending = workload.run();
   const slots = Promise.all(Array.from({ length: plan.slots }, (_, slot) => runSlot(world, slot)));
   // A member that starts or closes may wait for the faults to end.

@@ -16,6 +16,7 @@ export interface RunningMember {
   readonly recoveredAtMs: ReadonlyMap<string, number>;
   /** Partitions of which a handler has got a message since they were assigned. */
   readonly started: ReadonlySet<PartitionLedger>;
+  freeze(durationMs: number): void;
   health(): ConsumerHealth;
   /** False once its revocation has begun. */
   isAssigned(partition: PartitionLedger): boolean;

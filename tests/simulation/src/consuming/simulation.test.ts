@@ -56,6 +56,18 @@ test('H8: through redeploys, added partitions, truncation, late commits, failove
     expect(counts.get(what), what).toBeGreaterThan(0);
 }, 240_000);
 
+test('H8: where nothing fails and everything is slow, the group keeps committing and repeats nothing', async () => {
+  const { counts } = await expectNoFailure('slow', 0, 8);
+  expect(counts.get('messages handled again')).toBeUndefined();
+  for (const what of [
+    'slowness: responses took 20 s or more',
+    'slowness: a link was narrow',
+    'slowness: a process paused',
+    'event: throttled',
+  ])
+    expect(counts.get(what), what).toBeGreaterThan(0);
+}, 240_000);
+
 test('H1: where partitions stand still, health gives the true reason and lag', async () => {
   const { counts } = await expectNoFailure('stalls', 0, 12);
   for (const cause of ['error', 'open-transaction', 'paused'])

@@ -3,6 +3,7 @@ import type { MemoryCluster } from '@sendonce/transport-memory';
 import type { Coverage } from '../coverage.ts';
 import type { Trace } from '../trace.ts';
 import type { SimulatedNetwork } from '../wire/simulated-network.ts';
+import type { SlowNetwork } from '../wire/slow-network.ts';
 import type { SimulatedDatabase } from './database.ts';
 import type { MessageLedger } from './message-ledger.ts';
 import type { ConsumingPlan } from './plan.ts';
@@ -20,6 +21,8 @@ export interface ConsumingWorld {
   readonly cluster: MemoryCluster;
   /** Where members reach the cluster over connections, by the transport that ships. */
   readonly network: SimulatedNetwork | null;
+  /** Replaces `network` in the `slow` mode. */
+  readonly slowNetwork: SlowNetwork | null;
   readonly ledger: MessageLedger;
   readonly coverage: Coverage;
   readonly trace: Trace;
