@@ -1,4 +1,4 @@
-import { type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError, within, withoutPauses } from '@sendonce/kafka-protocol/common';
 import { textOf } from '../observe/error-text.ts';
 import type { Partition } from './partition.ts';
 
@@ -20,19 +20,20 @@ export async function storeCheckpoints(
 ): Promise<{ readonly stored: readonly Partition[]; readonly error: SendonceError | null }> {
   const stored: Partition[] = [];
   let cause: unknown;
-  const startMs = runtime.monotonicMs();
+  const clock = withoutPauses(runtime);
+  const startMs = clock.monotonicMs();
   const timeoutMs = partitions.some((partition) => slow.has(partition)) ? secondTryMs : firstTryMs;
   for (const partition of partitions) slow.delete(partition);
   const store = async (partition: Partition): Promise<void> => {
     try {
       await partition.commits.checkpoint?.store();
       stored.push(partition);
-      if (runtime.monotonicMs() - startMs >= firstTryMs) slow.add(partition);
+      if (clock.monotonicMs() - startMs >= firstTryMs) slow.add(partition);
     } catch (error) {
       cause = error;
     }
   };
-  await within(timeoutMs, Promise.all(partitions.map(store)), runtime);
+  await within(timeoutMs, Promise.all(partitions.map(store)), clock);
   // Some partitions may have been lost while their checkpoints were being stored.
   const owned = stored.filter(({ commits }) => commits.isCommittable);
   if (stored.length === partitions.length) return { stored: owned, error: null };

@@ -1,4 +1,4 @@
-import { allEnded, SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { allEnded, SendonceError, within, withoutPauses } from '@sendonce/kafka-protocol/common';
 import type { EffectOffset } from '../model/deduplicator.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { sourceOf } from '../observe/error-sources.ts';
@@ -67,7 +67,7 @@ async function storedOffsets(lookup: Lookup, wanted: readonly Partition[]): Prom
   const { dedup, errors, runtime, timeoutMs } = lookup;
   try {
     const query = dedup!.offsets!([...new Set(wanted.map(({ topic }) => topic))]);
-    const hasResponded = await within(timeoutMs, Promise.allSettled([query]), runtime);
+    const hasResponded = await within(timeoutMs, Promise.allSettled([query]), withoutPauses(runtime));
     if (!hasResponded) throw new Error(`no response within ${timeoutMs} ms`);
     return await query;
   } catch (cause) {
