@@ -1,3 +1,4 @@
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from './cluster/cluster-view.ts';
 import { defaultRequestTimeoutMs, LostResponseError } from './cluster/request-watch.ts';
 import { GroupError } from './group/group-errors.ts';
@@ -194,10 +195,8 @@ export class GroupLoop {
       } catch (error) {
         failures++;
         this.#handleGroupError(error);
-        // A heartbeat that has had its whole timeout needs no further grace.
-        const isOverdue = !(error instanceof LostResponseError) && this.#isUnconfirmedFor(defaultRequestTimeoutMs);
         // If the member must rejoin, the heartbeat's error is not reported: the join reports its own.
-        if (!this.#isRejoinDue) errors.failed(groupSource, error, isOverdue ? 0 : graceMs);
+        if (!this.#isRejoinDue) errors.failed(groupSource, error, this.#isOverdue(error, failures) ? 0 : graceMs);
         this.#holdIfExpired();
       } finally {
         runtime.cancel(expiry);
@@ -217,6 +216,12 @@ export class GroupLoop {
   /** Whether the coordinator has not confirmed this membership for `ms`. */
   #isUnconfirmedFor(ms: number): boolean {
     return this.#deps.runtime.monotonicMs() - this.#confirmedAtMs >= ms;
+  }
+
+  /** Whether failed heartbeats have used up their grace period by waiting. A single response that was taken for lost may have been slow. */
+  #isOverdue(error: unknown, failures: number): boolean {
+    if (error instanceof LostResponseError) return failures > 1 && this.#isUnconfirmedFor(graceMs);
+    return fieldOf(error, 'code') === 'REQUEST_TIMEOUT' && this.#isUnconfirmedFor(defaultRequestTimeoutMs);
   }
 
   #holdIfExpired(): void {

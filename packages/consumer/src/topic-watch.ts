@@ -1,5 +1,5 @@
 import { SendonceError, within } from '@sendonce/kafka-protocol/common';
-import { type ClusterView, metadataGraceMs } from './cluster/cluster-view.ts';
+import type { ClusterView } from './cluster/cluster-view.ts';
 import type { Membership } from './group/membership.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import { clusterSource, topicSourceOf } from './observe/error-sources.ts';
@@ -86,7 +86,7 @@ export class TopicWatch {
         await cluster.refresh();
         errors.ended(clusterSource);
       } catch (error) {
-        errors.failed(clusterSource, error, metadataGraceMs(error, graceMs));
+        errors.failed(clusterSource, error, graceMs);
       }
       const now = cluster.partitionCounts;
       if ([...membership.current.assignedCounts].some(([topic, count]) => (now.get(topic) ?? count) !== count))

@@ -1,9 +1,8 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ClusterMetadata, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { type Incarnation, Incarnations } from './incarnations.ts';
-import { defaultRequestTimeoutMs } from './request-watch.ts';
 
 export interface Leader {
   /** The leader's broker ID, or -1 while the partition has no leader. */
@@ -21,14 +20,6 @@ interface KnownTopic {
   readonly topicId: string | undefined;
   /** The leader of each partition, indexed by partition number. */
   readonly leaders: readonly Leader[];
-}
-
-/**
- * Returns how long a failure to refresh metadata may last before it is reported. A timeout gets longer than `graceMs`, because the transport
- * also ends a request in that way when it only tries a quicker broker.
- */
-export function metadataGraceMs(error: unknown, graceMs: number): number {
-  return fieldOf(error, 'code') === 'REQUEST_TIMEOUT' ? defaultRequestTimeoutMs : graceMs;
 }
 
 /** Cached metadata of the consumer's topics. Its requests never auto-create a topic. */

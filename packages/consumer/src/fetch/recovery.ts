@@ -1,7 +1,7 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { SendonceError, within } from '@sendonce/kafka-protocol/common';
-import { type ClusterView, type Leader, metadataGraceMs } from '../cluster/cluster-view.ts';
+import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
 import { clusterSource, fetchSourceOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
@@ -137,7 +137,7 @@ export class Recovery {
       await cluster.refresh();
       errors.ended(clusterSource);
     } catch (error) {
-      if (!supervisor.isClosed) errors.failed(clusterSource, error, metadataGraceMs(error, graceMs));
+      if (!supervisor.isClosed) errors.failed(clusterSource, error, graceMs);
     }
   }
 

@@ -297,10 +297,11 @@ export class Member implements RunningMember {
   }
 }
 
-/** A standstill, or a commit that waits for a rebalance, is no failure: its report says truly what the consumer is waiting for. */
+/** A standstill, a commit that waits for a rebalance, and late metadata are no failures: their reports say what the consumer waits for. */
 function isFailure(event: ConsumerEvent): boolean {
   if (event.type !== 'trouble') return event.type === 'partitions-lost' || event.type === 'frozen';
   const code = fieldOf(event.error, 'code');
+  if (event.source === 'the cluster') return code !== 'REQUEST_TIMEOUT';
   return code !== 'STANDSTILL' && code !== 'NO_ASSIGNMENT' && !event.reason.includes('REBALANCE_IN_PROGRESS');
 }
 
