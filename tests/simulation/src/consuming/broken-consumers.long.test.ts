@@ -35,8 +35,8 @@ describe('H8: the simulation can fail: it notices when', () => {
 
 // `simulation.test.ts` shows that they pass with it.
 describe('a pinned seed fails without its fix', () => {
-  test.concurrent.each(pinnedSeeds)('$name', async ({ name, patches, mode, seed }) => {
-    const { failed } = await simulate({ name, patches, mode, from: seed, count: 1 });
+  test.concurrent.each(pinnedSeeds)('$name', async ({ name, patches, mode, seed, variant }) => {
+    const { failed } = await simulate({ name, patches, mode, from: seed, count: 1, variant });
     expect(
       failed,
       'It no longer reaches its fault. Replace it with a seed that does, or a direct test.',

@@ -10,13 +10,14 @@ import { runConsumingSeed } from './run-seed.ts';
 // known limits: a static member fenced by its predecessor's late JoinGroup is restarted, and a truncation below an
 // offset that only the database has goes unnoticed.
 
-/** `npm run sim:consume -- --mode operations --from 0 --seeds 100 [--wire]`, or `--seed 7` for one with its trace. */
+/** `npm run sim:consume -- --mode operations --from 0 --seeds 100 [--wire]`, or `--seed 7 [--variant 1]` for one with its trace. */
 const { values } = parseArgs({
   options: {
     mode: { type: 'string', default: 'operations' },
     from: { type: 'string', default: '0' },
     seeds: { type: 'string', default: '100' },
     seed: { type: 'string' },
+    variant: { type: 'string', default: '0' },
     wire: { type: 'boolean', default: false },
   },
 });
@@ -25,6 +26,7 @@ if (mode === undefined) throw new Error(`--mode must be one of ${consumingModes.
 if (values.seed !== undefined) {
   const { trace, violations } = await runConsumingSeed(Number(values.seed), mode, {
     isTraced: true,
+    variant: Number(values.variant),
     isOnWire: values.wire,
   });
   console.log(trace.join('\n'));

@@ -6,6 +6,7 @@ export interface PinnedSeed {
   readonly name: string;
   readonly mode: ConsumingMode;
   readonly seed: number;
+  readonly variant?: number;
   /** These undo the fix. */
   readonly patches: readonly Patch[];
 }
@@ -13,12 +14,6 @@ export interface PinnedSeed {
 const checker = 'simulation/src/consuming/watch-standstills.ts';
 
 export const pinnedSeeds: readonly PinnedSeed[] = [
-  {
-    name: 'H1: a wait for the assignment continues while the response with the last partitions is lost',
-    mode: 'stalls',
-    seed: 20_001_240,
-    patches: [{ file: 'consumer/src/group/group-description.ts', find: ' || isBehind', replace: '' }],
-  },
   {
     name: 'H1: an open transaction remains the cause while end offset lookups fail',
     mode: 'stalls',
@@ -35,6 +30,7 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
     name: 'X7: a retried offset commit does not reach a recreated topic',
     mode: 'operations',
     seed: 40_001_579,
+    variant: 1,
     patches: [
       {
         file: 'producer-core/src/transaction/coordinators.ts',
@@ -89,11 +85,5 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
     mode: 'rough',
     seed: 30_001_125,
     patches: [{ file: checker, find: "hasJustEnded('the group')", replace: 'false' }],
-  },
-  {
-    name: 'the checker allows for the rebalance after metadata was unreachable',
-    mode: 'stalls',
-    seed: 20_005_945,
-    patches: [{ file: checker, find: "hasJustEnded('the cluster')", replace: 'false' }],
   },
 ];

@@ -32,6 +32,8 @@ export interface ConsumingRun {
   readonly isTraced?: boolean;
   /** Members have the transport that ships, over connections in the process. */
   readonly isOnWire?: boolean;
+  /** Draws other latencies for the same plan and faults. A pinned seed that has lost its fault often finds it again in a variant. */
+  readonly variant?: number | undefined;
 }
 
 /** More than any run needs: reaching it means a livelock. */
@@ -44,12 +46,12 @@ const restartMs = 8_000;
 export async function runConsumingSeed(
   seed: number,
   mode: ConsumingMode,
-  { isTraced = false, isOnWire = false }: ConsumingRun = {},
+  { isTraced = false, isOnWire = false, variant = 0 }: ConsumingRun = {},
 ): Promise<ConsumingResult> {
   const plan = planConsuming(seed, mode);
   const runtime = createSimulatedRuntime({ seed });
   const cluster = createMemoryCluster({
-    runtime: runtime.fork('cluster'),
+    runtime: runtime.fork(variant === 0 ? 'cluster' : `cluster ${variant}`),
     brokers: plan.brokers,
     topics: {
       ...Object.fromEntries(plan.topics.map((topic) => [topic, { partitions: plan.partitions }])),

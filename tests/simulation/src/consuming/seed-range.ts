@@ -9,6 +9,7 @@ export interface ConsumingRange {
   readonly mode: ConsumingMode;
   /** See {@link ConsumingRun}. */
   readonly isOnWire?: boolean;
+  readonly variant?: number | undefined;
 }
 
 export interface ConsumingRangeResult {
@@ -24,10 +25,11 @@ export async function runConsumingRange({
   count,
   mode,
   isOnWire = false,
+  variant,
 }: ConsumingRange): Promise<ConsumingRangeResult> {
   const coverage = new Coverage();
   for (let index = 0; index < count; index++) {
-    const result = await runConsumingSeed(from + index, mode, { isOnWire });
+    const result = await runConsumingSeed(from + index, mode, { isOnWire, variant });
     coverage.merge(result.coverage.counts);
     const { seed, violations } = result;
     if (violations.length > 0) return { seeds: index + 1, failed: { seed, violations }, coverage };

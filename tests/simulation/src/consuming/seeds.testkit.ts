@@ -9,10 +9,11 @@ export async function expectNoFailure(
   from: number,
   count: number,
   isOnWire = false,
+  variant = 0,
 ): Promise<Coverage> {
   console.log(`simulating ${mode} groups of consumers, seeds ${from} to ${from + count - 1}`);
-  const { failed, coverage } = await runConsumingRange({ from, count, mode, isOnWire });
-  const again = `npm run sim:consume -- --mode ${mode}${isOnWire ? ' --wire' : ''} --seed ${failed?.seed}`;
+  const { failed, coverage } = await runConsumingRange({ from, count, mode, isOnWire, variant });
+  const again = `npm run sim:consume -- --mode ${mode}${isOnWire ? ' --wire' : ''} --seed ${failed?.seed} --variant ${variant}`;
   expect(failed, `its trace: ${again}`).toBeNull();
   return coverage;
 }
