@@ -122,7 +122,8 @@ export class Coordinator {
     }
     while (!isDelivered && pending > 0 && leftMs() > 0) await wakeUp.wait(leftMs());
     if (isDelivered) return;
-    throw failure ?? new SendonceError('The group coordinator did not respond.', { code: 'GROUP', retriable: true });
+    const what = 'The group coordinator did not respond. If it is only slow, the request still takes effect.';
+    throw failure ?? new SendonceError(what, { code: 'GROUP', retriable: true });
   }
 
   /** Returns the action for an error code in a coordinator response. If the coordinator has moved, the next request looks it up again. */
