@@ -8,7 +8,6 @@ import {
   type TopicPartition,
 } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
-import { fieldOf } from '@sendonce/kafka-protocol/common';
 import { createProducer, type Transaction, type TransactionalProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import type { Violation } from '../evidence.ts';
@@ -300,7 +299,7 @@ export class Member implements RunningMember {
 /** A standstill, a commit that waits for a rebalance, and late metadata are no failures: their reports say what the consumer waits for. */
 function isFailure(event: ConsumerEvent): boolean {
   if (event.type !== 'trouble') return event.type === 'partitions-lost' || event.type === 'frozen';
-  const code = fieldOf(event.error, 'code');
+  const { code } = event.error as { readonly code?: string };
   if (event.source === 'the cluster') return code !== 'REQUEST_TIMEOUT';
   return code !== 'STANDSTILL' && code !== 'NO_ASSIGNMENT' && !event.reason.includes('REBALANCE_IN_PROGRESS');
 }
