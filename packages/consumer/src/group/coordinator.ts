@@ -1,21 +1,26 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type Runtime, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError, TransportError, within } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
   type ProtocolResponse,
   type ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
+import {
+  defaultRequestTimeoutMs,
+  LostResponseError,
+  RequestWatch,
+  type WatchedOptions,
+} from '../cluster/request-watch.ts';
+import { unlessMoved } from '../cluster/unless-moved.ts';
 import { Condition } from '../time/condition.ts';
 import { type GroupAction, GroupError, groupActionFor, groupErrorText } from './group-errors.ts';
 
-/** The default timeout of coordinator requests. It is longer than a broker waits for a commit to be replicated. */
-const requestTimeoutMs = 7_000;
-/** The timeout of FindCoordinator. Any broker can respond at once, so a slow one is assumed to be frozen, and another is tried. */
-const findTimeoutMs = 3_000;
-/** If a response is this late, the consumer checks whether the coordinator has moved. */
-const lateAfterMs = 2_000;
+/** When a request is checked for a lost response. It is longer than a broker waits for a commit to be replicated. */
+const checkAfterMs = 7_000;
+/** If FindCoordinator takes this long, its broker may be frozen. */
+const lookUpLateMs = 1_000;
 const finalAttempts = 5;
 /** How long `deliver` waits for the response to one attempt before it starts the next. */
 const finalAttemptMs = 500;
@@ -27,21 +32,26 @@ export class Coordinator {
   readonly #transport: ProtocolTransport;
   readonly #groupId: string;
   readonly #runtime: Runtime;
-  readonly #timeoutMs: number;
+  readonly #requests: RequestWatch;
+  readonly #timeoutMs: number | undefined;
   readonly #connection: string;
   #finding: Promise<number> | null = null;
+  /** The lookup in flight. Callers share it, or their lookups would queue up at a slow broker. */
+  #lookingUp: Promise<number> | null = null;
 
+  /** With a `timeoutMs`, a request waits for all of that time, even if its response seems to be lost. */
   constructor(
     transport: ProtocolTransport,
     groupId: string,
     runtime: Runtime,
-    timeoutMs = requestTimeoutMs,
+    timeoutMs?: number,
     connection = 'group',
   ) {
     this.#connection = connection;
     this.#transport = transport;
     this.#groupId = groupId;
     this.#runtime = runtime;
+    this.#requests = new RequestWatch(transport, runtime);
     this.#timeoutMs = timeoutMs;
   }
 
@@ -52,22 +62,28 @@ export class Coordinator {
   async request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
-    options: Partial<ProtocolRequestOptions> = {},
+    options: Partial<WatchedOptions> = {},
   ): Promise<ProtocolResponse<R>> {
     const finding = this.#find();
     try {
       const brokerId = await finding;
-      const given = { timeoutMs: this.#timeoutMs, connection: this.#connection, ...options };
-      return await this.#unlessMoved(brokerId, this.#transport.request(brokerId, api, body, given));
+      const response = this.#requests.request(brokerId, api, body, {
+        timeoutMs: this.#timeoutMs ?? defaultRequestTimeoutMs,
+        checkAfterMs: this.#timeoutMs ?? checkAfterMs,
+        connection: this.#connection,
+        ...options,
+      });
+      return await unlessMoved(response, () => this.#findMove(brokerId), this.#runtime);
     } catch (error) {
-      if (error instanceof TransportError && this.#finding === finding) this.forget();
+      const isUnreachable = error instanceof TransportError && !(error instanceof LostResponseError);
+      if (isUnreachable && this.#finding === finding) this.forget();
       throw error;
     }
   }
 
-  /** Returns a heartbeat timeout that leaves time for a retry before the session expires, even if other requests have a longer timeout. */
+  /** Returns when a heartbeat is checked for a lost response: in time for a retry within the session, even if others wait for longer. */
   heartbeatTimeoutMs(sessionTimeoutMs: number): number {
-    return Math.min(this.#timeoutMs, Math.max(requestTimeoutMs, sessionTimeoutMs / 2));
+    return Math.min(this.#timeoutMs ?? checkAfterMs, Math.max(checkAfterMs, sessionTimeoutMs / 2));
   }
 
   /**
@@ -106,7 +122,8 @@ export class Coordinator {
     }
     while (!isDelivered && pending > 0 && leftMs() > 0) await wakeUp.wait(leftMs());
     if (isDelivered) return;
-    throw failure ?? new SendonceError('The group coordinator did not respond.', { code: 'GROUP', retriable: true });
+    const what = 'The group coordinator did not respond. If it is only slow, the request still takes effect.';
+    throw failure ?? new SendonceError(what, { code: 'GROUP', retriable: true });
   }
 
   /** Returns the action for an error code in a coordinator response. If the coordinator has moved, the next request looks it up again. */
@@ -130,47 +147,45 @@ export class Coordinator {
     return finding;
   }
 
-  /**
-   * Waits for `response`, but rejects early if the response is late and the coordinator has moved. Otherwise a frozen broker would block
-   * the group until the request times out, long after it was replaced.
-   */
-  #unlessMoved<T>(brokerId: number, response: Promise<T>): Promise<T> {
-    return new Promise((resolve, reject) => {
-      let hasResponded = false;
-      const checkCoordinator = async (): Promise<void> => {
-        const found = await this.#lookUp().catch(() => brokerId);
-        if (hasResponded) return;
-        if (found === brokerId) {
-          timer = this.#runtime.schedule(lateAfterMs, checkCoordinator);
-          return;
-        }
-        this.#finding = Promise.resolve(found);
-        reject(
-          new SendonceError(
-            `Broker ${brokerId} did not respond, and the group coordinator has moved to broker ${found}.`,
-            {
-              code: 'COORDINATOR_MOVED',
-              retriable: true,
-            },
-          ),
-        );
-      };
-      let timer = this.#runtime.schedule(lateAfterMs, checkCoordinator);
-      response.then(resolve, reject).finally(() => {
-        hasResponded = true;
-        this.#runtime.cancel(timer);
-      });
-    });
+  async #findMove(from: number): Promise<SendonceError | null> {
+    const found = await this.#lookUp();
+    if (found === from) return null;
+    this.#finding = Promise.resolve(found);
+    const what = `Broker ${from} did not respond, and the group coordinator has moved to broker ${found}.`;
+    return new SendonceError(what, { code: 'COORDINATOR_MOVED', retriable: true });
   }
 
-  async #lookUp(): Promise<number> {
+  #lookUp(): Promise<number> {
+    this.#lookingUp ??= this.#lookUpWithSecondTry().finally(() => {
+      this.#lookingUp = null;
+    });
+    return this.#lookingUp;
+  }
+
+  /**
+   * A short timeout would close the metadata connection of a broker that is only slow. So a late lookup is followed by a metadata request,
+   * for which the transport leaves a silent broker. If that request ends first, a second lookup races the first.
+   */
+  async #lookUpWithSecondTry(): Promise<number> {
+    const first = this.#askAnyBroker();
+    if (await within(lookUpLateMs, first, this.#runtime)) return first;
+    const isOvertaken = this.#transport.metadata([]).then(
+      () => true,
+      () => true,
+    );
+    return (await Promise.race([first.then(() => false), isOvertaken]))
+      ? Promise.race([first, this.#askAnyBroker()])
+      : first;
+  }
+
+  async #askAnyBroker(): Promise<number> {
     const groupId = this.#groupId;
     const found = await lookUpCoordinator(
       this.#transport,
       { key: groupId, keyType: 0 },
       // The lookup uses its own connection. If a failed lookup broke a connection that it shared with other requests, later requests would
       // go out on a new connection, and could overtake those still in flight to the coordinator.
-      { timeoutMs: findTimeoutMs, connection: 'find' },
+      { timeoutMs: defaultRequestTimeoutMs, connection: 'find' },
     );
     if (found.errorCode === protocolErrorCodes.NONE) return found.nodeId;
     throw new SendonceError(`No coordinator is available for group "${groupId}": ${groupErrorText(found.errorCode)}`, {

@@ -6,12 +6,14 @@ import { planWire } from '../plan.ts';
 import { Trace } from '../trace.ts';
 import { committedView } from '../transactions/committed-view.ts';
 import { SimulatedNetwork } from '../wire/simulated-network.ts';
+import { SlowNetwork } from '../wire/slow-network.ts';
 import { SimulatedDatabase } from './database.ts';
 import { ConsumingFaults } from './faults.ts';
 import type { Member } from './member.ts';
 import { restartFenced, runSlot, startMember } from './member-slot.ts';
 import { MessageLedger } from './message-ledger.ts';
 import { type ConsumingMode, planConsuming } from './plan.ts';
+import { runSlowness, watchCommitProgress } from './slowness.ts';
 import { watchGroupOffsets } from './watch-commits.ts';
 import { watchStandstills } from './watch-standstills.ts';
 import { Workload } from './workload.ts';
@@ -30,24 +32,26 @@ export interface ConsumingRun {
   readonly isTraced?: boolean;
   /** Members have the transport that ships, over connections in the process. */
   readonly isOnWire?: boolean;
+  /** Draws other latencies for the same plan and faults. A pinned seed that has lost its fault often finds it again in a variant. */
+  readonly variant?: number | undefined;
 }
 
 /** More than any run needs: reaching it means a livelock. */
 const stepsMax = 2_000_000;
 /** Once nothing goes wrong any more, a group has to be done by then. */
-const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000 };
+const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000, slow: 600_000 };
 const restartMs = 8_000;
 
 /** Runs a group of consumers from its plan to the ledger's violations. */
 export async function runConsumingSeed(
   seed: number,
   mode: ConsumingMode,
-  { isTraced = false, isOnWire = false }: ConsumingRun = {},
+  { isTraced = false, isOnWire = false, variant = 0 }: ConsumingRun = {},
 ): Promise<ConsumingResult> {
   const plan = planConsuming(seed, mode);
   const runtime = createSimulatedRuntime({ seed });
   const cluster = createMemoryCluster({
-    runtime: runtime.fork('cluster'),
+    runtime: runtime.fork(variant === 0 ? 'cluster' : `cluster ${variant}`),
     brokers: plan.brokers,
     topics: {
       ...Object.fromEntries(plan.topics.map((topic) => [topic, { partitions: plan.partitions }])),
@@ -55,6 +59,7 @@ export async function runConsumingSeed(
     },
     autoCreateTopics: false,
     offsetsRetentionMs: plan.offsetsRetentionMs,
+    consumerByteRate: plan.slowness?.consumerByteRate,
     latencyMs: { minMs: 0, maxMs: 5 },
   });
   // The pinned seeds need their schedules. Seeds on the wire cover silent connections.
@@ -67,6 +72,7 @@ export async function runConsumingSeed(
     runtime,
     cluster,
     network: isOnWire ? new SimulatedNetwork(cluster, plan.brokers, runtime.fork('network'), wire, coverage) : null,
+    slowNetwork: mode === 'slow' ? new SlowNetwork(cluster, plan.brokers, runtime.fork('slow network')) : null,
     ledger: new MessageLedger(plan, cluster, trace),
     coverage,
     trace,
@@ -105,7 +111,8 @@ async function live(world: ConsumingWorld): Promise<void> {
   const faults = new ConsumingFaults(world);
   faults.start();
   const watching = watchGroupOffsets(world);
-  const standstills = watchStandstills(world);
+  const standstills = plan.slowness ? watchCommitProgress(world, plan.slowness) : watchStandstills(world);
+  if (plan.slowness) void runSlowness(world, world.slowNetwork!, plan.slowness);
   const sending = workload.run();
   const slots = Promise.all(Array.from({ length: plan.slots }, (_, slot) => runSlot(world, slot)));
   // A member that starts or closes may wait for the faults to end.
