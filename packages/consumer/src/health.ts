@@ -21,7 +21,7 @@ export type ConsumerState = 'joining' | 'ready' | 'closing' | 'closed';
 export interface ConsumerHealth {
   readonly state: ConsumerState;
   /**
-   * Whether a new message can be expected to be handled. False outside the group, after ten seconds
+   * Whether a new message can be expected to be handled. False outside the group, after 10 to 30 seconds
    * without a response from the coordinator, when every partition is blocked, and when none of the
    * topics can be read. A pause, a quota and an open transaction do not make it false.
    */

@@ -238,9 +238,9 @@ export interface ConsumerOptions<
   readonly fetchMinBytes?: number | undefined;
   /**
    * How long a broker may stay silent after a fetch, commit or heartbeat (`request.timeout.ms`). A fetch also gets
-   * `fetchMaxWaitMs`, and does not time out while its response keeps arriving. A heartbeat gets at most half of
-   * `sessionTimeoutMs`, or 7 seconds if that is more.
-   * @defaultValue adaptive: 3 to 30 seconds for fetches, by the broker's response times; otherwise 7 seconds
+   * `fetchMaxWaitMs`, and does not time out while its response keeps arriving. A heartbeat is retried after half of
+   * `sessionTimeoutMs`, or 7 seconds if that is more, if the broker responds at once on another connection.
+   * @defaultValue 30 seconds, with such a retry after 3 seconds for fetches and otherwise after 7 seconds
    */
   readonly requestTimeoutMs?: number | undefined;
   /**

@@ -38,7 +38,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 /** How to reach Kafka. */
 export interface Connection {
   readonly options: KafkaTransportOptions;
-  createTransport(): ProtocolTransport;
+  createTransport(more?: Pick<KafkaTransportOptions, 'onRequest'>): ProtocolTransport;
 }
 
 const flagByVariable = new Map(
@@ -62,7 +62,7 @@ export async function connectionOf(
   for (const [variable, name] of flagByVariable) env[variable] = flags[name]?.toString() ?? env[variable];
   try {
     const options = { clientId, ...readKafkaSettings({ env }) };
-    return { options, createTransport: () => createKafkaTransport(options) };
+    return { options, createTransport: (more) => createKafkaTransport({ ...options, ...more }) };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     const message = error.message.replace(/KAFKA_[A-Z_]+/g, (variable) =>

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
 import { ConfigError, fieldOf, messageOf, platformRuntime, within } from '@sendonce/kafka-protocol/common';
+import type { RequestEvent } from '@sendonce/transport-kafka';
 import { Command } from 'commander';
 import { type Arguments, declareArguments } from './arguments.ts';
 import { type CommandContext, list, resolve } from './commands.ts';
@@ -8,6 +9,10 @@ import { connectionOf } from './connection.ts';
 import { printable, runProgram } from './parser.ts';
 import type { Surroundings } from './surroundings.ts';
 
+/** Progress may take this many requests, one after the other. With slow brokers, `--timeout` is extended by their time. */
+const roundTripsPerStep = 50;
+/** A broker holds these requests on purpose, so they do not show how slow it is. */
+const heldRequests: readonly string[] = ['Fetch', 'JoinGroup', 'SyncGroup'];
 const exitCodes = { done: 0, failed: 1, invalid: 2, incomplete: 3, interrupted: 130 };
 /** How long a stopped command may take to abort its transaction and leave its group. */
 const cleanUpMs = 3_000;
@@ -56,30 +61,41 @@ async function execute(
   report: CommandContext['report'],
 ): Promise<number> {
   const { createTransport } = await connectionOf(args.connection, environment, 'sendonce-dead-letters');
+  let slowestMs = 0;
+  const onRequest = (event: RequestEvent): void => {
+    if (event.kind === 'completed' && !heldRequests.includes(event.apiName))
+      slowestMs = Math.max(slowestMs, event.durationMs);
+  };
   const stalled = new AbortController();
   const signal = AbortSignal.any([interrupt, stalled.signal]);
   signal.throwIfAborted();
   let isPrinting = false;
   let isIncomplete = false;
+  let expiries = 0;
   const timer = setTimeout(() => {
     // The timeout does not apply while output is blocked, as by a pager that is not reading, since the cluster is not at fault.
     if (isPrinting) return;
+    if (++expiries * args.timeoutMs <= roundTripsPerStep * slowestMs) return void timer.refresh();
     const advice =
       'Check the cluster and the connection settings, or raise --timeout. It is safe to run the command again.';
-    stalled.abort(new Error(`No progress for ${args.timeoutMs / 1_000} s. ${advice}`));
+    stalled.abort(new Error(`No progress for ${(expiries * args.timeoutMs) / 1_000} s. ${advice}`));
   }, args.timeoutMs);
+  const onProgress = (): void => {
+    expiries = 0;
+    timer.refresh();
+  };
   const context: CommandContext = {
-    createTransport,
+    createTransport: () => createTransport({ onRequest }),
     print: async (lines) => {
       isPrinting = true;
       const isRead = await print(stdout, lines);
       isPrinting = false;
-      timer.refresh();
+      onProgress();
       return isRead;
     },
     report,
     callsOf: (letters) => callsOf(letters, report),
-    onProgress: () => void timer.refresh(),
+    onProgress,
     onIncomplete: () => {
       isIncomplete = true;
     },

@@ -75,7 +75,7 @@ export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Prom
   const { transport } = access;
   const { brokers } = await transport.metadata([anyTopic], { allowAutoTopicCreation: false });
   const listing = brokers.map(async ({ brokerId: id }) => {
-    const { body } = await transport.request(id, listGroups, {}, { timeoutMs: 5_000, connection: 'admin' });
+    const { body } = await transport.request(id, listGroups, {}, { timeoutMs: 30_000, connection: 'admin' });
     if (body.errorCode === protocolErrorCodes.NONE) return body.groups.map(({ groupId }) => groupId);
     throw new SendonceError(`Broker ${id} returned ${protocolErrorName(body.errorCode)}.`, { code: 'OFFSETS_UNKNOWN' });
   });

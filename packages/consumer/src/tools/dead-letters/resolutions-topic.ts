@@ -9,7 +9,7 @@ import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { resolutionsTopicOf } from './resolutions.ts';
 
-const options = { timeoutMs: 15_000, connection: 'admin' };
+const options = { timeoutMs: 30_000, connection: 'admin' };
 const topicResource = 2;
 const { NONE, TOPIC_ALREADY_EXISTS, NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED } = protocolErrorCodes;
 const retriableCodes: readonly number[] = [NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED];
