@@ -34,7 +34,7 @@ const settings = [
 ];
 
 function batchesOn(database: SqlDatabase<unknown>): RunStatements {
-  const timeouts = database.isRemote ? new Timeouts() : null;
+  const timeouts = database.isRemote ? new Timeouts(database) : null;
   return async (kind, ...statements) => {
     const query = (timeoutMs: number): Promise<unknown> =>
       database.script(

@@ -41,3 +41,11 @@ it.each([
   for (let fast = 0; fast < 30; fast++) await run('read', 1);
   expect(await run('read', 1)).toBe(4_000);
 });
+
+it('gives a statement the time that it needs if every response is slow, once connections have opened late', async () => {
+  const database = { lateConnections: 0 };
+  timeouts = new Timeouts(database);
+  const given: number[] = [];
+  for (; database.lateConnections < 5; database.lateConnections++) given.push(await run('lease', 20_000));
+  expect(given).toEqual([4_000, 4_000, 8_000, 16_000, 32_000]);
+});

@@ -12,11 +12,20 @@ const queryCanceled = '57014';
 /**
  * Chooses the timeouts of a relay's statements. A server that vanishes does not reset its connections, so only a timeout makes the relay
  * reconnect to its replacement. Timeouts therefore start short. They grow for a kind of statement that proves slow while the server is
- * known to be responding.
+ * known to be responding. If every response is too slow, a connection that opens late is the only sign of that.
  */
 export class Timeouts {
   readonly #kinds = new Map<StatementKind, { timeoutMs: number; responses: number }>();
-  #responses = 0;
+  readonly #database: { readonly lateConnections?: number };
+  #results = 0;
+
+  constructor(database: { readonly lateConnections?: number } = {}) {
+    this.#database = database;
+  }
+
+  get #responses(): number {
+    return this.#results + (this.#database.lateConnections ?? 0);
+  }
 
   async run<T>(kind: StatementKind, query: (timeoutMs: number) => Promise<T>): Promise<T> {
     const state = this.#kinds.get(kind) ?? { timeoutMs: minTimeoutMs, responses: this.#responses };
@@ -26,7 +35,7 @@ export class Timeouts {
     let nextMs = timeoutMs;
     try {
       const result = await query(timeoutMs);
-      this.#responses++;
+      this.#results++;
       nextMs = Math.max(minTimeoutMs, timeoutMs * 0.9, (performance.now() - startedAtMs) * 4);
       return result;
     } catch (error) {

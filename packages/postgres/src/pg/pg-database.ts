@@ -50,6 +50,7 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
   readonly size: number | null;
   readonly limiter: PoolLimiter = new PoolLimiter();
   hasChangingSessions = false;
+  lateConnections = 0;
   lastConnection: PgConnection<Client> | undefined;
   readonly #pool: PostgresPool<Client> & PoolDetails;
   /** The attempts to connect that we have stopped waiting for, but that are still pending in the pool. */
@@ -82,7 +83,12 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
       return this.lastConnection;
     } catch (error) {
       // Release a connection that arrives late, or it would leak.
-      this.#countUntilEnded(connecting.then((client) => client.release()));
+      this.#countUntilEnded(
+        connecting.then((client) => {
+          this.lateConnections++;
+          client.release();
+        }),
+      );
       throw error;
     }
   }

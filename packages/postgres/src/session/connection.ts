@@ -8,6 +8,8 @@ export interface SqlDatabase<Client> {
   readonly name: string;
   /** Whether the database is a separate server, on which a transaction could outlive this process. False for PGlite. */
   readonly isRemote: boolean;
+  /** How many connections have arrived after we had stopped waiting for them. Each shows a server that is slow, but responds. */
+  readonly lateConnections?: number;
   /**
    * Checks out a connection. A pool waits up to `timeoutMs` for one. PGlite runs one transaction at a time, and waits up to `waitMs` for
    * the current one to end.
