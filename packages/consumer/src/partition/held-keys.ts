@@ -1,1 +1,0 @@
-export { type HeldKey, type HeldKeys, heldKeyFinder, heldKeysIn, limitedTo } from './commit-metadata.ts';

@@ -1,1 +1,0 @@
-export { withoutExtension } from './commit-metadata.ts';
