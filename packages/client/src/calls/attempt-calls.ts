@@ -4,7 +4,7 @@ import { fieldOf, reasonOf } from '@sendonce/kafka-protocol/common';
 import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import { type Attempt, type CallRecords, type Claim, type FoundCalls, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
-import { afterEnd, misused, unusableResult, waiting } from './errors.ts';
+import { afterEnd, isLostResultOf, LostResultError, misused, waiting } from './errors.ts';
 import type { GroupCalls } from './group-calls.ts';
 import { CallHistory, type Outcome } from './history.ts';
 import { errorsIn, retriableIn, retryAfterMsOf } from './provider-errors.ts';
@@ -21,7 +21,8 @@ import { decodeResult, encodeResult } from './result.ts';
 //    or another consumer has changed the event's records, that write fails and the handler runs again.
 // 5. `send` runs the call's function with the idempotency key and the timeout.
 // 6. `#record` stores the result, and the handler gets the stored JSON, so that every run sees the same value. If the function throws, the
-//    handler gets its error, unless that would hide an earlier request that may have acted (`#mustWithhold`).
+//    handler gets its error, unless that would hide an earlier request that may have acted (`#mustWithhold`). If the result cannot be
+//    recorded, `#loseResult` stores that instead, and from then on only the call's `recover` option may run.
 // 7. When the handler has ended, `end` waits for its remaining calls. It then adds the deletion of the settled records to the commit, or
 //    throws what the run fails with. After the transaction, unsettled calls are reported if it committed, and all states are stored if not.
 //
@@ -32,6 +33,7 @@ import { decodeResult, encodeResult } from './result.ts';
 
 interface OneCall extends Request {
   readonly maxWaitMs: number | undefined;
+  readonly recover: Request['work'] | undefined;
   /** What the call is waiting for, as `health()` reports it. */
   description: string;
   /** Whether the call's outcome was replayed, without a request. */
@@ -51,6 +53,7 @@ const validName = /^[^\p{Cc}\p{Cs}]{1,128}$/u;
 const optionReaders = {
   timeoutMs: optional(duration(1, { minMs: 1, maxMs: 2 ** 31 - 1 })),
   maxWaitMs: optional(duration(0, { maxMs: Number.POSITIVE_INFINITY })),
+  recover: optional(callback<Request['work']>('() => result')),
 };
 const firstRecordBackoffMs = 50;
 const longestRecordBackoffMs = 2_000;
@@ -195,7 +198,7 @@ export class AttemptCalls {
     const call: OneCall = {
       name,
       work: callback<OneCall['work']>('({ idempotencyKey, signal }) => …')(work, 'work'),
-      ...readOptions<Pick<OneCall, 'timeoutMs' | 'maxWaitMs'>>('call', options as object, optionReaders),
+      ...readOptions<Pick<OneCall, 'timeoutMs' | 'maxWaitMs' | 'recover'>>('call', options as object, optionReaders),
       description: `The call "${name}" has not returned`,
       wasRecorded: false,
       hasFailed: false,
@@ -257,19 +260,46 @@ export class AttemptCalls {
     return this.#order.turnOf(outcome.step).then(() => outcome);
   }
 
+  /** Makes a call that has no recorded outcome: with its function, or with `recover` once that function's result is lost. */
+  async #make(call: OneCall): Promise<Outcome> {
+    const { name, recover } = call;
+    const { abandoned } = this.#host;
+    const { leftRunning } = this.#group;
+    const idempotencyKey = this.#keyOf(name);
+    if (leftRunning.isRunning(idempotencyKey)) await leftRunning.wait(idempotencyKey, abandoned);
+    abandoned.throwIfAborted();
+    const problem = this.#history!.whyResultLost(name) ?? this.#group.whyResultLost(idempotencyKey);
+    try {
+      if (problem !== undefined && recover === undefined) throw new LostResultError(name, problem);
+      return await this.#request(call, idempotencyKey, problem !== undefined);
+    } catch (error) {
+      if (!isLostResultOf(name, error)) throw error;
+      await this.#loseResult(error, idempotencyKey);
+      if (recover === undefined || problem !== undefined) throw error;
+      return this.#make(call);
+    }
+  }
+
+  /** Stores that a call's result is lost. If that write fails, this process remembers the loss, and the next run writes it again. */
+  async #loseResult({ callName, problem }: LostResultError, idempotencyKey: string): Promise<void> {
+    const states = this.#history!.loseResult(callName, problem, this.#group.settings.runtime.wallClockMs());
+    this.#group.noteLostResult(idempotencyKey, problem);
+    await this.#records?.write(states, this.#host.longestDelayMs).then(
+      () => this.#group.forgetLostResult(idempotencyKey),
+      () => {},
+    );
+  }
+
   /**
    * Sends the call's request and records it. An error of the call's function is returned as the outcome, unless `#mustWithhold` applies.
    * Any other failure, such as a record that cannot be stored, rejects.
    */
-  async #make(call: OneCall): Promise<Outcome> {
+  async #request(call: OneCall, idempotencyKey: string, isRecovery: boolean): Promise<Outcome> {
     const { name } = call;
     const { abandoned, longestDelayMs } = this.#host;
     const { leftRunning, settings } = this.#group;
     const { runtime } = settings;
     const history = this.#history!;
-    const idempotencyKey = this.#keyOf(name);
-    if (leftRunning.isRunning(idempotencyKey)) await leftRunning.wait(idempotencyKey, abandoned);
-    abandoned.throwIfAborted();
     try {
       const states = history.start(name, runtime.wallClockMs());
       if (this.#records !== null) await this.#records.write(states, longestDelayMs);
@@ -277,12 +307,16 @@ export class AttemptCalls {
       if (this.#order !== undefined) await this.#order.turnOf(Number.MAX_SAFE_INTEGER);
       abandoned.throwIfAborted();
       if (this.#fault !== null) throw this.#fault.error;
+      // A function that was left running may have lost its result meanwhile.
+      const problem = isRecovery ? undefined : this.#group.whyResultLost(idempotencyKey);
+      if (problem !== undefined) throw new LostResultError(name, problem);
     } catch (error) {
       history.undoStart(name);
       throw error;
     }
     const late = leftRunning.takeResult(idempotencyKey);
-    const outcome = late === undefined ? await this.#send(call, idempotencyKey) : { result: late };
+    const work = isRecovery ? call.recover! : call.work;
+    const outcome = late === undefined ? await this.#send(call, work, idempotencyKey) : { result: late };
     if ('error' in outcome) return outcome;
     const { result, isSecond } =
       this.#records === null
@@ -291,12 +325,13 @@ export class AttemptCalls {
     // A late result is also recorded by `#keepLate`, so finding it stored shows no second request.
     if (isSecond && late === undefined) this.#reportSecondResult(name, idempotencyKey);
     history.succeed(name, result);
+    this.#group.forgetLostResult(idempotencyKey);
     return { result };
   }
 
   /** Runs the call's function, and notes a failure in the history. */
-  async #send(call: OneCall, idempotencyKey: string): Promise<Outcome> {
-    const { name } = call;
+  async #send(call: OneCall, work: Request['work'], idempotencyKey: string): Promise<Outcome> {
+    const { name, timeoutMs } = call;
     const { abandoned } = this.#host;
     const { leftRunning, settings } = this.#group;
     const history = this.#history!;
@@ -305,8 +340,11 @@ export class AttemptCalls {
     let returned: unknown;
     try {
       const listener = this.#listenerFor(call, idempotencyKey);
-      returned = await this.#attempt.runCall(() => send(call, idempotencyKey, abandoned, settings.runtime, listener));
+      returned = await this.#attempt.runCall(() =>
+        send({ name, timeoutMs, work }, idempotencyKey, abandoned, settings.runtime, listener),
+      );
     } catch (error) {
+      if (isLostResultOf(name, error)) throw error;
       if (abandoned.aborted) throw abandoned.reason;
       if (this.#mustWithhold(call, error)) {
         history.undoStart(name);
@@ -336,7 +374,7 @@ export class AttemptCalls {
     };
   }
 
-  /** Keeps a result that arrived after the call had timed out. Never rejects: if the result cannot be kept, the outcome stays unknown. */
+  /** Keeps a result that arrived after the call had timed out. Never rejects: if Postgres fails, the outcome stays unknown. */
   async #keepLate(call: OneCall, idempotencyKey: string, returned: unknown): Promise<void> {
     try {
       const json = encodeResult(call.name, returned);
@@ -345,7 +383,9 @@ export class AttemptCalls {
       const { isSecond } = await this.#record(call, json, this.#records, true);
       const wasTaken = this.#group.leftRunning.takeResult(idempotencyKey) === undefined;
       if (isSecond && !wasTaken) this.#reportSecondResult(call.name, idempotencyKey);
-    } catch {}
+    } catch (error) {
+      if (isLostResultOf(call.name, error)) this.#group.noteLostResult(idempotencyKey, error.problem);
+    }
   }
 
   /**
@@ -381,7 +421,8 @@ export class AttemptCalls {
         return { result, isSecond };
       } catch (error) {
         const state = sqlState(fieldOf(error, 'cause')) ?? '';
-        if (refusesValue.test(state)) throw unusableResult(call.name, `Postgres refuses it with SQLSTATE ${state}`);
+        if (refusesValue.test(state))
+          throw new LostResultError(call.name, `Postgres refuses it with SQLSTATE ${state}`);
         if (abandoned.aborted) throw error;
         call.description = `${description} (${reasonOf(error)})`;
         await new Promise<void>((resolve) => after(backoffMs, abandoned, this.#group.settings.runtime, resolve));

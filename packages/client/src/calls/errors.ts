@@ -37,12 +37,23 @@ export function waiting(name: string, cause: unknown, isInDoubt = false): Sendon
   });
 }
 
-/** A result that cannot be recorded makes the message unprocessable, since another attempt would repeat the call and fail the same way. */
-export function unusableResult(name: string, problem: string, options: ErrorOptions = {}): UnprocessableError {
-  return new UnprocessableError(
-    `The call "${name}" was made, but its result cannot be recorded: ${problem}. Return only the fields that the handler needs.`,
-    { code: 'CALL_RESULT', ...options },
-  );
+/** A result that cannot be recorded makes the message unprocessable, since only a change to the handler can replace that result. */
+export class LostResultError extends UnprocessableError {
+  readonly callName: string;
+  readonly problem: string;
+
+  constructor(name: string, problem: string, options: ErrorOptions = {}) {
+    super(
+      `The call "${name}" was made, but its result cannot be recorded: ${problem}. It is not repeated. Return only the fields that the handler needs, and give the call a "recover" option that returns this event's result, such as { recover: () => undefined }.`,
+      { code: 'CALL_RESULT', ...options },
+    );
+    this.callName = name;
+    this.problem = problem;
+  }
+}
+
+export function isLostResultOf(name: string, error: unknown): error is LostResultError {
+  return error instanceof LostResultError && error.callName === name;
 }
 
 export function otherPayload(name: string): UnprocessableError {

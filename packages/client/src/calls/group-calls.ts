@@ -19,6 +19,7 @@ export interface CallSettings {
 
 const maxRememberedWaits = 10_000;
 const maxRememberedOverlaps = 10_000;
+const maxRememberedLosses = 10_000;
 
 /**
  * The state that all calls of one consumer share. It logs their warnings, and carries caught failures from one run of a handler to the
@@ -33,6 +34,8 @@ export class GroupCalls {
   readonly #previousRuns = new WeakMap<object, { readonly attempt: number; readonly history: CallHistory }>();
   /** The idempotency keys of the calls that were reported as overlapping. */
   readonly #overlaps = new Set<string>();
+  /** Why a call's result was lost, by idempotency key, for as long as Postgres has not stored that. */
+  readonly #lostResults = new Map<string, string>();
   #readKey: ReturnType<typeof callKeyReader> | undefined;
   #hasWarned = false;
 
@@ -61,6 +64,19 @@ export class GroupCalls {
     const firstMs = tries.get(idempotencyKey)!;
     if (tries.size > maxRememberedWaits) tries.delete(tries.keys().next().value!);
     return firstMs;
+  }
+
+  noteLostResult(idempotencyKey: string, problem: string): void {
+    const lost = this.#lostResults.set(idempotencyKey, problem);
+    if (lost.size > maxRememberedLosses) lost.delete(lost.keys().next().value!);
+  }
+
+  whyResultLost(idempotencyKey: string): string | undefined {
+    return this.#lostResults.get(idempotencyKey);
+  }
+
+  forgetLostResult(idempotencyKey: string): void {
+    this.#lostResults.delete(idempotencyKey);
   }
 
   /** Remembers the history of a run that has not committed, so that a rerun can replay the failures that it caught. */

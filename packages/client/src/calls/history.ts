@@ -42,6 +42,8 @@ import { decodeError, encodeError } from './recorded-error.ts';
 //   b. B is in doubt after a retriable error, such as a timeout. A's failure then stays stored, so that the next run retries B and not A.
 // - An unknown outcome with no failure to replay, as after a crash during the request: the request is sent again with the same idempotency
 //   key, by which the provider can recognise it. Only a result ends the doubt, since a refusal says nothing about the earlier request.
+// - A lost result, which the function returned but which could not be recorded (`loseResult`): `CALL_RESULT`, without a request. If the call
+//   has the `recover` option, that runs in place of the function. The call counts as interrupted until it has a result.
 // - A changed request: what the function sends is neither stored nor compared, so the same name gets the same outcome.
 // - A changed payload: the records belong to an event with the same business key but another payload. If one of that event's calls has
 //   succeeded or was interrupted (see `Doubt`), every call of this run fails with `CONFLICT`. If its calls have only failed, this run goes
@@ -95,6 +97,8 @@ interface Entry {
    * result for the current payload does not remove that doubt.
    */
   hadOtherPayload: boolean;
+  /** Why the result of a request that succeeded could not be recorded, or `undefined` if no result was lost. */
+  whyResultLost: string | undefined;
   isRunning: boolean;
   failures: Failure[];
   /** How many of the call's outcomes the handler has received in this run. The failures come first, and then the result. */
@@ -252,6 +256,19 @@ export class CallHistory {
     entry.endStep = this.#step;
   }
 
+  /** Notes that a request has succeeded although its result cannot be recorded, and returns the state to store. */
+  loseResult(name: string, problem: string, nowMs: number): Map<string, CallState> {
+    const entry = this.#entries.get(name) ?? this.#add(name, { startedAtMs: nowMs });
+    entry.isRunning = false;
+    entry.doubt = 'interrupted';
+    entry.whyResultLost = problem;
+    return this.#states((each) => each === entry);
+  }
+
+  whyResultLost(name: string): string | undefined {
+    return this.#entries.get(name)?.whyResultLost;
+  }
+
   /** Notes that the handler returned while it was still waiting for this call's result, which leaves the call unsettled. */
   markUndelivered(name: string): void {
     this.#entries.get(name)!.delivered = 0;
@@ -345,7 +362,7 @@ export class CallHistory {
   }
 
   #add(name: string, state: Partial<CallState>, result?: string | null): Entry {
-    const { startedAtMs = 0, startStep = 0, endStep, hadOtherPayload = false } = state;
+    const { startedAtMs = 0, startStep = 0, endStep, hadOtherPayload = false, whyResultLost } = state;
     // A stored result is final. If the call's last request has a stored failure too, the result arrived late or came from another consumer.
     // That failure is then dropped, so that the handler gets the result instead.
     const lastStep = result === undefined ? Number.POSITIVE_INFINITY : Math.max(startStep, endStep ?? 0);
@@ -366,6 +383,7 @@ export class CallHistory {
       result,
       doubt: doubtOf(state),
       hadOtherPayload,
+      whyResultLost,
       failures,
       isRunning: false,
       delivered: 0,
@@ -399,6 +417,7 @@ export class CallHistory {
         isInDoubt: doubt !== 'none',
         isOnlyUnclear: doubt === 'unclear' || undefined,
         hadOtherPayload: entry.hadOtherPayload || undefined,
+        whyResultLost: entry.whyResultLost,
         failures,
       });
       entry.isChanged = false;

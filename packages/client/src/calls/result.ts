@@ -1,24 +1,25 @@
 import { types } from 'node:util';
 import { fieldOf } from '@sendonce/kafka-protocol/common';
 import { inheritedMembersOf, refuseLossy } from '../model/json.ts';
-import { unusableResult } from './errors.ts';
+import { LostResultError } from './errors.ts';
 
 const maxResultBytes = 65_536;
 
 /** Returns a call's result as JSON, or `null` if the function returned nothing. */
 export function encodeResult(name: string, result: unknown): string | null {
   // A fetch `Response` is refused, because JSON would lose its body.
-  if (Object.prototype.toString.call(result) === '[object Response]') throw unusableResult(name, 'it is a Response');
+  if (Object.prototype.toString.call(result) === '[object Response]')
+    throw new LostResultError(name, 'it is a Response');
   let json: string | undefined;
   try {
     json = JSON.stringify(result, withHiddenMembers());
   } catch (cause) {
-    throw unusableResult(name, cause instanceof Error ? cause.message.split('\n')[0]! : 'toJSON threw', { cause });
+    throw new LostResultError(name, cause instanceof Error ? cause.message.split('\n')[0]! : 'toJSON threw', { cause });
   }
   if (json === undefined) return null;
   const bytes = Buffer.byteLength(json);
   if (bytes > maxResultBytes)
-    throw unusableResult(name, `its JSON has ${bytes} bytes, and the limit is ${maxResultBytes}`);
+    throw new LostResultError(name, `its JSON has ${bytes} bytes, and the limit is ${maxResultBytes}`);
   return json;
 }
 

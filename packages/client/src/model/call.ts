@@ -12,7 +12,8 @@ export interface CallContext {
   readonly signal: AbortSignal;
 }
 
-export interface CallOptions {
+// biome-ignore lint/suspicious/noExplicitAny: Options that are typed without a result must fit every call.
+export interface CallOptions<T = any> {
   /**
    * How long the call may run before its `signal` aborts. The call fails at most two seconds later, with an unknown outcome, and is tried
    * again as after an error with `retriable: true`. Without this option, a function that ignores its signal is awaited for five minutes.
@@ -25,6 +26,11 @@ export interface CallOptions {
    * @defaultValue no limit
    */
   readonly maxWaitMs?: number | undefined;
+  /**
+   * Runs in place of the call's function once that has succeeded with a result that cannot be recorded, and returns the result to use.
+   * @defaultValue none: the event fails with `CALL_RESULT`, and the request is not repeated
+   */
+  readonly recover?: ((context: CallContext) => T | PromiseLike<T>) | undefined;
 }
 
 /** The type of a call's result after it has been stored as JSON and parsed again. */
@@ -48,7 +54,7 @@ export type Recorded<T> = unknown extends T
 export type Call = <T>(
   name: string,
   work: (context: CallContext) => T | PromiseLike<T>,
-  options?: CallOptions,
+  options?: CallOptions<NoInfer<T>>,
 ) => Promise<Recorded<T>>;
 
 export interface CallTelemetry {

@@ -20,6 +20,11 @@ export interface CallState {
    * current payload does not resolve that doubt.
    */
   readonly hadOtherPayload?: true | undefined;
+  /**
+   * Set if a request has succeeded but its result could not be recorded, and says why. `isInDoubt` is then set too, so a release that does
+   * not know this field takes the call for an interrupted one.
+   */
+  readonly whyResultLost?: string | undefined;
   /** The errors of this call that the handler caught before it made another call. A later run of the handler gets the same errors again. */
   readonly failures: readonly { readonly step: number; readonly error: unknown }[];
 }
