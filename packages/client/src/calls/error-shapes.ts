@@ -60,6 +60,20 @@ export function hasLostConnection(error: unknown): boolean {
   );
 }
 
+/** Whether the library has sent the request several times, as AWS's SDK, got, gaxios and axios-retry count it. Its error is only the last try's. */
+export function wasRetried(error: unknown): boolean {
+  const countAt = (...path: string[]): number => {
+    const count = path.reduce((value, name) => fieldOf(value, name), error);
+    return typeof count === 'number' ? count : 0;
+  };
+  return [
+    countAt('$metadata', 'attempts') - 1,
+    countAt('request', 'retryCount'),
+    countAt('config', 'retryConfig', 'currentRetryAttempt'),
+    countAt('config', 'axios-retry', 'retryCount'),
+  ].some((retries) => retries > 0);
+}
+
 function hasNeverConnected(error: unknown): boolean {
   // Stripe's SDK keeps only the error of its last try, in `detail`. If it has retried, an earlier try may have connected.
   if (matches(/was retried/, fieldOf(error, 'message'))) return false;

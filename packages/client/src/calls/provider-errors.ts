@@ -2,7 +2,14 @@
 
 import { UnprocessableError } from '@sendonce/consumer';
 import { fieldOf } from '@sendonce/kafka-protocol/common';
-import { hasLostConnection, showsDoubt, showsInterruption, showsRefusal, statusOf } from './error-shapes.ts';
+import {
+  hasLostConnection,
+  showsDoubt,
+  showsInterruption,
+  showsRefusal,
+  statusOf,
+  wasRetried,
+} from './error-shapes.ts';
 
 const maxErrors = 1_000;
 const longestRetryAfterMs = 3_600_000;
@@ -57,7 +64,7 @@ type Evidence = 'refusal' | 'doubt' | 'nothing';
 function evidenceIn(error: unknown, seen: Set<unknown>): Evidence {
   const stated = fieldOf(error, 'hadEffect');
   if (typeof stated === 'boolean') return stated ? 'doubt' : 'refusal';
-  if (seen.add(error).size > maxErrors || hasLostConnection(error)) return 'doubt';
+  if (seen.add(error).size > maxErrors || hasLostConnection(error) || wasRetried(error)) return 'doubt';
   const inner = innerErrorsOf(error).filter((each) => !seen.has(each));
   const evidenceOf = (errors: unknown[]): Evidence[] => errors.map((each) => evidenceIn(each, seen));
   // An application may wrap a lost response in a 503 of its own, so an inner error that shows a doubt outweighs a refusal. Inner values
