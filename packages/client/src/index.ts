@@ -12,7 +12,17 @@ export type { Postgres } from './database/postgres.ts';
 export type { DatabaseHealth } from './database/probe.ts';
 export type { ClientHealth, ClientState } from './health.ts';
 export type { TopicOptions, Topics } from './kafka/topics.ts';
-export type { Call, CallContext, CallOptions, Recorded, TraceCall } from './model/call.ts';
+export type {
+  Call,
+  CallContext,
+  CallOptions,
+  FetchJson,
+  FetchJsonError,
+  FetchJsonInit,
+  HttpCallContext,
+  Recorded,
+  TraceCall,
+} from './model/call.ts';
 export type {
   BatchContext,
   Cancel,

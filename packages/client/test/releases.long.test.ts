@@ -7,7 +7,7 @@ import { createOutbox } from '@sendonce/outbox';
 import { startKafka } from '@sendonce/test-services';
 import { checkOutRelease } from '@sendonce/test-services/releases';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { createClient } from '../src/index.ts';
+import { type CallContext, createClient } from '../src/index.ts';
 import { newCluster, useDatabases } from './databases.testkit.ts';
 import type { WorkerCommand, WorkerSettings } from './release-worker.ts';
 
@@ -167,6 +167,43 @@ it.each([
   booking!.resolve();
   await Promise.all([late.idle(), other.idle()]);
   expect([await booked(), charge.mock.calls.length]).toEqual([[{ id: 'paid' }], 2]);
+});
+
+it.each(['b19a2fe1', earlier])('release %s reads a lost result, and a failure of fetchJson', async (release) => {
+  const old = await import(join(workerOf(release), '../packages/client/src/index.ts'));
+  const { pool, connect } = await newDatabase();
+  const kafka = newCluster();
+  const body = { error: { code: 'declined' } };
+  const refuse = vi.fn(() => Promise.reject(Object.assign(new Error('402'), { code: 'CALL_HTTP', status: 402, body })));
+  const send = vi.fn((_: CallContext): unknown => 1n);
+  const failures: unknown[] = [];
+  async function deploy(create: typeof createClient) {
+    const sendonce = await create({ kafka, postgres: connect(), logger: () => {} });
+    onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
+    await sendonce.consume({
+      groupId: 'billing',
+      topics: ['orders'],
+      hooks: { onEvent: (event) => void (event.type === 'message-failed' && failures.push(event.error)) },
+      async handle(_, { call, client }) {
+        const reason = await call('first', refuse).catch((error) => error.body.error.code);
+        await client.query('INSERT INTO invoices VALUES ($1)', [`${reason} ${await call('second', send)}`]);
+      },
+    });
+    return sendonce;
+  }
+
+  const upgraded = await deploy(createClient);
+  await upgraded.publish({ topic: 'orders', value: 1 });
+  await vi.waitFor(() => expect(failures.length).toBeGreaterThan(1), 30_000);
+  await upgraded.close();
+  expect(send).toHaveBeenCalledOnce();
+
+  // The release repeats the request with the same key, as it does after a result that it has lost itself.
+  send.mockReturnValue('sent');
+  await (await deploy(old.createClient)).idle();
+  expect((await pool.query('TABLE invoices')).rows).toEqual([{ id: 'declined sent' }]);
+  expect(send.mock.calls[1]![0].idempotencyKey).toBe(send.mock.calls[0]![0].idempotencyKey);
+  expect(refuse).toHaveBeenCalledOnce();
 });
 
 it(`shares keys and fingerprints with release ${earlier}`, async () => {

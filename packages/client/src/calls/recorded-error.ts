@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { UnprocessableError } from '@sendonce/consumer';
 import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { inheritedMembersOf } from '../model/json.ts';
+import { httpErrorCode } from './http-response.ts';
 
 /** An error as it is stored. Nested objects other than `cause` and `errors` are left out, since they hold requests with credentials. */
 interface RecordedError {
@@ -33,6 +34,8 @@ export function encodeError(error: unknown, depth = 0): unknown {
   if (typeof error !== 'object' || error === null) return scalarOf(error);
   const names = [...new Set([...usualFields, ...Object.keys(error), ...inheritedMembersOf(error)])].slice(0, maxFields);
   const fields = Object.fromEntries(names.map((name) => [name, scalarOf(fieldOf(error, name))]));
+  // `fetchJson` has limited and masked this body, and handlers branch on it.
+  if (fields.code === httpErrorCode) fields.body = jsonCopyOf(fieldOf(error, 'body'));
   const response = fieldOf(error, 'response');
   if (response)
     fields.response ??= {
@@ -71,6 +74,14 @@ function classIdOf(prototype: object): string {
   classIds.set(prototype, id);
   classes.set(id, new WeakRef(prototype));
   return id;
+}
+
+function jsonCopyOf(value: unknown): unknown {
+  try {
+    return JSON.parse(JSON.stringify(value));
+  } catch {
+    return undefined;
+  }
 }
 
 function scalarOf(value: unknown): unknown {

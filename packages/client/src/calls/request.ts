@@ -1,6 +1,7 @@
 import { RunningItems, type Runtime } from '@sendonce/kafka-protocol/common';
-import type { CallContext } from '../model/call.ts';
+import type { HttpCallContext } from '../model/call.ts';
 import { stillRunning, timedOut } from './errors.ts';
+import { fetchJsonFor } from './fetch-json.ts';
 import { isPermanent } from './provider-errors.ts';
 
 // How long a call's function is awaited.
@@ -17,7 +18,7 @@ export interface Request {
   readonly name: string;
   /** The application's timeout, or `undefined` if it has set none. */
   readonly timeoutMs: number | undefined;
-  work(context: CallContext): unknown;
+  work(context: HttpCallContext): unknown;
 }
 
 export interface RequestListener {
@@ -62,7 +63,7 @@ export async function send(
     controller.abort(abandoned.aborted ? abandoned.reason : timedOut(name, timeoutMs));
   });
   try {
-    running = Promise.resolve(work(contextOf(idempotencyKey, controller)));
+    running = Promise.resolve(work(contextOf(name, idempotencyKey, controller, runtime)));
     running.then(resolve, reject);
     return await promise;
   } catch (cause) {
@@ -80,9 +81,15 @@ export async function send(
  * Creates the argument of a call's function. V8 keeps a getter, and all the variables of its scope, in memory until a full garbage
  * collection. So the `signal` getter is created here, and not in `send`, whose scope holds much more.
  */
-function contextOf(idempotencyKey: string, controller: AbortController): CallContext {
+function contextOf(
+  name: string,
+  idempotencyKey: string,
+  controller: AbortController,
+  runtime: Runtime,
+): HttpCallContext {
   return {
     idempotencyKey,
+    fetchJson: fetchJsonFor(name, idempotencyKey, controller, runtime),
     // Node creates a controller's signal on first use, which is costly, so a function that ignores it should not pay for it.
     get signal() {
       return controller.signal;

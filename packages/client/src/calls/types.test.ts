@@ -1,7 +1,14 @@
 import type { PGlite } from '@electric-sql/pglite';
 import type { Pool, PoolClient } from 'pg';
 import { expectTypeOf, it } from 'vitest';
-import { type Call, type Client, createClient, type HandlerContext } from '../index.ts';
+import {
+  type Call,
+  type CallContext,
+  type CallOptions,
+  type Client,
+  createClient,
+  type HandlerContext,
+} from '../index.ts';
 
 // The compiler checks these functions. None of them runs.
 
@@ -16,6 +23,19 @@ it('a call’s result has the type that it has after JSON', () => {
     status: 'paid' | null;
     key: string;
   }>();
+});
+
+it('fetchJson and recover have the call’s type, and a context or options without them still compile', () => {
+  const charge = (_: CallContext) => 'ch_1';
+  const resultsOf = async (call: Call, options: CallOptions, signal: AbortSignal) => ({
+    fetched: await call('a', ({ fetchJson }) => fetchJson<{ id: string }>('url', { body: { total: 1 } })),
+    ignored: await call('b', async () => {}, { recover: () => undefined }),
+    // @ts-expect-error The result is a string.
+    mistyped: await call('c', charge, { recover: () => 1 }),
+    plain: await call('d', charge, options),
+    direct: charge({ idempotencyKey: 'key', signal }),
+  });
+  expectTypeOf(resultsOf).returns.resolves.toExtend<{ fetched: { id: string }; plain: string }>();
 });
 
 it('every handler but a batch’s has call, and one without keys has no client', () => {

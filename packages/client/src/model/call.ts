@@ -1,4 +1,4 @@
-/** The argument of the function that is passed to `call`. */
+/** What a call's function passes on to a provider's SDK. */
 export interface CallContext {
   /**
    * The idempotency key to pass to the provider. It is a UUID that is the same whenever this group makes the call of this name for this
@@ -10,6 +10,37 @@ export interface CallContext {
    * not abort it.
    */
   readonly signal: AbortSignal;
+}
+
+/** The argument of the function that is passed to `call`. */
+export interface HttpCallContext extends CallContext {
+  readonly fetchJson: FetchJson;
+}
+
+/**
+ * Sends an HTTP request with the call's `Idempotency-Key` and signal, and resolves to the parsed body: `undefined` if it is empty, and text
+ * if it is not JSON. `T` is not checked.
+ * @throws {FetchJsonError} if no response arrives, or its status is not in the 200s.
+ */
+export type FetchJson = <T = unknown>(url: string | URL, init?: FetchJsonInit) => Promise<T>;
+
+/** The options of `fetch`. With a `body`, the method defaults to POST. Redirects are followed only with `redirect: 'follow'`. */
+export interface FetchJsonInit extends Omit<RequestInit, 'body'> {
+  /** A value to send as JSON, or any body that `fetch` takes. */
+  readonly body?: unknown;
+}
+
+/** An error of `fetchJson`. A rerun of the handler gets the same fields. */
+export interface FetchJsonError extends Error {
+  readonly code: 'CALL_HTTP';
+  /** The response's status, or `undefined` if no complete response has arrived. */
+  readonly status: number | undefined;
+  /** The first 16,384 characters of the response's body, parsed if they are JSON. The request's credentials are masked. */
+  readonly body: unknown;
+  /** `false` after a refusal, and `true` if the provider may have acted. */
+  readonly hadEffect: boolean;
+  readonly retriable: boolean;
+  readonly retryAfterMs: number | undefined;
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: Options that are typed without a result must fit every call.
@@ -30,7 +61,7 @@ export interface CallOptions<T = any> {
    * Runs in place of the call's function once that has succeeded with a result that cannot be recorded, and returns the result to use.
    * @defaultValue none: the event fails with `CALL_RESULT`, and the request is not repeated
    */
-  readonly recover?: ((context: CallContext) => T | PromiseLike<T>) | undefined;
+  readonly recover?: ((context: HttpCallContext) => T | PromiseLike<T>) | undefined;
 }
 
 /** The type of a call's result after it has been stored as JSON and parsed again. */
@@ -53,7 +84,7 @@ export type Recorded<T> = unknown extends T
  */
 export type Call = <T>(
   name: string,
-  work: (context: CallContext) => T | PromiseLike<T>,
+  work: (context: HttpCallContext) => T | PromiseLike<T>,
   options?: CallOptions<NoInfer<T>>,
 ) => Promise<Recorded<T>>;
 
