@@ -8,6 +8,7 @@ const notCodes = new Set([
   ...['ABORT', 'BEGIN', 'COMMIT', 'ERROR', 'NULL', 'RELEASE', 'ROLLBACK', 'SDUP1', 'SDUP2', 'SELECT', 'SET'],
   ...['DELETE', 'EXECUTE', 'FUNCTION', 'INSERT', 'SCHEMA', 'SEQUENCE', 'TABLE', 'TRUNCATE', 'UPDATE', 'USAGE'],
   ...['COUNT', 'EVAL', 'EXISTS', 'INFO', 'MATCH', 'PING'],
+  ...['GET', 'POST'],
   ...['AAAAAAAAAAAAAAAAAAAAAA', 'JSON', 'OFF', 'PLAIN', 'SASL', 'SIGHUP', 'SIGINT', 'SIGTERM', 'TLS'],
 ]);
 
