@@ -46,6 +46,9 @@ function refuse(): never {
 }
 
 let isHolding = false;
+let held: { id: string; receipt: string } | null = null;
+let calling = 0;
+const hang = () => new Promise<never>(() => {});
 const group = { groupProtocol: 'classic', sessionTimeoutMs: 6_000, heartbeatIntervalMs: 500 } as const;
 const billing = await sendonce.consume({
   ...group,
@@ -54,12 +57,21 @@ const billing = await sendonce.consume({
   concurrency,
   async handle({ key }, { call, client, publish }) {
     const id = String(key);
-    const refusal = await call('first provider', refuse).catch((error) =>
-      error.status === 402 ? error.message : Promise.reject(error),
-    );
-    const charged = await call('charge', ({ idempotencyKey }) => charge(id, idempotencyKey));
-    const receipt = `${refusal} ${charged.receipt}`;
-    if (isHolding) await new Promise(() => process.send!({ done: 'hold', held: { id, receipt } }));
+    if (held !== null) await hang();
+    let receipt: string;
+    calling++;
+    try {
+      const refusal = await call('first provider', refuse).catch((error) =>
+        error.status === 402 ? error.message : Promise.reject(error),
+      );
+      const charged = await call('charge', ({ idempotencyKey }) => charge(id, idempotencyKey));
+      receipt = `${refusal} ${charged.receipt}`;
+      if (isHolding) held = { id, receipt };
+    } finally {
+      // The kill must not interrupt another handler's first call, which would rightly be reported as unsettled.
+      if (--calling === 0 && held !== null) process.send!({ done: 'hold', held });
+    }
+    if (isHolding) await hang();
     await client.query('INSERT INTO invoices VALUES ($1, $2, $3)', [id, release, receipt]);
     await publish({ topic: invoices, key, value: 'invoiced' });
   },
