@@ -12,6 +12,8 @@ const shared = ['@sendonce/kafka-protocol/common', '@sendonce/kafka-protocol/opt
 const foundation = ['@sendonce/kafka-protocol', '@sendonce/kafka-protocol/*'];
 
 const producer = ['@sendonce/producer-core', '@sendonce/producer-core/transport'];
+/** The native codecs, and the JavaScript ones that stand in for them. */
+const codecs = ['snappy', 'lz4-napi', '@stablelib/snappy', 'lz4js'];
 
 const parts = ['kafka-protocol', 'producer-core', 'transport-kafka', 'consumer', 'consumer-dedup', 'outbox'].flatMap(
   (name) => [`@sendonce/${name}`, `@sendonce/${name}/*`],
@@ -20,12 +22,12 @@ const parts = ['kafka-protocol', 'producer-core', 'transport-kafka', 'consumer',
 export const packageRules: Readonly<Record<string, PackageRule>> = {
   // No transport, no telemetry, no client library: only Kafka's messages, codecs and a checksum.
   '@sendonce/producer-core': { imports: [...foundation, '@node-rs/crc32', 'snappy', 'lz4-napi'] },
-  // Optional peers, which only `record-batch` loads.
-  '@sendonce/kafka-protocol': { imports: ['@node-rs/crc32', 'snappy', 'lz4-napi'] },
+  // Only `record-batch` loads these.
+  '@sendonce/kafka-protocol': { imports: ['@node-rs/crc32', ...codecs] },
   // Its clients compress as they like, and must find it ready. The checksum is for the program, which has `kafka-protocol` in it.
   // The producer is an optional peer, which only `conformance` loads.
   '@sendonce/transport-memory': {
-    imports: [...foundation, 'snappy', 'lz4-napi', '@node-rs/crc32', 'commander', '@sendonce/producer-core/testing'],
+    imports: [...foundation, ...codecs, '@node-rs/crc32', 'commander', '@sendonce/producer-core/testing'],
   },
   '@sendonce/transport-kafka': { imports: [...foundation, 'dot-properties'] },
   // The producer, the Kafka transport and commander are for its program alone.

@@ -7,12 +7,14 @@ import { batchHeaderBytes } from '../header.ts';
 import { RecordBatchError } from '../record-batch-error.ts';
 import type { CompressionCodec } from './codec.ts';
 import { loadAvailableCodecs, loadCodec } from './load-codec.ts';
-import { peerPackageMissing } from './peer-package.ts';
+import { decompressedBlockBytes } from './lz4-frame.ts';
+import { importNative } from './peer-package.ts';
 import { decompressSnappy } from './snappy-framing.ts';
 import { zstdCodec } from './zlib-codecs.ts';
 
 const codecs = await loadAvailableCodecs();
 const byName = new Map(codecs.map((codec) => [codec.name, codec]));
+const portable = await Promise.all((['snappy', 'lz4'] as const).map((name) => loadCodec(name, async () => null)));
 const limit = 1 << 20;
 /** Compresses well, and is larger than a block of any of the formats. */
 const text = Buffer.from('payment accepted; '.repeat(10_000));
@@ -42,7 +44,10 @@ test('all four codecs can be loaded where their packages are installed', () => {
   ]);
 });
 
-describe.each(codecs)('$name', (codec: CompressionCodec) => {
+describe.each([
+  ...codecs.map((codec) => [codec.name, codec] as const),
+  ...portable.map((codec) => [`${codec.name} in JavaScript`, codec] as const),
+])('%s', (_, codec: CompressionCodec) => {
   test.each([
     ['nothing', Buffer.alloc(0)],
     ['one byte', Buffer.from([7])],
@@ -224,6 +229,60 @@ describe('lz4', () => {
   });
 });
 
+describe('without the native packages', () => {
+  /** Bytes of a small alphabet have matches at every position. */
+  const repetitive = fc.uint8Array({ max: 2, maxLength: 400, size: 'max' });
+  const lz4 = portable[1]!;
+
+  test.each(portable)('$name and the native codec read each other, also across blocks', async (codec) => {
+    const native = byName.get(codec.name)!;
+    const starts = [0, 65_300].flatMap((length) => [text.subarray(0, length), noise.subarray(0, length)]);
+    await fc.assert(
+      fc.asyncProperty(fc.constantFrom(...starts), repetitive, async (start, rest) => {
+        const bytes = Buffer.concat([start, rest]);
+        expect(bytes.equals(native.decompress(await codec.compress(bytes), limit))).toBe(true);
+        expect(bytes.equals(codec.decompress(await native.compress(bytes), limit))).toBe(true);
+      }),
+      { numRuns: 100 },
+    );
+  });
+
+  test.each(portable)("$name compresses Java's records about as well as Java's client", async (codec) => {
+    const java = javaBatches.find(({ codecId, recordCount }) => codecId === codec.id && recordCount === 200)!;
+    const section = java.bytes.subarray(batchHeaderBytes);
+    const compressed = await codec.compress(codec.decompress(section, limit));
+    expect(section.subarray(0, 7).equals(compressed.subarray(0, 7))).toBe(true);
+    expect(compressed.length).toBeLessThan(section.length * 1.2);
+  });
+
+  test('lz4 starts no match within the last 12 bytes of a block, which the reference decoder would refuse', async () => {
+    for (let after = 5; after <= 9; after++) {
+      const bytes = Buffer.from(`abcd${'-'.repeat(100)}xabcd${'123456789'.slice(0, after)}`);
+      const frame = Buffer.from(await lz4.compress(bytes));
+      let lastLiterals = 0;
+      decompressedBlockBytes(frame, 11, frame.length - 4, (_, literals) => {
+        lastLiterals = literals;
+      });
+      expect(lastLiterals).toBe(after >= 8 ? after : 'xabcd'.length + after);
+    }
+  });
+
+  test.each([
+    ['a match before its start', '1061020000'],
+    ['a match at offset 0', '1061000000'],
+    ['literals past its end', '5061626364'],
+    ['half an offset', '3061626301'],
+  ])('lz4 refuses a block with %s', (_, block) => {
+    const frame = Buffer.from(`04224d1860408205000000${block}00000000`, 'hex');
+    expect(errorOf(() => lz4.decompress(frame, limit)).code).toBe('DECOMPRESSION_FAILED');
+  });
+
+  test('a package that is not installed is no error', async () => {
+    expect(await importNative('snappy', 'no-such-package')).toBeNull();
+    expect(await importNative('snappy', 'snappy')).toHaveProperty('compressSync');
+  });
+});
+
 describe('zstd', () => {
   test('a frame that asks for a larger window than its limit allows is refused', () => {
     // No records, but a window of 2^27 bytes.
@@ -245,8 +304,8 @@ describe('zstd', () => {
   });
 });
 
-test('a missing package is a ConfigError that says how to install it', async () => {
-  const missing = import(`no-such-package-${'snappy'}`).catch(peerPackageMissing('snappy', 'snappy'));
+test('a package that the caller fails to import is a ConfigError that says how to install it', async () => {
+  const missing = loadCodec('snappy', () => import(`no-such-package-${'snappy'}`));
   await expect(missing).rejects.toThrow(ConfigError);
   await expect(missing).rejects.toMatchObject({
     fields: ['compression'],

@@ -3,11 +3,12 @@ import { ConfigError } from '../../errors/errors.ts';
 import type { CodecName, CompressionCodec } from './codec.ts';
 
 /**
- * Loads a codec on demand. Gzip and zstd are built into Node; snappy needs the package `snappy`, and lz4 needs `lz4-napi`.
+ * Loads a codec on demand. Gzip and zstd are built into Node. Snappy and lz4 use the native packages `snappy` and `lz4-napi`, and
+ * slower JavaScript where those are missing.
  *
  * @param importPackage Imports the codec's package, e.g. `() => import('snappy')`. Needed under strict package managers when it
- * is the caller's dependency.
- * @throws {ConfigError} if the package is missing (with the install command), or Node is too old for zstd.
+ * is the caller's dependency. If it resolves with `null`, the codec runs in JavaScript.
+ * @throws {ConfigError} if `importPackage` rejects (with the install command), or Node is too old for zstd.
  */
 export async function loadCodec(name: CodecName, importPackage?: () => Promise<unknown>): Promise<CompressionCodec> {
   return await codecLoaders[name](importPackage);

@@ -1,20 +1,18 @@
 import type { CompressionCodec } from './codec.ts';
 import { decompressedTooLarge, decompressionFailed } from './decompression-error.ts';
 import { checkLz4Frame } from './lz4-frame.ts';
-import { peerPackageMissing } from './peer-package.ts';
+import { importNative } from './peer-package.ts';
+import { loadPortableLz4 } from './portable-lz4.ts';
 
 /** As `gzipAsyncFromBytes`. */
 const asyncFromBytes = 64 * 1024;
 
 type Lz4Package = Pick<typeof import('lz4-napi'), 'compressFrame' | 'compressFrameSync' | 'decompressFrameSync'>;
 
-/** @throws {ConfigError} when the package is missing. */
+/** @throws {ConfigError} when `importPackage` rejects. */
 export async function loadLz4Codec(importPackage?: () => Promise<unknown>): Promise<CompressionCodec> {
-  const missing = peerPackageMissing('lz4', 'lz4-napi');
-  const lz4: Lz4Package =
-    importPackage === undefined
-      ? await import('lz4-napi').catch(missing)
-      : ((await importPackage().catch(missing)) as Lz4Package);
+  const lz4 = await importNative<Lz4Package>('lz4', 'lz4-napi', importPackage);
+  if (lz4 === null) return await loadPortableLz4();
   return {
     name: 'lz4',
     id: 3,

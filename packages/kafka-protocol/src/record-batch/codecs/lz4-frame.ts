@@ -10,7 +10,7 @@ const contentSizeBit = 0b1000;
 const contentChecksumBit = 0b100;
 const checksumBytes = 4;
 const contentSizeBytes = 8;
-const notCompressedBit = 0x8000_0000;
+export const notCompressedBit = 0x8000_0000;
 /** A byte of a block adds at most so many to what it decompresses to. */
 const expansionMax = 255;
 /** Matches count from here. */
@@ -31,12 +31,22 @@ function afterLength(frame: Buffer, from: number, end: number): number {
 /** What the bytes of such a length add up to. */
 const addedLength = (frame: Buffer, from: number, to: number) => (to - from - 1) * 255 + frame[to - 1]!;
 
-/** What a compressed block decompresses to, exactly, by reading its lengths only. Makes no object: blocks may be many, and tiny. */
-function decompressedBlockBytes(frame: Buffer, start: number, end: number): number {
+/**
+ * What a compressed block decompresses to, exactly, by reading its lengths and offsets only. Makes no object: blocks may be many, and tiny.
+ * `onLast` receives the position of the last sequence, and the number of its literals.
+ * @throws {RecordBatchError} if a sequence reaches outside the block.
+ */
+export function decompressedBlockBytes(
+  frame: Buffer,
+  start: number,
+  end: number,
+  onLast?: (at: number, literals: number) => void,
+): number {
   let at = start;
   let bytes = 0;
   while (at < end) {
-    const token = frame[at++]!;
+    const tokenAt = at++;
+    const token = frame[tokenAt]!;
     let literals = token >>> 4;
     if (literals === 15) {
       const from = at;
@@ -46,7 +56,13 @@ function decompressedBlockBytes(frame: Buffer, start: number, end: number): numb
     at += literals;
     bytes += literals;
     // The last sequence has no match.
-    if (at >= end) break;
+    if (at === end) {
+      onLast?.(tokenAt, literals);
+      break;
+    }
+    if (at + 2 > end) throw malformed('a block ends within a sequence');
+    const offset = frame.readUInt16LE(at);
+    if (offset === 0 || offset > bytes) throw malformed('a match begins outside its block');
     at += 2;
     bytes += (token & 15) + matchBytesMin;
     if ((token & 15) === 15) {
@@ -66,7 +82,7 @@ interface Frame {
   readonly blocksAt: number;
 }
 
-function readFrameHeader(frame: Buffer): Frame {
+export function readFrameHeader(frame: Buffer): Frame {
   if (frame.length < 7 || frame.readUInt32LE(0) !== frameMagic) throw malformed('missing frame magic number');
   const flags = frame[4]!;
   if ((flags & versionMask) !== version1 || (flags & 0b11) !== 0) throw malformed(`unsupported frame flags ${flags}`);
@@ -86,7 +102,7 @@ function readFrameHeader(frame: Buffer): Frame {
 }
 
 /** Calls `onBlock` with each block's position, and returns where the frame ends. */
-function walkBlocks(
+export function walkBlocks(
   frame: Buffer,
   { blocksAt, hasBlockChecksums, hasContentChecksum }: Frame,
   onBlock: (start: number, end: number, isStored: boolean) => void,
@@ -118,9 +134,15 @@ export function checkLz4Frame(frame: Buffer, maxBytes: number): void {
   if (frameEnd !== frame.length) throw malformed(`${frame.length - frameEnd} bytes follow the frame`);
   if (bytesMax <= maxBytes) return;
   // The cheap bound does not settle it.
+  decompressedFrameBytes(frame, header, maxBytes);
+}
+
+/** @throws {RecordBatchError} when a block is malformed, or the frame decompresses to more than `maxBytes`. */
+export function decompressedFrameBytes(frame: Buffer, header: Frame, maxBytes: number): number {
   let bytes = 0;
   walkBlocks(frame, header, (start, end, isStored) => {
     bytes += isStored ? end - start : decompressedBlockBytes(frame, start, end);
     if (bytes > maxBytes) throw decompressedTooLarge('lz4', maxBytes);
   });
+  return bytes;
 }

@@ -1,11 +1,7 @@
 import { ConfigError } from '../../errors/errors.ts';
 
-/**
- * For the `catch` of an optional peer dependency's `import()`, at the place of the import: bundlers then leave a package out that is not
- * installed, instead of stopping.
- * @returns a function that throws a `ConfigError`, which names the package and the command that installs it.
- */
-export function peerPackageMissing(codec: string, packageName: string): (cause: unknown) => never {
+/** Returns a function that throws a `ConfigError`, which names the package and the command that installs it. */
+function peerPackageMissing(codec: string, packageName: string): (cause: unknown) => never {
   return (cause) => {
     throw new ConfigError(
       `Compression '${codec}' needs the package ${packageName}, which could not be loaded. Run: npm install ${packageName}`,
@@ -13,4 +9,26 @@ export function peerPackageMissing(codec: string, packageName: string): (cause: 
       { cause },
     );
   };
+}
+
+/**
+ * Imports a codec's native package, or resolves with `null` if there is none that loads on this machine.
+ *
+ * A bundler that follows this import fails on the package's binary. esbuild leaves an import alone if its name is a variable, and the comments
+ * tell webpack, Turbopack and Vite to do the same. A bundle then looks for the package when it runs.
+ *
+ * @throws {ConfigError} when the caller's own `importPackage` rejects.
+ */
+export async function importNative<Package>(
+  codec: string,
+  packageName: string,
+  importPackage?: () => Promise<unknown>,
+): Promise<Package | null> {
+  if (importPackage !== undefined)
+    return (await importPackage().catch(peerPackageMissing(codec, packageName))) as Package | null;
+  try {
+    return await import(/* webpackIgnore: true */ /* @vite-ignore */ packageName);
+  } catch {
+    return null;
+  }
 }

@@ -1,5 +1,5 @@
 import type { CompressionCodec } from './codec.ts';
-import { peerPackageMissing } from './peer-package.ts';
+import { importNative } from './peer-package.ts';
 import { blocksOf, decompressSnappy, framed } from './snappy-framing.ts';
 
 /** As `gzipAsyncFromBytes`. */
@@ -7,13 +7,20 @@ const asyncFromBytes = 64 * 1024;
 
 type SnappyPackage = Pick<typeof import('snappy'), 'compress' | 'compressSync' | 'uncompressSync'>;
 
-/** @throws {ConfigError} when the package is missing. */
+async function loadPortableCodec(): Promise<CompressionCodec> {
+  const { compress, decompress } = await import('@stablelib/snappy');
+  return {
+    name: 'snappy',
+    id: 2,
+    compress: (bytes) => framed(blocksOf(bytes).map((block) => compress(block))),
+    decompress: (bytes, maxBytes) => decompressSnappy(bytes, maxBytes, decompress),
+  };
+}
+
+/** @throws {ConfigError} when `importPackage` rejects. */
 export async function loadSnappyCodec(importPackage?: () => Promise<unknown>): Promise<CompressionCodec> {
-  const missing = peerPackageMissing('snappy', 'snappy');
-  const snappy: SnappyPackage =
-    importPackage === undefined
-      ? await import('snappy').catch(missing)
-      : ((await importPackage().catch(missing)) as SnappyPackage);
+  const snappy = await importNative<SnappyPackage>('snappy', 'snappy', importPackage);
+  if (snappy === null) return await loadPortableCodec();
   return {
     name: 'snappy',
     id: 2,
