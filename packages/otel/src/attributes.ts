@@ -2,19 +2,31 @@ import { createHash } from 'node:crypto';
 import type { Attributes } from '@opentelemetry/api';
 import type { RecordBytes } from '@sendonce/producer-core';
 import type { KeyAttribute } from './options.ts';
-import { previousNames } from './semconv.ts';
+import { conventional, previousNames } from './semconv.ts';
 
 /** Adds previous names where they were asked for. */
 export type NameAttributes = (attributes: Attributes) => Attributes;
 
-export function attributeNaming(names: 'current' | 'both'): NameAttributes {
+/** `system` adds only `messaging.system`, by which tracing tools recognise a messaging span. */
+export function attributeNaming(names: 'current' | 'system' | 'both'): NameAttributes {
   if (names === 'current') return (attributes) => attributes;
+  const added = [...previousNames].filter(([current]) => names === 'both' || current === conventional.systemName);
   return (attributes) => {
-    for (const [current, previous] of previousNames) {
+    for (const [current, previous] of added) {
       if (attributes[current] !== undefined) attributes[previous] = attributes[current];
     }
     return attributes;
   };
+}
+
+export interface BrokerAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+/** A broker that metadata has not listed yet has no address. */
+export function serverAttributes(broker: BrokerAddress | null | undefined): Attributes {
+  return broker ? { [conventional.serverAddress]: broker.host, [conventional.serverPort]: broker.port } : {};
 }
 
 const hashLength = 32;

@@ -196,7 +196,10 @@ describe('options', () => {
       const { producer, runtime, spans, tracerProvider } = await bench();
       watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
       await runtime.advance(100);
-      expect(spans.one('send payments').attributes['messaging.system']).toBe('kafka');
+      expect(spans.one('send payments').attributes).toMatchObject({
+        'messaging.system': 'kafka',
+        'messaging.kafka.offset': 0,
+      });
     } finally {
       delete process.env.OTEL_SEMCONV_STABILITY_OPT_IN;
     }

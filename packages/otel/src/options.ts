@@ -68,9 +68,9 @@ export interface TelemetryOptions {
    */
   readonly maxTopics?: number | undefined;
   /**
-   * `'current'` uses the attribute names of semantic conventions 1.45. `'both'` also emits the names that four of them had up to
+   * `'current'` uses the attribute names of semantic conventions 1.45. `'both'` also emits the names that five of them had up to
    * 1.44.
-   * @defaultValue `'current'`, or `'both'` if `OTEL_SEMCONV_STABILITY_OPT_IN` contains `messaging/dup`
+   * @defaultValue the current names, and `messaging.system` on spans; `'both'` if `OTEL_SEMCONV_STABILITY_OPT_IN` contains `messaging/dup`
    */
   readonly attributeNames?: 'current' | 'both' | undefined;
   /**
@@ -90,12 +90,14 @@ export interface ResolvedTelemetryOptions {
   readonly consumerParent: 'active' | 'producer';
   readonly rootSpansPerSecond: number;
   readonly maxTopics: number;
-  readonly attributeNames: 'current' | 'both';
+  readonly attributeNames: 'current' | 'both' | undefined;
   readonly clock: (() => number) | undefined;
 }
 
 const readKeyAttribute: FieldReader<KeyAttribute> = (given, field) =>
   typeof given === 'function' ? (given as KeyAttribute) : oneOf(['off', 'text', 'hash'], 'off')(given, field);
+
+const readNames: FieldReader<'current' | 'both'> = oneOf(['current', 'both'], 'both');
 
 /** @throws {ConfigError} naming the option that is wrong, and what to write instead. */
 export function resolveOptions(options: TelemetryOptions): ResolvedTelemetryOptions {
@@ -110,7 +112,7 @@ export function resolveOptions(options: TelemetryOptions): ResolvedTelemetryOpti
     consumerParent: oneOf(['active', 'producer'], 'active'),
     rootSpansPerSecond: wholeNumber(25),
     maxTopics: wholeNumber(100),
-    attributeNames: oneOf(['current', 'both'], optIn.includes('messaging/dup') ? 'both' : 'current'),
+    attributeNames: optIn.includes('messaging/dup') ? readNames : optional(readNames),
     clock: optional(callback('that returns milliseconds since 1970')),
   });
 }

@@ -14,12 +14,16 @@ export const conventional = {
   offset: 'kafka.offset',
   messageKey: 'kafka.message.key',
   tombstone: 'kafka.message.tombstone',
+  clusterId: 'kafka.cluster.id',
+  serverAddress: 'server.address',
+  serverPort: 'server.port',
   errorType: 'error.type',
 } as const;
 
-/** What four of them were called up to version 1.44. */
+/** What five of them were called up to version 1.44. */
 export const previousNames: ReadonlyMap<string, string> = new Map([
   [conventional.systemName, 'messaging.system'],
+  [conventional.clusterId, 'messaging.kafka.cluster.id'],
   [conventional.offset, 'messaging.kafka.offset'],
   [conventional.messageKey, 'messaging.kafka.message.key'],
   [conventional.tombstone, 'messaging.kafka.message.tombstone'],

@@ -87,12 +87,14 @@ export function createTelemetry(options: TelemetryOptions = {}): Telemetry {
 export function assembleTelemetry(telemetryOptions: TelemetryOptions): TelemetryParts {
   const options = resolveOptions(telemetryOptions);
   const providers = new ProviderLookup(options);
-  const named = attributeNaming(options.attributeNames);
+  const named = attributeNaming(options.attributeNames ?? 'system');
+  // Another label would start a new series of every metric.
+  const labelled = attributeNaming(options.attributeNames ?? 'current');
   const clock = new Clock(options.clock);
   const topics = new BoundedLabel(options.maxTopics);
   const metrics: Metrics = new Metrics(
     () => providers.meterProvider,
-    named,
+    labelled,
     (observe) => {
       producerMetrics.readGauges(observe);
       consumerMetrics.readGauges(observe);
@@ -101,8 +103,8 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
   );
   const propagation = new HeaderPropagation(providers.propagator, () => metrics.count('propagationConflicts', 1));
   const registry = new BatchRegistry();
-  const producerMetrics = new ProducerMetrics(metrics, topics, named, clock);
-  const consumerMetrics = new ConsumerMetrics(metrics, topics, named);
+  const producerMetrics = new ProducerMetrics(metrics, topics, labelled, clock);
+  const consumerMetrics = new ConsumerMetrics(metrics, topics, labelled);
   const { rootSpansPerSecond } = options;
   const transactions = new TransactionSpans({ providers, named, clock, rootSpansPerSecond });
   const producerSpans = new ProducerSpans({

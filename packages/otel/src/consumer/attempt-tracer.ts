@@ -1,7 +1,8 @@
 import { type Attributes, type Context, propagation, ROOT_CONTEXT, type Span, trace } from '@opentelemetry/api';
+import { serverAttributes } from '../attributes.ts';
 import type { HeaderPropagation } from '../propagation.ts';
 import { conventional, own } from '../semconv.ts';
-import type { ObservedAttempt, ObservedMessage } from './consumer-contract.ts';
+import type { ObservedAttempt, ObservedConsumer, ObservedMessage } from './consumer-contract.ts';
 import { type ProcessSpans, validSpanContext } from './process-spans.ts';
 import type { Delivery } from './running-attempt.ts';
 
@@ -25,15 +26,18 @@ export class AttemptTracer {
     this.#propagation = headerPropagation;
   }
 
-  start({ messages, isBatch, attempt }: ObservedAttempt, groupId: string): AttemptTrace {
+  start({ messages, isBatch, attempt }: ObservedAttempt, consumer: ObservedConsumer): AttemptTrace {
     const isSingle = messages.length === 1;
-    const shared = { [conventional.groupName]: groupId, [own.attempt]: attempt };
+    const shared = { [conventional.groupName]: consumer.groupId, [own.attempt]: attempt };
     const ofBatch = { ...shared, [conventional.batchMessageCount]: messages.length };
-    const deliveries = messages.map((message) => this.#deliver(message, isBatch && isSingle ? ofBatch : shared));
+    const deliveries = messages.map((message) =>
+      this.#deliver(message, consumer, isBatch && isSingle ? ofBatch : shared),
+    );
     if (isSingle) return { deliveries, context: deliveries[0]!.context, batchSpan: null };
     const parent = commonContextOf(deliveries);
     const members = deliveries.flatMap(({ span }) => (span?.isRecording() ? [span] : []));
     const batchSpan = this.#spans.startBatch(messages[0]!, parent, members, ofBatch);
+    this.#locate(batchSpan, consumer, messages[0]!);
     return { deliveries, context: batchSpan === null ? parent : trace.setSpan(parent, batchSpan), batchSpan };
   }
 
@@ -41,7 +45,16 @@ export class AttemptTracer {
     if (span !== null && !this.#started.has(message)) this.#started.set(message, context);
   }
 
-  #deliver(message: ObservedMessage, attributes: Attributes): Delivery {
+  #locate(span: Span | null, consumer: ObservedConsumer, message: ObservedMessage): void {
+    if (!span?.isRecording()) return;
+    this.#spans.describe(span, {
+      [conventional.clientId]: consumer.clientId ?? undefined,
+      [conventional.clusterId]: consumer.clusterId?.() ?? undefined,
+      ...serverAttributes(consumer.leader?.(message)),
+    });
+  }
+
+  #deliver(message: ObservedMessage, consumer: ObservedConsumer, attributes: Attributes): Delivery {
     let context = ROOT_CONTEXT;
     let span: Span | null = null;
     try {
@@ -49,6 +62,7 @@ export class AttemptTracer {
       const creation = validSpanContext(context) ?? null;
       if (creation === null) context = this.#started.get(message) ?? context;
       span = this.#spans.start(message, message, context, creation, attributes);
+      this.#locate(span, consumer, message);
     } catch {
       // A failing propagator, tracer or keyAttribute costs this span, and neither the metrics nor the rest of the batch.
     }

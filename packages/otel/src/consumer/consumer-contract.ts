@@ -1,4 +1,5 @@
 import type { MessageHeaders } from '@sendonce/consumer-dedup';
+import type { BrokerAddress } from '../attributes.ts';
 
 // The parts of `@sendonce/consumer` that are used here, so that a service that only produces need not install it.
 
@@ -20,6 +21,9 @@ export interface ConsumerTelemetry {
 /** The part of a `ConsumerInfo` that telemetry reads. */
 export interface ObservedConsumer {
   readonly groupId: string;
+  readonly clientId?: string | null;
+  clusterId?(): string | null;
+  leader?(partition: { readonly topic: string; readonly partition: number }): BrokerAddress | null;
   health(): {
     readonly state: string;
     readonly canHandle: boolean;

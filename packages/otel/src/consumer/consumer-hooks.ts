@@ -2,7 +2,7 @@ import { context } from '@opentelemetry/api';
 import type { Clock } from '../clock.ts';
 import { errorTypeOf } from '../error-type.ts';
 import type { AttemptTrace, AttemptTracer } from './attempt-tracer.ts';
-import type { ConsumerTelemetry, ObservedAttempt, ObservedMessage } from './consumer-contract.ts';
+import type { ConsumerTelemetry, ObservedAttempt, ObservedConsumer, ObservedMessage } from './consumer-contract.ts';
 import type { ConsumerMetrics } from './consumer-metrics.ts';
 import type { ProcessSpans } from './process-spans.ts';
 import { type Delivery, RunningAttempt } from './running-attempt.ts';
@@ -36,7 +36,7 @@ export function createConsumerHooks(parts: ConsumerHookParts): ConsumerTelemetry
         onAttempt(attempt) {
           if (!isEnabled()) return undefined;
           refresh();
-          return new AttemptWatch(attempt, consumer.groupId, parts, open);
+          return new AttemptWatch(attempt, consumer, parts, open);
         },
         onClosed() {
           metrics.consumerClosed(consumer);
@@ -59,11 +59,16 @@ class AttemptWatch {
   readonly #running: RunningAttempt;
   readonly #startMs: number;
 
-  constructor(attempt: ObservedAttempt, groupId: string, deps: AttemptDependencies, open: Set<AttemptWatch>) {
-    this.#groupId = groupId;
+  constructor(
+    attempt: ObservedAttempt,
+    consumer: ObservedConsumer,
+    deps: AttemptDependencies,
+    open: Set<AttemptWatch>,
+  ) {
+    this.#groupId = consumer.groupId;
     this.#deps = deps;
     this.#startMs = deps.clock.elapsedMs();
-    this.#trace = deps.tracer.start(attempt, groupId);
+    this.#trace = deps.tracer.start(attempt, consumer);
     this.#running = new RunningAttempt(this.#trace.deliveries);
     this.#open = open.add(this);
   }

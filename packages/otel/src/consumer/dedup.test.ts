@@ -38,6 +38,7 @@ describe('a process span', () => {
     expect(hasFailed(span)).toBe(false);
     expect(span.attributes).toEqual({
       'messaging.system.name': 'kafka',
+      'messaging.system': 'kafka',
       'messaging.operation.name': 'process',
       'messaging.operation.type': 'process',
       'messaging.destination.name': 'payments',

@@ -108,6 +108,10 @@ export class ProcessSpans {
     return span;
   }
 
+  describe(span: Span, attributes: Attributes): void {
+    span.setAttributes(this.#ports.named(attributes));
+  }
+
   end(span: Span, outcome: OutcomeEvent | null, errorType: string | undefined): void {
     if (!this.#open.delete(span)) return;
     if (errorType !== undefined) markFailed(span, errorType);

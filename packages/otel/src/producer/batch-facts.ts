@@ -1,4 +1,4 @@
-import type { Context, Span } from '@opentelemetry/api';
+import type { Attributes, Context, Span } from '@opentelemetry/api';
 import type { AttemptInfo, AttemptOutcome, BatchInfo } from '@sendonce/producer-core';
 import type { AcknowledgedPositions } from './acknowledged-positions.ts';
 import { type RetryClass, retryClassOf } from './retry-class.ts';
@@ -49,6 +49,8 @@ export class BatchFacts {
   queueMs: number | null = null;
   /** Its own, once it is started. */
   span: Span | null = null;
+  /** The address of its last attempt's broker, if it is traced. */
+  server: Attributes | null = null;
   /** Its records that are traced, until its span is started. */
   members: BatchMember[] = [];
   /** What it is a part of, when that was split. */

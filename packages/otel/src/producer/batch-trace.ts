@@ -10,7 +10,7 @@ import {
   trace,
 } from '@opentelemetry/api';
 import type { AttemptInfo, AttemptOutcome, BatchInfo, BatchOutcome } from '@sendonce/producer-core';
-import type { NameAttributes } from '../attributes.ts';
+import { type NameAttributes, serverAttributes } from '../attributes.ts';
 import type { Clock } from '../clock.ts';
 import { errorTypeOf, otherError } from '../error-type.ts';
 import { markFailed } from '../failed-span.ts';
@@ -18,6 +18,7 @@ import type { AttemptSpans } from '../options.ts';
 import { conventional, kafka, own } from '../semconv.ts';
 import type { BatchFacts, BatchMember } from './batch-facts.ts';
 import { factAttributes, outcomeAttributes, sequenceAttributes } from './delivery-attributes.ts';
+import type { LocatedProducer } from './located-producer.ts';
 import { retryClassOf } from './retry-class.ts';
 
 /** Backends show few links, and the SDK keeps the last 128 it is given. */
@@ -34,6 +35,7 @@ interface OpenAttempt {
   readonly number: number;
   readonly startedAt: HrTime;
   readonly backoffMs: number | null;
+  readonly server: Attributes;
   span: Span | null;
 }
 
@@ -46,12 +48,14 @@ export class BatchTrace {
   readonly #context: Context;
   readonly #settings: BatchTraceSettings;
   readonly #facts: BatchFacts;
+  readonly #producer: LocatedProducer;
   readonly #open = new Map<AttemptInfo, OpenAttempt>();
   #hasEnded = false;
 
   constructor(settings: BatchTraceSettings, facts: BatchFacts, members: readonly BatchMember[]) {
     this.#settings = settings;
     this.#facts = facts;
+    this.#producer = facts.batch.producer;
     const [first, ...others] = members;
     const links: Link[] = others
       .slice(0, linksMax)
@@ -94,7 +98,10 @@ export class BatchTrace {
     const { attempts, lastEndedAtMs, lastErrorType, lastClass } = this.#facts;
     const isRepeat = attempts > 0;
     const backoffMs = isRepeat && lastEndedAtMs !== null ? Math.max(0, attempt.startedAtMs - lastEndedAtMs) : null;
-    const open: OpenAttempt = { number: attempts + 1, startedAt: this.#settings.clock.now(), backoffMs, span: null };
+    const server = serverAttributes(this.#producer.broker?.(attempt.brokerId));
+    this.#facts.server = server;
+    const startedAt = this.#settings.clock.now();
+    const open: OpenAttempt = { number: attempts + 1, startedAt, backoffMs, server, span: null };
     this.#open.set(attempt, open);
     if (isRepeat) {
       this.event('sendonce.retry', {
@@ -161,13 +168,14 @@ export class BatchTrace {
     this.span.end(this.#settings.clock.now());
   }
 
-  #startAttempt({ brokerId }: AttemptInfo, { number, startedAt, backoffMs }: OpenAttempt): Span {
+  #startAttempt({ brokerId }: AttemptInfo, { number, startedAt, backoffMs, server }: OpenAttempt): Span {
     return this.#start(
       'attempt',
       this.#context,
       {
         [own.attempt]: number,
         [own.brokerId]: brokerId,
+        ...server,
         ...(number > 1 ? { [own.resendCount]: number - 1 } : {}),
         ...(backoffMs === null ? {} : { [own.backoffMs]: backoffMs }),
       },
@@ -189,6 +197,7 @@ export class BatchTrace {
           [conventional.destinationName]: batch.topic,
           [conventional.partitionId]: String(batch.partition),
           [conventional.clientId]: batch.producer.clientId,
+          [conventional.clusterId]: this.#producer.clusterId?.() ?? undefined,
           ...sequenceAttributes(batch),
           ...attributes,
         }),

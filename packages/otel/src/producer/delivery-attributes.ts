@@ -15,6 +15,7 @@ export function factAttributes(facts: BatchFacts | null): Attributes {
     [own.attempts]: facts.attemptsStarted,
     [own.retried]: facts.attemptsStarted > 1,
     [own.duplicate]: facts.duplicate,
+    ...facts.server,
   };
   if (facts.retryClasses.length > 0) attributes[own.retryClasses] = [...facts.retryClasses];
   if (facts.evidence !== null) attributes[own.duplicateEvidence] = facts.evidence;

@@ -53,6 +53,7 @@ test('sends that fail for lack of a producer have a span in their own trace, and
   ]);
   expect(sends[0]!.attributes).toEqual({
     'messaging.system.name': 'kafka',
+    'messaging.system': 'kafka',
     'messaging.operation.name': 'send',
     'messaging.operation.type': 'send',
     'messaging.destination.name': 'payments',

@@ -36,6 +36,7 @@ import { isTraceKept } from '../trace-kept.ts';
 import type { BatchFacts } from './batch-facts.ts';
 import { BatchTrace, type BatchTraceSettings } from './batch-trace.ts';
 import { type EpochBumped, EpochBumps } from './epoch-bumps.ts';
+import type { LocatedProducer } from './located-producer.ts';
 import { RecordTrace, type RecordWatchOwner } from './record-trace.ts';
 import type { TransactionSpans } from './transaction-spans.ts';
 
@@ -247,7 +248,7 @@ export class ProducerSpans implements RecordWatchOwner {
 
   #start(
     record: ProducerRecord,
-    producer: ProducerInfo,
+    producer: LocatedProducer,
     active: Context,
     isMeasured: boolean,
   ): RecordWatch | undefined {
@@ -266,6 +267,7 @@ export class ProducerSpans implements RecordWatchOwner {
     );
     const context = trace.setSpan(active, span);
     if (!span.isRecording()) return this.#unseen(record, isMeasured, context);
+    span.setAttributes(this.named({ [conventional.clusterId]: producer.clusterId?.() ?? undefined }));
     let headers: RecordHeaders | undefined;
     try {
       headers = this.#headersWith(record, context, supplied);

@@ -24,6 +24,7 @@ describe('spans of a send', () => {
     expect([message, batch].map(hasFailed)).toEqual([false, false]);
     expect(message.attributes).toEqual({
       'messaging.system.name': 'kafka',
+      'messaging.system': 'kafka',
       'messaging.operation.name': 'send',
       'messaging.operation.type': 'send',
       'messaging.destination.name': 'payments',
@@ -37,6 +38,7 @@ describe('spans of a send', () => {
     });
     expect(batch.attributes).toEqual({
       'messaging.system.name': 'kafka',
+      'messaging.system': 'kafka',
       'messaging.operation.name': 'produce',
       'messaging.destination.name': 'payments',
       'messaging.destination.partition.id': '0',
@@ -332,6 +334,7 @@ describe('partition events', () => {
     expect(request.parentSpanContext).toBeUndefined();
     expect(request.attributes).toEqual({
       'messaging.system.name': 'kafka',
+      'messaging.system': 'kafka',
       'messaging.operation.name': 'init_producer_id',
       'messaging.client.id': 'payments-api',
       'sendonce.reason': 'start',
@@ -342,6 +345,18 @@ describe('partition events', () => {
 });
 
 describe('names', () => {
+  test.each([
+    [undefined, 'kafka'],
+    ['current', undefined],
+  ] as const)('attributeNames %s: messaging.system is %s on spans, and no label', async (attributeNames, system) => {
+    const { producer, runtime, spans, tracerProvider, collect } = await bench({ telemetry: { attributeNames } });
+    watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
+    await runtime.advance(100);
+    expect(spans.one('send payments').attributes['messaging.system']).toBe(system);
+    const [sent] = (await collect()).points('messaging.client.sent.messages');
+    expect(Object.keys(sent!.attributes)).not.toContain('messaging.system');
+  });
+
   test('attributeNames both: the previous names beside the current ones', async () => {
     const { producer, runtime, spans, tracerProvider } = await bench({
       telemetry: { attributeNames: 'both', keyAttribute: 'text' },

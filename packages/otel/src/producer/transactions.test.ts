@@ -46,6 +46,7 @@ describe('spans of transactions', () => {
     expect(hasFailed(transaction)).toBe(false);
     expect(transaction.attributes).toEqual({
       'messaging.system.name': 'kafka',
+      'messaging.system': 'kafka',
       'messaging.operation.name': 'transaction',
       'messaging.client.id': 'billing',
       'sendonce.transactional_id': 'billing-1',
