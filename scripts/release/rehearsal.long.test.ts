@@ -1,7 +1,8 @@
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -14,7 +15,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { chromiumArguments, programs, provideProgram } from '@sendonce/test-services/programs';
 import { chromium } from 'playwright-core';
@@ -22,6 +22,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { examplesOf } from '../docs/examples.ts';
 import { localLinksOf } from '../docs/links.ts';
 import { entryPointsOf, type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
+import { describeBundlers } from './bundlers.testkit.ts';
+import { run } from './run-program.ts';
 
 /**
  * A release without the last step: in a copy of what is committed the versions are raised and every check runs again, then the packages are
@@ -47,23 +49,6 @@ const tools = {
   typescript: '7.0.2',
   vitest: '5.1.2',
 };
-
-/** Runs a program to its end, and resolves with all that it printed. */
-async function run(program: string, args: readonly string[], cwd: string): Promise<string> {
-  // The variables that npm and vitest set for this process are about this repository, not about the copy or the project.
-  const inherited = Object.entries(process.env).filter(
-    ([name]) => !/^(npm_|vitest|node_options$|node_env$|test$)/i.test(name),
-  );
-  const env = { ...Object.fromEntries(inherited), CI: 'true', NO_COLOR: '1' };
-  const options = { cwd, env, maxBuffer: 64 * 1024 * 1024 };
-  try {
-    const { stdout, stderr } = await promisify(execFile)(program, args, options);
-    return stdout + stderr;
-  } catch (error) {
-    const { stdout = '', stderr = '' } = error as { stdout?: string; stderr?: string };
-    throw new Error(`${program} ${args.join(' ')} failed:\n${`${stdout}${stderr}`.slice(-6_000)}`, { cause: error });
-  }
-}
 
 const inProject = (name: string) => join(project, 'node_modules', name);
 const bin = (name: string) => inProject(join('.bin', name));
@@ -161,6 +146,8 @@ describe('before the first release', () => {
     await installAndUse('npm-whole', ['npm', 'install', whole], 'sendonce');
     await installAndUse('pnpm-whole', [...pnpm, whole], 'sendonce');
   }, 900_000);
+
+  describeBundlers(join(folder, 'bundlers'), () => globSync(join(copy, 'tarballs/sendonce-[0-9]*.tgz'))[0]!);
 
   it('an install from git gives the client, sendonce/producer-core and the others, with their types', async () => {
     const compiler = [`typescript@${tools.typescript}`, `@types/node@${tools['@types/node']}`];
