@@ -222,7 +222,13 @@ export class Consumer implements AsyncDisposable {
       skips,
       deleted,
     });
-    options.hooks.started({ groupId, health: () => this.health() });
+    options.hooks.started({
+      groupId,
+      clientId: transport.clientId ?? null,
+      health: () => this.health(),
+      clusterId: () => cluster.clusterId ?? null,
+      leader: (partition) => cluster.brokers.find(({ brokerId }) => brokerId === cluster.leaderOf(partition)) ?? null,
+    });
     // A driver, such as the KafkaJS-compatible consumer, delivers messages itself, so the consumer cannot see progress within the driver's
     // batches, and does not watch for stalls.
     const watches = driver === undefined ? [() => this.#progress.run(), () => this.#storeWatch.run()] : [];

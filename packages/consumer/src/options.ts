@@ -257,7 +257,7 @@ export interface ConsumerOptions<
   readonly metadataMaxAgeMs?: number | undefined;
   /**
    * Codecs for compressed batches. Others are loaded on first use: gzip is built in, zstd needs
-   * Node 22.15, snappy needs the `snappy` package, and lz4 needs `lz4-napi`.
+   * Node 22.15. Snappy and lz4 are faster with the packages `snappy` and `lz4-napi`.
    * @defaultValue `[]`
    */
   readonly codecs?: readonly CompressionCodec[] | undefined;

@@ -118,7 +118,7 @@ export interface ProducerOptions {
    */
   readonly producerIdExpirationMs?: number | undefined;
   /**
-   * `'none'`, `'gzip'`, `'zstd'`, `'snappy'` (needs the package `snappy`) or `'lz4'` (needs `lz4-napi`), in any letter case, or a
+   * `'none'`, `'gzip'`, `'zstd'`, `'snappy'` (faster with the package `snappy`) or `'lz4'` (with `lz4-napi`), in any letter case, or a
    * custom codec.
    * @defaultValue `'none'`
    */

@@ -56,6 +56,7 @@ const produceConnection = '';
 
 export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
+  readonly clientId: string;
   clusterId: string | undefined;
   readonly #options: ResolvedOptions;
   readonly #opener: ConnectionOpener;
@@ -69,6 +70,7 @@ export class KafkaTransport implements ProtocolTransport {
   #isClosed = false;
 
   constructor(options: ResolvedOptions) {
+    this.clientId = options.clientId;
     this.limits = limitsOf(options);
     this.#options = options;
     this.#clock = withoutPauses(options.runtime);

@@ -24,6 +24,8 @@ interface KnownTopic {
 
 /** Cached metadata of the consumer's topics. Its requests never auto-create a topic. */
 export class ClusterView {
+  /** The brokers in the latest metadata response. */
+  brokers: ClusterMetadata['brokers'] = [];
   readonly #transport: ProtocolTransport;
   #topics: ReadonlySet<string>;
   readonly #listeners: (() => void)[] = [];
@@ -190,6 +192,7 @@ export class ClusterView {
   async #update(topics: readonly string[]): Promise<void> {
     const metadata: ClusterMetadata = await this.#transport.metadata(topics, { allowAutoTopicCreation: false });
     this.#clusterId = metadata.clusterId ?? this.#clusterId;
+    this.brokers = metadata.brokers;
     const known = new Map<string, KnownTopic>();
     for (const each of metadata.topics) {
       const { topic, topicId, errorCode, partitions } = each;

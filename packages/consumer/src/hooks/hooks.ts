@@ -1,4 +1,6 @@
+import type { BrokerMetadata } from '@sendonce/kafka-protocol/transport';
 import type { ConsumerHealth } from '../health.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 import type { AttemptInfo, AttemptWatch } from '../model/watch.ts';
 import type { ConsumerEvent } from '../observe/events.ts';
 
@@ -15,7 +17,13 @@ export interface ConsumerHooks {
 /** A consumer, as hooks see it. */
 export interface ConsumerInfo {
   readonly groupId: string;
+  /** The transport's client ID, if it has one. */
+  readonly clientId?: string | null;
   health(): ConsumerHealth;
+  /** Returns the cluster ID, if the brokers have reported one. */
+  clusterId?(): string | null;
+  /** Returns the address of a partition's leader, if the latest metadata has one. */
+  leader?(partition: TopicPartition): BrokerMetadata | null;
 }
 
 /** What the `onConsumerStarted` hook returns to follow one consumer. */

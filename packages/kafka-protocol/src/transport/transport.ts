@@ -162,6 +162,11 @@ export interface Transport {
    * @defaultValue none: the producer takes it from its first metadata
    */
   readonly clusterId?: string | undefined;
+  /**
+   * The client ID that the requests carry.
+   * @defaultValue none: a consumer's spans name no client
+   */
+  readonly clientId?: string | undefined;
   /** Opens the connections needed for {@link metadata}. Rejects with `TransportError` if no broker is reachable. */
   connect(signal?: AbortSignal): Promise<void>;
   /** Closes every connection; pending requests reject. Never rejects, may be called twice. */

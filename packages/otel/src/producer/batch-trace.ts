@@ -18,7 +18,6 @@ import type { AttemptSpans } from '../options.ts';
 import { conventional, kafka, own } from '../semconv.ts';
 import type { BatchFacts, BatchMember } from './batch-facts.ts';
 import { factAttributes, outcomeAttributes, sequenceAttributes } from './delivery-attributes.ts';
-import type { LocatedProducer } from './located-producer.ts';
 import { retryClassOf } from './retry-class.ts';
 
 /** Backends show few links, and the SDK keeps the last 128 it is given. */
@@ -48,14 +47,12 @@ export class BatchTrace {
   readonly #context: Context;
   readonly #settings: BatchTraceSettings;
   readonly #facts: BatchFacts;
-  readonly #producer: LocatedProducer;
   readonly #open = new Map<AttemptInfo, OpenAttempt>();
   #hasEnded = false;
 
   constructor(settings: BatchTraceSettings, facts: BatchFacts, members: readonly BatchMember[]) {
     this.#settings = settings;
     this.#facts = facts;
-    this.#producer = facts.batch.producer;
     const [first, ...others] = members;
     const links: Link[] = others
       .slice(0, linksMax)
@@ -98,7 +95,7 @@ export class BatchTrace {
     const { attempts, lastEndedAtMs, lastErrorType, lastClass } = this.#facts;
     const isRepeat = attempts > 0;
     const backoffMs = isRepeat && lastEndedAtMs !== null ? Math.max(0, attempt.startedAtMs - lastEndedAtMs) : null;
-    const server = serverAttributes(this.#producer.broker?.(attempt.brokerId));
+    const server = serverAttributes(attempt.batch.producer.broker?.(attempt.brokerId));
     this.#facts.server = server;
     const startedAt = this.#settings.clock.now();
     const open: OpenAttempt = { number: attempts + 1, startedAt, backoffMs, server, span: null };
@@ -197,7 +194,7 @@ export class BatchTrace {
           [conventional.destinationName]: batch.topic,
           [conventional.partitionId]: String(batch.partition),
           [conventional.clientId]: batch.producer.clientId,
-          [conventional.clusterId]: this.#producer.clusterId?.() ?? undefined,
+          [conventional.clusterId]: batch.producer.clusterId?.() ?? undefined,
           ...sequenceAttributes(batch),
           ...attributes,
         }),

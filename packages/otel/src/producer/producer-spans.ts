@@ -36,7 +36,6 @@ import { isTraceKept } from '../trace-kept.ts';
 import type { BatchFacts } from './batch-facts.ts';
 import { BatchTrace, type BatchTraceSettings } from './batch-trace.ts';
 import { type EpochBumped, EpochBumps } from './epoch-bumps.ts';
-import type { LocatedProducer } from './located-producer.ts';
 import { RecordTrace, type RecordWatchOwner } from './record-trace.ts';
 import type { TransactionSpans } from './transaction-spans.ts';
 
@@ -248,7 +247,7 @@ export class ProducerSpans implements RecordWatchOwner {
 
   #start(
     record: ProducerRecord,
-    producer: LocatedProducer,
+    producer: ProducerInfo,
     active: Context,
     isMeasured: boolean,
   ): RecordWatch | undefined {

@@ -53,9 +53,9 @@ describe('the trace of a retried send explains itself without span links', () =>
       return ours.map(({ attributes, events }) => [Object.keys(attributes).length, events.length]);
     };
     const batchAndTwoSends = [
-      [16, 0],
-      [12, 0],
-      [12, 0],
+      [19, 0],
+      [15, 0],
+      [15, 0],
     ];
     expect(await costOf('a', 'b')).toEqual(batchAndTwoSends);
     all.cluster.faults.injectError(45, { times: 2 }); // OUT_OF_ORDER_SEQUENCE_NUMBER

@@ -22,6 +22,7 @@ describe('spans of a send', () => {
     expect(isChildOf(batch, message)).toBe(true);
     expect(spans.named('attempt payments')).toEqual([]);
     expect([message, batch].map(hasFailed)).toEqual([false, false]);
+    const where = { 'kafka.cluster.id': expect.any(String), 'server.address': 'memory', 'server.port': 9092 };
     expect(message.attributes).toEqual({
       'messaging.system.name': 'kafka',
       'messaging.system': 'kafka',
@@ -30,6 +31,7 @@ describe('spans of a send', () => {
       'messaging.destination.name': 'payments',
       'messaging.destination.partition.id': '0',
       'messaging.client.id': 'payments-api',
+      ...where,
       'kafka.offset': 0,
       'sendonce.attempts': 1,
       'sendonce.retried': false,
@@ -43,6 +45,7 @@ describe('spans of a send', () => {
       'messaging.destination.name': 'payments',
       'messaging.destination.partition.id': '0',
       'messaging.client.id': 'payments-api',
+      ...where,
       'messaging.batch.message_count': 1,
       'kafka.offset': 0,
       'sendonce.batch.size_bytes': expect.any(Number),

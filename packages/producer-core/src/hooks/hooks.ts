@@ -1,4 +1,4 @@
-import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
+import type { BrokerMetadata, ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import type { DeliveryStatus, TransactionOutcome } from '../errors.ts';
 import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record/record.ts';
 import type { Guarantees } from '../status/guarantees.ts';
@@ -9,6 +9,10 @@ export interface ProducerInfo {
   readonly clientId: string;
   readonly guarantees: Guarantees;
   stats(): ProducerStats;
+  /** Returns the cluster ID, if the brokers have reported one. */
+  clusterId?(): string | null;
+  /** Returns a broker's address, if the latest metadata lists it. */
+  broker?(brokerId: number): BrokerMetadata | null;
 }
 
 /**

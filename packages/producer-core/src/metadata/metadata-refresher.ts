@@ -20,6 +20,8 @@ export interface MetadataRefresherOptions extends RetryPolicyOptions {
 
 /** Refreshes metadata, one request at a time, with a separate schedule and backoff for each topic. */
 export class MetadataRefresher {
+  /** The brokers in the latest response. */
+  brokers: ClusterMetadata['brokers'] = [];
   readonly #transport: Transport;
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
@@ -122,6 +124,7 @@ export class MetadataRefresher {
     this.#requested = [];
     if (this.#closed) return;
     this.#failures = 0;
+    this.brokers = metadata.brokers;
     const again = new Set(this.#listener!.onMetadata(metadata));
     const described = new Set(metadata.topics.map(({ topic }) => topic));
     for (const topic of topics) if (!described.has(topic) && this.#listener!.isWaitedFor(topic)) again.add(topic);

@@ -99,6 +99,8 @@ export class SessionProducer extends Producer {
       clientId: options.clientId,
       guarantees: this.guarantees,
       stats: () => this.stats(),
+      clusterId: () => this.#sender.clusterId ?? null,
+      broker: (id) => this.#metadata.brokers.find(({ brokerId }) => brokerId === id) ?? null,
     });
     this.#outages = new Outages(this.#observer, this.#deferred);
     this.#deadlines = new DeadlineQueue(runtime, outsideCallers, (error) => this.#stop(internalError(error)));

@@ -1,5 +1,4 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
-import { createRequire } from 'node:module';
 import { inspect } from 'node:util';
 
 export { channel } from 'node:diagnostics_channel';
@@ -53,6 +52,8 @@ export const inspected = (value: object): string => inspect(value, { breakLength
 
 /** The native CRC32C. @throws when its package is not there. */
 export function loadNativeCrc32c(): { crc32c(bytes: Uint8Array): number } {
+  // webpack follows an imported `createRequire`, and fails on the package's binary.
+  const { createRequire } = process.getBuiltinModule('node:module');
   // A bundle that is CommonJS has no such URL; the process may still have the package.
   return createRequire(import.meta.url ?? `${process.cwd()}/`)('@node-rs/crc32') as {
     crc32c(bytes: Uint8Array): number;
