@@ -1,5 +1,5 @@
 import { nameOf } from '../../model/topic-partition.ts';
-import { heldKeysIn } from '../../partition/held-keys.ts';
+import { heldKeysIn } from '../../partition/commit-metadata.ts';
 import type { Resolution } from './resolutions.ts';
 import type { TargetGroup } from './target-groups.ts';
 
