@@ -1,4 +1,4 @@
 /** The entry point through which tools find the Postgres tables that a client uses. */
 
-export type { Postgres } from './database/postgres.ts';
+export { type Postgres, readPostgres } from './database/postgres.ts';
 export { type ClientTables, locateTables, readSchema } from './database/tables.ts';

@@ -34,7 +34,7 @@ export async function doctor(
   const redis = await openRedis(flags.redis, session).catch(missingDriver);
   const { retryTopic: retryTopics = [], deadLetterTopic: deadLetterTopics = [] } = flags;
   const needsKafka = (!opened && !redis) || [...topics, ...retryTopics, ...deadLetterTopics].length > 0;
-  const kafka = await connectionOf(kafkaFlags, session.environment, 'sendonce-doctor').catch(
+  const kafka = await connectionOf(kafkaFlags, session.environment, 'sendonce-doctor', session.config?.kafka).catch(
     (error: unknown): Connection | null => {
       if (!needsKafka && error instanceof ConfigError && error.fields.includes('brokers')) return null;
       throw error;

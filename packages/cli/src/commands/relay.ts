@@ -21,18 +21,23 @@ export async function relay(
   log: Log,
   stop: AbortSignal,
 ): Promise<void> {
-  const { compression, maxRequestSize, schema, outboxTable: table } = flags;
+  const { kafka, producer, outbox, relay: relayOptions, telemetry } = session.config ?? {};
+  const { compression = producer?.compression, maxRequestSize = producer?.maxRequestSize } = flags;
+  const { schema, outboxTable: table } = flags;
   await using pool = await openPostgres(flags, session);
   if (pool === null) throw new ConfigError(howToSetPostgres, ['postgres']);
-  const { createTransport } = await connectionOf(kafkaFlags, session.environment, 'sendonce-relay');
+  const { createTransport } = await connectionOf(kafkaFlags, session.environment, 'sendonce-relay', kafka);
   await using _client = await createClient({
     kafka: { transport: createTransport },
     postgres: pool,
     schema,
     // With a mistyped database, it would create an empty outbox and look healthy.
     migrate: false,
-    outbox: { table },
-    producer: { compression, maxRequestSize },
+    outbox: { ...outbox, table },
+    producer: { ...producer, compression, maxRequestSize },
+    // A service has `relay: false` because this command is its relay.
+    relay: relayOptions || undefined,
+    telemetry,
     logger: { info: (message: string) => log('info', message), warn: (message: string) => log('warn', message) },
   });
   if (!stop.aborted) await once(stop, 'abort');

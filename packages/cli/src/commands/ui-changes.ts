@@ -113,7 +113,7 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     onResult: (line: string) => void,
     onReport: (line: string) => void,
   ): Promise<void> {
-    const { environment, timeoutMs } = this.#sources.session;
+    const { environment, timeoutMs, config } = this.#sources.session;
     const timeout = Math.max(leastReplayTimeoutSeconds, timeoutMs / 1_000);
     const all = { ...this.#kafkaFlags, ...flags, timeout, force: action === 'discard' || flags.force, json: true };
     const options = Object.entries(all).flatMap(([name, value]) =>
@@ -126,7 +126,14 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
     });
     const callsOf =
       action === 'discard' && flags['dry-run'] ? callLookupOf(async () => this.#sources.databases) : undefined;
-    const surroundings = { callsOf, environment, stdout: onEachLine(onResult), stderr, interrupt };
+    const surroundings = {
+      callsOf,
+      configuredKafka: () => config?.kafka,
+      environment,
+      stdout: onEachLine(onResult),
+      stderr,
+      interrupt,
+    };
     const exitCode = await runDeadLetters([...options, '--', action, topic], surroundings);
     if (exitCode !== exitCodes.done && exitCode !== incomplete)
       throw new Refusal(exitCode === exitCodes.invalid ? 400 : 502, error);

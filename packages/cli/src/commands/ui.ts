@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { type ConnectionFlags, jsonLine, type Surroundings } from '@sendonce/consumer/program';
+import type { Session } from '../model/session.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
 import { routesOf } from '../ui/routes.ts';
 import { servePage } from '../ui/server.ts';
@@ -10,17 +11,15 @@ export interface UiFlags extends SourceFlags {
   readonly allowChanges?: boolean;
   readonly port?: number;
   readonly json?: boolean;
-  /** In seconds. */
-  readonly timeout: number;
 }
 
 /** Serves the page until it is interrupted, whether or not Kafka and Postgres can be reached. */
 export async function ui(
   flags: UiFlags,
   kafkaFlags: ConnectionFlags,
-  { environment, stdout, interrupt }: Surroundings,
+  session: Session,
+  { stdout, interrupt }: Surroundings,
 ): Promise<void> {
-  const session = { environment, timeoutMs: flags.timeout * 1_000, onProgress: () => {} };
   await using sources = await openSources(flags, kafkaFlags, session);
   await using changes = flags.allowChanges ? new ChangesByCommand(sources, flags, kafkaFlags, interrupt) : null;
   await using server = await servePage(routesOf(sources, flags.deadLetterTopic, changes), flags.port ?? 0);

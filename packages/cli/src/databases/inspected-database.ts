@@ -19,7 +19,7 @@ export function databaseOf(
   // Each validates its name, and connects to nothing.
   if (outboxTable !== undefined) createOutbox({ pool, table: outboxTable });
   if (keysTable !== undefined) postgresStore({ pool, table: keysTable });
-  const { connectionString, host = 'localhost', port, database = '' } = pool.options;
+  const { connectionString, host = 'localhost', port = 5432, database = '' } = pool.options;
   const url = connectionString === undefined ? null : URL.parse(connectionString);
   return {
     name:

@@ -1,10 +1,10 @@
-import { locateTables } from '@sendonce/client/tables';
+import { locateTables, readPostgres as readPostgresOption } from '@sendonce/client/tables';
 import { keyTablesSetup } from '@sendonce/consumer-dedup/internal';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
-import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
+import { ConfigError, ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { createOutbox } from '@sendonce/outbox';
 import { outboxSetup } from '@sendonce/outbox/internal';
-import type { Pool } from 'pg';
+import type { Pool, PoolConfig } from 'pg';
 import { type Fact, factOf, type PostgresFacts, type SchemaFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
 import { checkUrl, loadDriver, variableOf } from './drivers.ts';
@@ -21,23 +21,44 @@ export const howToSetPostgres = 'Set --postgres, DATABASE_URL or the PG* variabl
 
 /** A pool that has not connected yet; `null` if nothing names a database. */
 export async function openPostgres(flags: PostgresFlags, session: Session): Promise<(Pool & AsyncDisposable) | null> {
-  const { environment, timeoutMs } = session;
+  const { environment, timeoutMs, config } = session;
+  const configured = flags.postgres === undefined ? configuredPool(config?.postgres) : null;
   const url = flags.postgres ?? variableOf(environment, 'DATABASE_URL');
   const [host, port, database, user, password] = ['HOST', 'PORT', 'DATABASE', 'USER', 'PASSWORD'].map((name) =>
     variableOf(environment, `PG${name}`),
   );
-  if ((url ?? host ?? port ?? database ?? user) === undefined) return null;
-  if (url !== undefined)
+  if ((configured ?? url ?? host ?? port ?? database ?? user) === undefined) return null;
+  if (url !== undefined && configured === null)
     checkUrl(url, /^(postgres(ql)?:\/\/|socket:)/i, '--postgres or DATABASE_URL', 'postgres://user@host/database');
   const { default: pg } = await loadDriver('pg', () => import('pg'));
+  const address = { host, port: Number(port ?? 5432), database, user };
   const pool = new pg.Pool({
-    ...(url === undefined ? { host, port: Number(port ?? 5432), database, user } : { connectionString: url }),
     password: password && (environment.PGPASSWORD || password),
+    ...(configured ? settingsOf(configured) : url === undefined ? address : { connectionString: url }),
+    types: config?.types,
     connectionTimeoutMillis: timeoutMs,
     query_timeout: timeoutMs,
   });
   ignoreErrorEvents(pool);
+  // A service may choose its role or its search path there.
+  for (const listener of configured?.listeners('connect') ?? []) pool.on('connect', listener as () => void);
   return Object.assign(pool, { [Symbol.asyncDispose]: () => pool.end() });
+}
+
+/** The command copies this pool instead of using it, so that `--timeout` applies and each user can end its own copy. */
+function configuredPool(given: unknown): Pool | null {
+  if (given === undefined) return null;
+  const pool = readPostgresOption(given, 'In --config, postgres');
+  if ('options' in pool && 'connect' in pool) return pool as unknown as Pool;
+  throw new ConfigError("In --config, postgres must be pg's Pool or a DataSource, or else set --postgres.", [
+    'postgres',
+  ]);
+}
+
+function settingsOf(pool: Pool): PoolConfig {
+  const { options, Client } = pool as Pool & Pick<PoolConfig, 'Client'>;
+  // The pool hides its password from a spread. Its size is the service's, and may be too small for a relay.
+  return { ...options, password: options.password, Client, max: undefined };
 }
 
 export const insufficientPrivilege = '42501';

@@ -6,18 +6,22 @@ import { checkUrl, loadDriver, variableOf } from './drivers.ts';
 export const howToSetRedis = 'Set --redis or REDIS_URL.';
 
 /** A client that has not connected yet; `null` if nothing names a server. */
-export async function openRedis(flag: string | undefined, { environment, timeoutMs }: Session): Promise<Redis | null> {
-  const url = flag ?? variableOf(environment, 'REDIS_URL');
-  if (url === undefined) return null;
-  checkUrl(url, /^rediss?:\/\//, '--redis or REDIS_URL', 'redis://host:6379');
-  const { Redis } = await loadDriver('ioredis', () => import('ioredis'));
-  return new Redis(url, {
+export async function openRedis(flag: string | undefined, session: Session): Promise<Redis | null> {
+  const { environment, timeoutMs, config } = session;
+  const options = {
     lazyConnect: true,
     enableReadyCheck: false,
     retryStrategy: null,
     connectTimeout: timeoutMs,
     commandTimeout: timeoutMs,
-  });
+  };
+  // A Cluster is not copied, since `readRedis` finds the nodes of a cluster from the address of one.
+  if (flag === undefined && config?.redis?.isCluster === false) return config.redis.duplicate(options);
+  const url = flag ?? variableOf(environment, 'REDIS_URL');
+  if (url === undefined) return null;
+  checkUrl(url, /^rediss?:\/\//, '--redis or REDIS_URL', 'redis://host:6379');
+  const { Redis } = await loadDriver('ioredis', () => import('ioredis'));
+  return new Redis(url, options);
 }
 
 /** Reads the server, or every node of its cluster, and disconnects. Rejects if it cannot connect. */

@@ -1,4 +1,5 @@
 import type { Environment } from '@sendonce/consumer/program';
+import type { Config } from './config.ts';
 
 export const exitCodes = { done: 0, failed: 1, invalid: 2, unknown: 3, interrupted: 130 } as const;
 
@@ -9,6 +10,7 @@ export const isInvalidInput = (error: unknown): boolean =>
 /** What a command works with. */
 export interface Session {
   readonly environment: Environment;
+  readonly config?: Config | undefined;
   /** The limit for each connection attempt and request. */
   readonly timeoutMs: number;
   /** Names the current step, which is shown if the command takes long. */

@@ -24,6 +24,7 @@ import { readDuration, readTime } from '../model/time-arguments.ts';
 import { callLookupOf } from '../reports/dead-letter-calls.ts';
 import { defaultLimit, maxLimit } from '../reports/find.ts';
 import { openDatabases } from '../reports/sources.ts';
+import { sessionOf } from './execute.ts';
 
 /** Runs a command's work and prints its report. */
 export type Execute = (command: Command, work: (session: Session) => Promise<Report>) => Promise<void>;
@@ -94,7 +95,8 @@ function withSources(command: Command, json?: string, timeoutSeconds?: number): 
 }
 
 /** Adds `relay`, which runs until it is interrupted. */
-export function addRelay(program: Command, { environment, stdout, interrupt }: Surroundings): void {
+export function addRelay(program: Command, surroundings: Surroundings): void {
+  const { stdout, interrupt } = surroundings;
   withKafka(withPostgres(program.command('relay')), 'print each log entry as a JSON object')
     .description('publish the outbox until stopped, for services that run no relay themselves')
     .addOption(new Option('--compression <name>', 'default: none').choices(['none', 'gzip', 'snappy', 'lz4', 'zstd']))
@@ -109,8 +111,7 @@ export function addRelay(program: Command, { environment, stdout, interrupt }: S
         const time = new Date().toISOString();
         stdout.write(`${flags.json ? jsonLine({ time, level, message }) : printable(`${time} ${level} ${message}`)}\n`);
       };
-      const session = { environment, timeoutMs: flags.timeout * 1_000, onProgress: () => {} };
-      await relay(flags, kafkaFlagsOf(command), session, log, interrupt);
+      await relay(flags, kafkaFlagsOf(command), sessionOf(command, surroundings), log, interrupt);
     });
 }
 
@@ -123,7 +124,7 @@ export function addUi(program: Command, surroundings: Surroundings): void {
     .option('--port <number>', 'on 127.0.0.1; default: a free one', readCount('--port', 65_535))
     .action(async (flags, command) => {
       const { ui } = await import('../commands/ui.ts');
-      await ui(flags, kafkaFlagsOf(command), surroundings);
+      await ui(flags, kafkaFlagsOf(command), sessionOf(command, surroundings), surroundings);
     });
 }
 
@@ -213,10 +214,11 @@ export function addDeadLetters(
     (url) => [url],
   );
   // Well within the command's own timeout.
-  const session = { environment: surroundings.environment, timeoutMs: 5_000, onProgress: () => {} };
+  const session = (): Session => ({ ...sessionOf(command, surroundings), timeoutMs: 5_000 });
   let databases: Promise<InspectedDatabase[]> | undefined;
-  const callsOf = callLookupOf(() => (databases ??= openDatabases(command.opts(), session)));
-  defineDeadLetters(command, 'sendonce dead-letters', { ...surroundings, callsOf }, setExitCode);
+  const callsOf = callLookupOf(() => (databases ??= openDatabases(command.opts(), session())));
+  const configuredKafka = () => session().config?.kafka;
+  defineDeadLetters(command, 'sendonce dead-letters', { ...surroundings, callsOf, configuredKafka }, setExitCode);
   command.hook('postAction', async () => {
     for (const { pool } of (await databases?.catch(() => [])) ?? []) await pool.end();
   });

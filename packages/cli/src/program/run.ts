@@ -5,6 +5,7 @@ import { clauseOf } from '../model/error-clause.ts';
 import { exitCodes, isInvalidInput } from '../model/session.ts';
 import { packageVersion } from '../version.ts';
 import { addCommands, addDeadLetters, addRelay, addUi } from './commands.ts';
+import { addConfigFlag } from './config-flag.ts';
 import { loadEnvFile } from './env-file.ts';
 import { execute } from './execute.ts';
 
@@ -20,10 +21,11 @@ export async function run(argv: readonly string[], surroundings: Surroundings): 
     .addHelpText('after', '\nExit codes: 0 done, 1 failed, 2 invalid arguments, 3 partly unknown, 130 interrupted.');
   try {
     return await runProgram(program, argv, surroundings, (setExitCode) => {
-      addCommands(program, async (command, work) => setExitCode(await execute(work, command.opts(), surroundings)));
+      addCommands(program, async (command, work) => setExitCode(await execute(work, command, surroundings)));
       addUi(program, surroundings);
       addDeadLetters(program, surroundings, setExitCode);
       addRelay(program, surroundings);
+      addConfigFlag(program, surroundings.interrupt);
       defineBroker(program.command('broker'), 'sendonce broker', surroundings);
     });
   } catch (error) {

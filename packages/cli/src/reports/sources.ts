@@ -36,7 +36,12 @@ export async function openDatabases(flags: SourceFlags, session: Session): Promi
  */
 export async function openSources(flags: SourceFlags, kafkaFlags: ConnectionFlags, session: Session): Promise<Sources> {
   const databases = await openDatabases(flags, session);
-  const { createTransport } = await connectionOf(kafkaFlags, session.environment, 'sendonce-command');
+  const { createTransport } = await connectionOf(
+    kafkaFlags,
+    session.environment,
+    'sendonce-command',
+    session.config?.kafka,
+  );
   let cluster: Cluster | null = null;
   let connected: Promise<Cluster> | null = null;
   const connect = async (): Promise<Cluster> => {

@@ -35,6 +35,9 @@ export type ConnectionFlags = { readonly [Flag in keyof typeof connectionFlags]?
 /** Environment variables. */
 export type Environment = Readonly<Record<string, string | undefined>>;
 
+/** The `kafka` option of `createClient`, from the file that `sendonce --config` names. */
+export type ConfiguredKafka = Partial<KafkaTransportOptions> & { readonly propertiesFile?: string | undefined };
+
 /** How to reach Kafka. */
 export interface Connection {
   readonly options: KafkaTransportOptions;
@@ -49,19 +52,21 @@ const flagByVariable = new Map(
 );
 
 /**
- * Reads the Kafka connection settings from flags and environment variables. Flags override the environment.
+ * Reads the Kafka connection settings from flags, then from `configured`, then from environment variables.
  * @throws {ConfigError} whose message quotes no secret.
  */
 export async function connectionOf(
   flags: ConnectionFlags,
   environment: Environment,
   clientId: string,
+  configured: ConfiguredKafka = {},
 ): Promise<Connection> {
   const [{ createKafkaTransport }, { readKafkaSettings }] = await loadTransport();
   const env = { ...environment };
   for (const [variable, name] of flagByVariable) env[variable] = flags[name]?.toString() ?? env[variable];
+  const { propertiesFile: file, ...overrides } = withoutFlagged(configured, flags);
   try {
-    const options = { clientId, ...readKafkaSettings({ env }) };
+    const options = { clientId, ...readKafkaSettings({ env, file, overrides }) };
     return { options, createTransport: () => createKafkaTransport(options) };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
@@ -70,6 +75,20 @@ export async function connectionOf(
     );
     throw new ConfigError(message, error.fields);
   }
+}
+
+/** Leaves out each option that a flag replaces. `--ssl` alone replaces no certificates. */
+function withoutFlagged(configured: ConfiguredKafka, flags: ConnectionFlags): ConfiguredKafka {
+  const has = (prefix: string): boolean =>
+    Object.entries(flags).some(([name, value]) => value !== undefined && name.startsWith(prefix));
+  const isReplaced: Readonly<Record<string, boolean>> = {
+    brokers: has('brokers'),
+    propertiesFile: has('properties-file'),
+    ssl: has(configured.ssl ? 'ssl-' : 'ssl'),
+    sasl: has('sasl-'),
+    unencryptedCredentialsTo: has('unencrypted-credentials-to'),
+  };
+  return Object.fromEntries(Object.entries(configured).filter(([name]) => !isReplaced[name]));
 }
 
 /** Imports the Kafka transport on demand. It is an optional peer dependency, since the consumer works with any transport. */

@@ -10,6 +10,7 @@ export { DeadLetterTopic } from '../tools/dead-letters/dead-letter-topic.ts';
 export { type Resolution, type Resolutions, resolutionsTopicOf } from '../tools/dead-letters/resolutions.ts';
 export { fetchPage, type OffsetRange, type Page, type PageRequest } from '../tools/fetch-page.ts';
 export {
+  type ConfiguredKafka,
   type Connection,
   type ConnectionFlags,
   connectionFlags,

@@ -52,10 +52,15 @@ export function defineDeadLetters(
 
 async function execute(
   args: Arguments,
-  { environment, stdout, interrupt, callsOf = async () => [] }: Surroundings,
+  { environment, stdout, interrupt, callsOf = async () => [], configuredKafka }: Surroundings,
   report: CommandContext['report'],
 ): Promise<number> {
-  const { createTransport } = await connectionOf(args.connection, environment, 'sendonce-dead-letters');
+  const { createTransport } = await connectionOf(
+    args.connection,
+    environment,
+    'sendonce-dead-letters',
+    configuredKafka?.(),
+  );
   const stalled = new AbortController();
   const signal = AbortSignal.any([interrupt, stalled.signal]);
   signal.throwIfAborted();

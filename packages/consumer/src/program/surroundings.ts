@@ -1,6 +1,6 @@
 import type { Writable } from 'node:stream';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { Environment } from './connection.ts';
+import type { ConfiguredKafka, Environment } from './connection.ts';
 
 /** Looks up the external calls that each dead letter's handler has made. It passes any failure to `report`, and never rejects. */
 export type CallLookup = (
@@ -16,4 +16,6 @@ export interface Surroundings {
   readonly interrupt: AbortSignal;
   /** Looks up recorded calls. Only the `sendonce` command supplies this, since `sendonce-dead-letters` has no database. */
   readonly callsOf?: CallLookup | undefined;
+  /** Returns the Kafka options of `--config`, once the arguments are parsed. Only the `sendonce` command has that flag. */
+  readonly configuredKafka?: (() => ConfiguredKafka | undefined) | undefined;
 }

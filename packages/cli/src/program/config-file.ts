@@ -1,0 +1,91 @@
+import { statSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type { ClientOptions } from '@sendonce/client';
+import { readSchema } from '@sendonce/client/tables';
+import { ConfigError, fieldOf, ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
+import { type FieldReader, isPlainObject, optional, readOptions } from '@sendonce/kafka-protocol/option-reader';
+import type { CustomTypesConfig } from 'pg';
+import type { Config } from '../model/config.ts';
+import { clauseOf } from '../model/error-clause.ts';
+
+const asGiven: FieldReader<unknown> = (given) => given;
+
+/** The error does not quote the value, which may be an address with a password. */
+const options: FieldReader<unknown> = optional((given, field) => {
+  if (isPlainObject(given) && !('transport' in given)) return given;
+  const example = field === 'kafka' ? ", such as { brokers: 'localhost:9092' }, and no in-memory cluster" : '';
+  throw new ConfigError(`In --config, ${field} must be an object of options${example}.`, [field]);
+});
+
+/** The module's own connections stay open, and without a listener their errors would end a relay. */
+const connection: FieldReader<unknown> = (given) => {
+  if (typeof fieldOf(given, 'on') === 'function') ignoreErrorEvents(given as never);
+  return given;
+};
+
+const readers: Readonly<Record<keyof ClientOptions, FieldReader<unknown>>> = {
+  kafka: options,
+  postgres: connection,
+  redis: connection,
+  schema: optional(readSchema),
+  producer: options,
+  outbox: options,
+  relay: (given, field) => (given === false ? false : options(given, field)),
+  store: options,
+  telemetry: asGiven,
+  logger: asGiven,
+  migrate: asGiven,
+  maxTransactionMs: asGiven,
+  failOnOverlap: asGiven,
+  rerunHandlers: asGiven,
+  waitForBrokersMs: asGiven,
+};
+
+/**
+ * Runs the module, and returns the client's options from its default export.
+ * @throws {ConfigError}
+ */
+export async function loadConfig(file: string): Promise<Config> {
+  const path = resolve(file);
+  if (!statSync(path, { throwIfNoEntry: false })?.isFile())
+    throw new ConfigError(`--config names no file: ${path}.`, ['--config']);
+  const types = await currentTypeParsers();
+  const exported = await defaultExportOf(path).catch((cause: unknown) => {
+    throw new ConfigError(`Cannot load --config ${file}: ${clauseOf(cause)}.${adviceFor(cause, file)}`, ['--config'], {
+      cause,
+    });
+  });
+  if (!isPlainObject(exported) || Object.keys(exported).length === 0) {
+    throw new ConfigError(
+      `--config ${file} must export the options of createClient, as in "export default { kafka, postgres }" or "module.exports = { kafka, postgres }".`,
+      ['--config'],
+    );
+  }
+  return { ...(readOptions(`--config ${file}`, exported, readers) as Config), types };
+}
+
+async function defaultExportOf(path: string): Promise<unknown> {
+  const { default: outer } = await import(pathToFileURL(path).href);
+  // A module that was compiled to CommonJS has its default export one level down.
+  const exported = fieldOf(outer, '__esModule') ? outer.default : outer;
+  return typeof exported === 'function' ? exported() : exported;
+}
+
+/** Node runs only the TypeScript whose types can be erased, and only with imports that name a file exactly. */
+function adviceFor(error: unknown, file: string): string {
+  const isOfLoader =
+    error instanceof SyntaxError ||
+    /^ERR_(UNKNOWN_FILE|UNSUPPORTED|MODULE_NOT)|^MODULE_NOT/.test(String(fieldOf(error, 'code')));
+  return isOfLoader && /\.[cm]?ts$/.test(file)
+    ? ' If Node cannot run this TypeScript by itself, name the compiled file, or install tsx and set NODE_OPTIONS=--import=tsx.'
+    : '';
+}
+
+/** Resolves with `undefined` if `pg` is not installed. */
+async function currentTypeParsers(): Promise<CustomTypesConfig | undefined> {
+  const types = (await import('pg').catch(() => null))?.default.types;
+  if (types === undefined) return undefined;
+  const parsers = new Map(Object.values(types.builtins).map((id) => [id, types.getTypeParser(id as number)]));
+  return { getTypeParser: (id, format) => (format !== 'binary' && parsers.get(id)) || types.getTypeParser(id, format) };
+}

@@ -1,0 +1,34 @@
+import { once } from 'node:events';
+import type { Command } from 'commander';
+import type { Config } from '../model/config.ts';
+import { loadConfig } from './config-file.ts';
+
+const configs = new WeakMap<Command, Config>();
+
+/** Returns the options from `--config` for a command whose action is running. */
+export const configOf = (command: Command): Config | undefined => configs.get(command);
+
+/** Adds `--config` to the program and to the commands that it has so far, so that the flag may stand before or after them. */
+export function addConfigFlag(program: Command, interrupt: AbortSignal): void {
+  const declare = (command: Command): void => {
+    command.option('--config <file>', 'a module whose default export is the options of createClient');
+    command.commands.forEach(declare);
+  };
+  declare(program);
+  program.hook('preAction', async (_, command) => {
+    const file: string | undefined = command.opts().config ?? command.optsWithGlobals().config;
+    if (file === undefined) return;
+    interrupt.throwIfAborted();
+    // A module may wait for a server that never responds.
+    const interrupted = once(interrupt, 'abort').then(() => Promise.reject(interrupt.reason));
+    const config = await Promise.race([loadConfig(file), interrupted]);
+    configs.set(command, config);
+    for (const [name, value] of Object.entries(flagsOf(config)))
+      if (command.getOptionValue(name) === undefined) command.setOptionValueWithSource(name, value, 'config');
+  });
+}
+
+/** Returns the defaults of the flags that name tables. */
+function flagsOf({ schema, outbox, store, redis }: Config): object {
+  return { schema, outboxTable: outbox?.table, keysTable: store?.table, outboxOnly: redis !== undefined };
+}
