@@ -5,6 +5,8 @@ import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
 import type { CallTelemetry } from '../model/call.ts';
 import type { Log } from '../model/log.ts';
 import type { CallHistory, UnsettledCall } from './history.ts';
+import { LeftRunning } from './left-running.ts';
+import { defaultLimitMs } from './request.ts';
 
 export interface CallSettings {
   readonly groupId: string;
@@ -16,28 +18,27 @@ export interface CallSettings {
 }
 
 const maxRememberedWaits = 10_000;
-const maxLateResults = 1_000;
+const maxRememberedOverlaps = 10_000;
 
 /**
  * The state that all calls of one consumer share. It logs their warnings, and carries caught failures from one run of a handler to the
  * next. Without a deduplicator it also derives the calls' idempotency keys, and without Postgres it keeps in memory when each call was
- * first tried, and the results that arrived after a timeout.
+ * first tried.
  */
 export class GroupCalls {
   readonly settings: CallSettings;
+  readonly leftRunning: LeftRunning;
   readonly #firstTries = new Map<string, number>();
-  /**
-   * Results that arrived after their timeout, by idempotency key, for a consumer without Postgres. The handler's next run takes its result
-   * from here. Otherwise a function that always outlasts its timeout would be repeated for ever.
-   */
-  readonly #lateResults = new Map<string, string | null>();
   /** For each message, the last run of its handler, if that run caught failures and did not commit. */
   readonly #previousRuns = new WeakMap<object, { readonly attempt: number; readonly history: CallHistory }>();
+  /** The idempotency keys of the calls that were reported as overlapping. */
+  readonly #overlaps = new Set<string>();
   #readKey: ReturnType<typeof callKeyReader> | undefined;
   #hasWarned = false;
 
   constructor(settings: CallSettings) {
     this.settings = settings;
+    this.leftRunning = new LeftRunning(settings.runtime);
   }
 
   /** Derives a call's idempotency key from the message, for a handler whose message no deduplicator has claimed. */
@@ -62,21 +63,6 @@ export class GroupCalls {
     return firstMs;
   }
 
-  keepLateResult(idempotencyKey: string, json: string | null): void {
-    const results = this.#lateResults.set(idempotencyKey, json);
-    if (results.size > maxLateResults) results.delete(results.keys().next().value!);
-  }
-
-  /**
-   * Removes and returns a late result. Returns `undefined` if there is none, since `null` is the result of a function that returned
-   * nothing.
-   */
-  takeLateResult(idempotencyKey: string): string | null | undefined {
-    const json = this.#lateResults.get(idempotencyKey);
-    this.#lateResults.delete(idempotencyKey);
-    return json;
-  }
-
   /** Remembers the history of a run that has not committed, so that a rerun can replay the failures that it caught. */
   noteRun({ fetched, attempt }: HandlerHost, history: CallHistory): void {
     if (history.hasCaughtFailures) this.#previousRuns.set(fetched, { attempt, history });
@@ -99,6 +85,35 @@ export class GroupCalls {
     );
   }
 
+  /** Says why an event takes so long. This is no warning, since the function may well succeed. */
+  logSlow(name: string, eventKey: string | undefined, host: HandlerHost): void {
+    const { groupId, log } = this.settings;
+    const { topic, partition } = host.messages[0]!;
+    log(
+      `The call "${name}" of group "${groupId}" for ${eventOf(eventKey, host)} ignores its signal. It is awaited for up to ${defaultLimitMs / 60_000} minutes, so that it is not sent twice. Set its timeoutMs to change that.`,
+      { groupId, topic, partition },
+    );
+  }
+
+  /**
+   * Reports a call that has two results. No request starts once a result is recorded, so the two requests have overlapped. This is how a
+   * request in another process is noticed.
+   */
+  reportSecondResult(name: string, idempotencyKey: string, eventKey: string | undefined, host: HandlerHost): void {
+    if (!this.#overlaps.has(idempotencyKey)) this.reportOverlap(name, idempotencyKey, eventKey, host);
+  }
+
+  reportOverlap(name: string, idempotencyKey: string, eventKey: string | undefined, host: HandlerHost): void {
+    if (this.#overlaps.add(idempotencyKey).size > maxRememberedOverlaps)
+      this.#overlaps.delete(this.#overlaps.values().next().value!);
+    const { groupId, log } = this.settings;
+    const { topic, partition } = host.messages[0]!;
+    log(
+      `Group "${groupId}" has made the call "${name}" for ${eventOf(eventKey, host)} again while an earlier request was still running. A provider that does not get the idempotency key ${idempotencyKey} may have acted twice. Pass it that key and the signal, or raise the call's timeoutMs.`,
+      { code: 'SENDONCE_CALL_OVERLAP', groupId, topic, partition },
+    );
+  }
+
   reportUnsettled(
     { name, hasResult }: UnsettledCall,
     idempotencyKey: string,
@@ -106,15 +121,19 @@ export class GroupCalls {
     host: HandlerHost,
   ): void {
     const { groupId, log, telemetry } = this.settings;
-    const { topic, partition, offset } = host.messages[0]!;
-    const event = `${eventKey === undefined ? '' : `${JSON.stringify(eventKey)} `}at offset ${offset} of ${topic}-${partition}`;
+    const { topic, partition } = host.messages[0]!;
     const what = hasResult
       ? `without reaching the call "${name}" or awaiting its result, although it has succeeded`
       : `although the outcome of the call "${name}" is unknown: it was interrupted, or its error shows no refusal`;
     log(
-      `Group "${groupId}" has handled the event ${event} ${what}. Check what the provider did for the idempotency key ${idempotencyKey}.`,
+      `Group "${groupId}" has handled ${eventOf(eventKey, host)} ${what}. Check what the provider did for the idempotency key ${idempotencyKey}.`,
       { code: 'SENDONCE_CALL_UNSETTLED', groupId, topic, partition },
     );
     telemetry?.countUnsettledCall?.(groupId);
   }
+}
+
+function eventOf(eventKey: string | undefined, { messages }: HandlerHost): string {
+  const { topic, partition, offset } = messages[0]!;
+  return `the event ${eventKey === undefined ? '' : `${JSON.stringify(eventKey)} `}at offset ${offset} of ${topic}-${partition}`;
 }
