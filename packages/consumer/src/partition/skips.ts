@@ -3,52 +3,26 @@
  * command commits to a second group that has no members, and lists the skipped messages in that commit's metadata. A consumer reads that
  * commit only for partitions with a failing message.
  */
-import { type Runtime, within } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Coordinator } from '../group/coordinator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
+import { isSkipOf, type Skip, skipsIn } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
 import { committedOffsets } from './start-offsets.ts';
 
-/** A message that an operator has told the consumer to skip. */
-export interface Skip {
-  readonly offset: number;
-  /** The record's timestamp. It distinguishes the record from another at the same offset after a log truncation or in a recreated topic. */
-  readonly timestamp: number;
-  readonly skippedAtMs: number;
-}
-
-/** The number of skips that fit in a commit's metadata. */
-const maxSkips = 80;
-const prefix = 'sendonce skips ';
-const timeoutMs = 2_000;
+const defaultTimeoutMs = 30_000;
 
 export const skipGroupOf = (groupId: string): string => `${groupId}.sendonce-skips`;
-
-/** Encodes skips, given oldest first, as commit metadata. If there are too many, the oldest are left out. */
-export function encodeSkips(skips: readonly Skip[]): string {
-  const entries = skips
-    .slice(-maxSkips)
-    .map(({ offset, timestamp, skippedAtMs }) => `${offset}:${timestamp}:${skippedAtMs}`);
-  return prefix + entries.join(' ');
-}
-
-export function skipsIn(metadata: string | null | undefined): Skip[] {
-  const entries = metadata?.startsWith(prefix) ? metadata.matchAll(/ (\d{1,16}):(-?\d{1,16}):(\d{1,16})/g) : [];
-  return Array.from(entries, ([, offset, timestamp, skippedAtMs]) => ({
-    offset: Number(offset),
-    timestamp: Number(timestamp),
-    skippedAtMs: Number(skippedAtMs),
-  }));
-}
 
 interface Dependencies {
   readonly groupId: string;
   readonly transport: ProtocolTransport;
   readonly runtime: Runtime;
   readonly observer: Observer;
+  readonly requestTimeoutMs: number | undefined;
 }
 
 /** Reads and caches the skips that operators have requested for one consumer's partitions. */
@@ -57,17 +31,24 @@ export class Skips {
   readonly #coordinator: Coordinator;
   readonly #known = new WeakMap<Partition, readonly Skip[]>();
   #hasReported = false;
+  #isPolling = false;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
+    const timeoutMs = deps.requestTimeoutMs ?? defaultTimeoutMs;
     this.#coordinator = new Coordinator(deps.transport, skipGroupOf(deps.groupId), deps.runtime, timeoutMs, 'skips');
   }
 
-  has(partition: Partition, { offset, timestamp }: ConsumerMessage): boolean {
-    return (
-      this.#known.get(partition)?.some((each) => each.offset === Number(offset) && each.timestamp === timestamp) ===
-      true
-    );
+  has(partition: Partition, message: ConsumerMessage): boolean {
+    return this.#known.get(partition)?.some((skip) => isSkipOf(skip, message)) === true;
+  }
+
+  /** Like {@link refresh}, but does nothing while the previous call is running, so that a slow broker gets no pile of requests. */
+  async poll(partitions: readonly Partition[]): Promise<void> {
+    if (this.#isPolling || partitions.length === 0) return;
+    this.#isPolling = true;
+    await this.refresh(partitions);
+    this.#isPolling = false;
   }
 
   /**
@@ -75,10 +56,6 @@ export class Skips {
    * permission on the skip group unless skips are used.
    */
   async refresh(partitions: readonly Partition[]): Promise<void> {
-    if (partitions.length > 0) await within(timeoutMs, this.#read(partitions), this.#deps.runtime);
-  }
-
-  async #read(partitions: readonly Partition[]): Promise<void> {
     const groupId = skipGroupOf(this.#deps.groupId);
     try {
       const commits = await committedOffsets({ coordinator: this.#coordinator, groupId }, partitions, {
