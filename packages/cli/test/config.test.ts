@@ -40,6 +40,7 @@ test('every command that reads Kafka takes its connection from the module', asyn
     status: 'billing.dlq',
     'find order-1': 'dead-lettered',
     doctor: 'Reached 1 broker',
+    'lag nobody': 'nobody',
     'skip nobody orders:0:0': 'nobody',
     'dead-letters list billing.dlq': 'order-1',
   })) {

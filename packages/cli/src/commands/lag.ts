@@ -10,7 +10,7 @@ import { ageText, counted } from '../model/text.ts';
 import { waitingKeyHeads, waitingKeyRow } from './waiting-key-rows.ts';
 
 export async function lag(group: string, flags: ConnectionFlags, session: Session): Promise<Report> {
-  const { createTransport } = await connectionOf(flags, session.environment, 'sendonce-lag');
+  const { createTransport } = await connectionOf(flags, session.environment, 'sendonce-lag', session.config?.kafka);
   await using cluster = new Cluster(createTransport(), session);
   await cluster.connect();
   session.onProgress('Reading offsets');
