@@ -1,12 +1,4 @@
-import {
-  type Consumer,
-  type ConsumerMessage,
-  type ConsumerOptions,
-  combineConsumerHooks,
-  type FailurePolicy,
-  retryThenDeadLetter,
-  retryTopicsThenDeadLetter,
-} from '@sendonce/consumer';
+import { type Consumer, type ConsumerMessage, type ConsumerOptions, combineConsumerHooks } from '@sendonce/consumer';
 import { startHosted } from '@sendonce/consumer/internal';
 import {
   createDeduplicator,
@@ -29,6 +21,7 @@ import type { Findings } from '../publishing/findings.ts';
 import type { Publisher } from '../publishing/publisher.ts';
 import type { Settings } from '../settings/options.ts';
 import { topicRulesOf } from './defined-topics.ts';
+import { failurePolicyOf } from './failure-policy.ts';
 import { handlerRunner } from './handler-runner.ts';
 import type { ConsumeOptions } from './options.ts';
 import { withReruns } from './reruns.ts';
@@ -60,16 +53,12 @@ export const consumingGuarantees: Readonly<Record<KeyStore, string>> = {
 };
 
 export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts): Promise<RunningConsumer> {
-  const { deadLetterTopic, attempts, retryDelaysMs = [], hooks = {}, ...rest } = options;
+  const { deadLetterTopic, attempts, retryDelaysMs = [], redact, hooks = {}, ...rest } = options;
   const { settings, transport, producer, publisher, log } = parts;
   const store: DedupStore | null = options.dedup?.store ?? parts.store;
   const { logger, telemetry, waitForBrokersMs } = settings;
   const retryTopics = retryTopicsOf(options.groupId, retryDelaysMs);
-  const policyFor = (topic: string): FailurePolicy =>
-    retryTopics.length > 0
-      ? retryTopicsThenDeadLetter({ producer, topic, delays: retryTopics })
-      : retryThenDeadLetter({ producer, topic, attempts: options.holdKeys ? Number.MAX_SAFE_INTEGER : attempts });
-  const onFailure = deadLetterTopic === undefined ? options.onFailure : policyFor(deadLetterTopic);
+  const onFailure = failurePolicyOf(options, retryTopics, producer);
   const calls = new GroupCalls({
     isBatch: options.handle === undefined,
     groupId: options.groupId,
@@ -78,7 +67,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     log,
   });
 
-  const dedup = store === null ? undefined : deduplicatorFor(options, store, parts);
+  const dedup = store === null ? undefined : deduplicatorFor({ ...options, onFailure }, store, parts);
   try {
     await dedup?.ready().catch((error: unknown) => {
       // createClient has reached Postgres, so this is an outage rather than a wrong setting. The consumer waits, and health() reports it.
@@ -112,7 +101,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
 }
 
 function deduplicatorFor(
-  { groupId, concurrency = 1, holdKeys, dedup = {}, deadLetterTopic, decode }: ConsumeOptions,
+  { groupId, concurrency = 1, holdKeys, dedup = {}, onFailure, decode }: ConsumeOptions,
   store: DedupStore,
   { settings, log, guard, store: ownStore }: ConsumeParts,
 ): Deduplicator<DedupStore, ConsumerMessage> {
@@ -125,7 +114,7 @@ function deduplicatorFor(
         topics: topicRulesOf(decode),
         // A message that repeats an idempotency key under another Kafka record key is refused as a conflict only if there is a dead-letter
         // topic. Without one, a producer that resends events under random record keys would block the partition.
-        refusesSharedKeys: deadLetterTopic !== undefined,
+        refusesSharedKeys: onFailure?.deadLetterTopic !== undefined,
         refusesKeylessTombstones: dedup.onMissingKey === undefined,
         // The cluster guard refuses this client while a deployment on another Kafka cluster uses the same outbox. The database's keys and
         // offsets are then that deployment's, and a handler that publishes would fail and be dead-lettered. So messages wait instead.

@@ -1,8 +1,9 @@
-import type { BatchMarks, ConsumerMessage, ConsumerOptions, FailureAction } from '@sendonce/consumer';
+import type { BatchMarks, ConsumerMessage, ConsumerOptions, FailureAction, Redactor } from '@sendonce/consumer';
 import type { DeduplicatorOptions, LeaseStore } from '@sendonce/consumer-dedup';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import {
   arrayOf,
+  callback,
   duration,
   flag,
   isPlainObject,
@@ -59,6 +60,11 @@ export interface ConsumeOptions<
    */
   readonly retryDelaysMs?: readonly number[] | undefined;
   /**
+   * Removes sensitive data from the text of a handler's error, for dead letters, retry topics, logs and `health()`.
+   * @defaultValue no redaction
+   */
+  readonly redact?: Redactor | undefined;
+  /**
    * Options of the deduplicator. Unlike in `createDeduplicator`, `namespace` defaults to `groupId`, `onMissingKey` to `'use-position'`, and
    * with Postgres `commitOffsets` is on. A `store` such as `redisStore(…)` replaces the client's store for this consumer. With
    * `dedup: false`, each message is handled at least once, without keys or a `client`.
@@ -68,6 +74,9 @@ export interface ConsumeOptions<
     | Partial<DeduplicatorOptions<Store extends 'redis' ? LeaseStore : never, ConsumerMessage>>
     | undefined;
 }
+
+/** The options from which the client builds a failure policy. */
+const policyOptions = ['deadLetterTopic', 'attempts', 'retryDelaysMs', 'redact'] as const;
 
 /** Whether the options turn deduplication off. */
 export function isPlain(given: object): boolean {
@@ -88,14 +97,16 @@ export function readConsumeOptions(given: ConsumeOptions, store: KeyStore): Cons
       given.retryDelaysMs,
       'retryDelaysMs',
     ),
+    redact: optional(callback<Redactor>('(text, error) => text'))(given.redact, 'redact'),
     dedup: isPlain(given) ? undefined : partOptions<ConsumeOptions['dedup']>()(given.dedup, 'dedup'),
   };
   const has = (name: keyof ConsumeOptions): boolean => options[name] !== undefined;
-  for (const [one, other] of [
-    ['attempts', 'retryDelaysMs'],
-    ['deadLetterTopic', 'onFailure'],
-  ] as const) {
-    if (has(one) && has(other)) throw new ConfigError(`Options ${one} and ${other} conflict: set one.`, [one, other]);
+  if (has('attempts') && has('retryDelaysMs'))
+    throw new ConfigError('Options attempts and retryDelaysMs conflict: set one.', ['attempts', 'retryDelaysMs']);
+  const replaced = has('onFailure') ? policyOptions.find(has) : undefined;
+  if (replaced !== undefined) {
+    const why = `onFailure replaces the policy that ${policyOptions.join(', ')} describe`;
+    throw new ConfigError(`Options ${replaced} and onFailure conflict: ${why}. Set one.`, [replaced, 'onFailure']);
   }
   for (const name of ['attempts', 'retryDelaysMs'] as const) {
     if (has(name) && options.holdKeys) {
