@@ -7,11 +7,10 @@ import { text } from 'node:stream/consumers';
 import { createClient } from '@sendonce/client';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFailed, onTestFinished, test } from 'vitest';
 import { createDatabase, logger } from './command.testkit.ts';
 import { repository, startCommand, writeConfig } from './config.testkit.ts';
 
-const tokenSeconds = 8;
 let kafka: KafkaCluster;
 let postgres: PostgresService;
 beforeAll(async () => {
@@ -24,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([kafka?.stop(), postgres?.close()]));
 
 /** Issues tokens that Kafka's unsecured validator accepts until they expire. */
-async function startTokenEndpoint() {
+async function startTokenEndpoint(tokenSeconds: number) {
   const expiriesMs: number[] = [];
   const server = createServer(async (request, response) => {
     const form = await text(request);
@@ -45,7 +44,7 @@ async function startTokenEndpoint() {
 test('with the manual’s OAuth recipe, a relay outlasts its tokens', { timeout: 300_000 }, async () => {
   const manual = readFileSync(join(repository, 'docs/reference/configuration.md'), 'utf8');
   const file = writeConfig('sendonce.config.mts', /```ts\n(\/\/ sendonce.config.mts.*?)```/s.exec(manual)![1]!);
-  const endpoint = await startTokenEndpoint();
+  const endpoint = await startTokenEndpoint(8);
   const { url, pool } = await createDatabase(postgres, 'oauth');
   const environment = {
     KAFKA_BROKERS: kafka.secured!.saslTls.join(),
@@ -62,7 +61,15 @@ test('with the manual’s OAuth recipe, a relay outlasts its tokens', { timeout:
   await service.ensureTopics({ orders: { partitions: 1 } });
   const backlog = async () => (await pool.query('SELECT FROM sendonce.sendonce_outbox')).rowCount;
 
+  // A broker's first login is slow, so it gets a token that cannot expire on its way.
+  const lasting = await startTokenEndpoint(3_600);
+  expect(await start('status', { OAUTH_TOKEN_URL: lasting.url }).ended).toMatchObject({ code: 0 });
+
   const relay = start('relay');
+  onTestFailed(async () => {
+    relay.program.kill('SIGKILL');
+    console.error(await relay.ended);
+  });
   for (const round of [1, 2, 3]) {
     const expiryMs = endpoint.expiriesMs.at(-1) ?? 0;
     await expect.poll(Date.now, { timeout: 60_000 }).toBeGreaterThan(expiryMs);
@@ -74,7 +81,6 @@ test('with the manual’s OAuth recipe, a relay outlasts its tokens', { timeout:
 
   const found = await start('find order-1').ended;
   expect(found.out.match(/orders:0:\d/g)?.sort()).toEqual(['orders:0:0', 'orders:0:1', 'orders:0:2']);
-  expect(await start('status').ended).toMatchObject({ code: 0 });
   const refused = await start('dead-letters list orders', { OAUTH_CLIENT_SECRET: 'wrong' }).ended;
   expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('The token endpoint returned 401') });
 });
