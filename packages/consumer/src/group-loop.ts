@@ -1,4 +1,6 @@
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from './cluster/cluster-view.ts';
+import { defaultRequestTimeoutMs, LostResponseError } from './cluster/request-watch.ts';
 import { GroupError } from './group/group-errors.ts';
 import type { Membership } from './group/membership.ts';
 import { nameOf } from './model/topic-partition.ts';
@@ -87,7 +89,8 @@ export class GroupLoop {
         this.#handleGroupError(error);
         if (!this.#mayJoin) break;
         const isRefused = error instanceof GroupError && error.action === 'refused';
-        errors.failed(groupSource, error, isRefused ? 0 : sessionTimeoutMs);
+        // A join that is only repeated has not failed: the coordinator responds, and may be waiting for other members.
+        if (!(error instanceof LostResponseError)) errors.failed(groupSource, error, isRefused ? 0 : sessionTimeoutMs);
         const longestMs = isRefused ? longestPauseMs : longestRetryMs;
         await supervisor.sleep(backoffMs(++failures, longestMs, runtime));
       }
@@ -176,6 +179,10 @@ export class GroupLoop {
       // The event loop was blocked for longer than the session timeout: the partitions may have
       // been reassigned.
       if (lateMs + heartbeatIntervalMs >= sessionTimeoutMs) this.#wasFrozen(lateMs);
+      // After a session timeout the partitions may have been reassigned. So this member stops starting messages: otherwise it and the new
+      // owner would both handle every message until the coordinator responds.
+      const sessionLeftMs = this.#confirmedAtMs + sessionTimeoutMs - runtime.monotonicMs();
+      const expiry = runtime.schedule(Math.max(sessionLeftMs, heartbeatIntervalMs), () => this.#holdIfExpired());
       try {
         if (await membership.heartbeat(assigned.list)) this.#rejoin();
         this.#confirmedAtMs = runtime.monotonicMs();
@@ -189,10 +196,10 @@ export class GroupLoop {
         failures++;
         this.#handleGroupError(error);
         // If the member must rejoin, the heartbeat's error is not reported: the join reports its own.
-        if (!this.#isRejoinDue) errors.failed(groupSource, error, graceMs);
-        // After a session timeout the partitions may have been reassigned. So this member stops starting messages: otherwise it and the new
-        // owner would both handle every message until the coordinator responds.
-        if (this.#isUnconfirmedFor(sessionTimeoutMs)) this.#hold();
+        if (!this.#isRejoinDue) errors.failed(groupSource, error, this.#isOverdue(error, failures) ? 0 : graceMs);
+        this.#holdIfExpired();
+      } finally {
+        runtime.cancel(expiry);
       }
     }
   }
@@ -209,6 +216,16 @@ export class GroupLoop {
   /** Whether the coordinator has not confirmed this membership for `ms`. */
   #isUnconfirmedFor(ms: number): boolean {
     return this.#deps.runtime.monotonicMs() - this.#confirmedAtMs >= ms;
+  }
+
+  /** Whether failed heartbeats have used up their grace period by waiting. A single response that was taken for lost may have been slow. */
+  #isOverdue(error: unknown, failures: number): boolean {
+    if (error instanceof LostResponseError) return failures > 1 && this.#isUnconfirmedFor(graceMs);
+    return fieldOf(error, 'code') === 'REQUEST_TIMEOUT' && this.#isUnconfirmedFor(defaultRequestTimeoutMs);
+  }
+
+  #holdIfExpired(): void {
+    if (this.#isUnconfirmedFor(this.#deps.sessionTimeoutMs)) this.#hold();
   }
 
   /** Stops all partitions from starting messages until a heartbeat confirms the membership. */

@@ -41,7 +41,7 @@ export type ConfiguredKafka = Partial<KafkaTransportOptions> & { readonly proper
 /** How to reach Kafka. */
 export interface Connection {
   readonly options: KafkaTransportOptions;
-  createTransport(): ProtocolTransport;
+  createTransport(more?: Pick<KafkaTransportOptions, 'onRequest'>): ProtocolTransport;
 }
 
 const flagByVariable = new Map(
@@ -67,7 +67,7 @@ export async function connectionOf(
   const { propertiesFile: file, ...overrides } = withoutFlagged(configured, flags);
   try {
     const options = { clientId, ...readKafkaSettings({ env, file, overrides }) };
-    return { options, createTransport: () => createKafkaTransport(options) };
+    return { options, createTransport: (more) => createKafkaTransport({ ...options, ...more }) };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     const message = error.message.replace(/KAFKA_[A-Z_]+/g, (variable) =>
