@@ -57,10 +57,15 @@ export function defineDeadLetters(
 
 async function execute(
   args: Arguments,
-  { environment, stdout, interrupt, callsOf = async () => [] }: Surroundings,
+  { environment, stdout, interrupt, callsOf = async () => [], configuredKafka }: Surroundings,
   report: CommandContext['report'],
 ): Promise<number> {
-  const { createTransport } = await connectionOf(args.connection, environment, 'sendonce-dead-letters');
+  const { createTransport } = await connectionOf(
+    args.connection,
+    environment,
+    'sendonce-dead-letters',
+    configuredKafka?.(),
+  );
   let slowestMs = 0;
   const onRequest = (event: RequestEvent): void => {
     if (event.kind === 'completed' && !heldRequests.includes(event.apiName))
