@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { basename, join, posix } from 'node:path';
+import { basename, dirname, join, posix } from 'node:path';
 import { build } from 'rolldown';
 import { entryPointsOf, readManifest, repositoryRoot, sdkWorkspaces } from '../workspaces.ts';
 
@@ -30,8 +30,11 @@ const names = sdkWorkspaces().flatMap(({ folder, manifest }) =>
 const specifiers = ['sendonce', ...names.map((name) => `sendonce/${name}`)];
 
 // Without any peer or optional dependency.
-for (const name of Object.keys(dependencies))
-  symlinkSync(join(repositoryRoot, 'node_modules', name), join(project, 'node_modules', name));
+for (const name of Object.keys(dependencies)) {
+  const link = join(project, 'node_modules', name);
+  mkdirSync(dirname(link), { recursive: true });
+  symlinkSync(join(repositoryRoot, 'node_modules', name), link);
+}
 run(
   write(
     'alone.mjs',

@@ -6,6 +6,9 @@ import { refuseLossy } from '../model/json.ts';
 
 const rawBodyTag = /^\[object (URLSearchParams|FormData|Blob|File|ArrayBuffer)\]$/;
 const credentialName = /auth|(?<!idempotency-)key|token|secret|passw|cookie|sig/i;
+/** A stream as the body needs this option, which the DOM's type `RequestInit` lacks. */
+const allowingStreams = { duplex: 'half' } as const;
+
 /** Shorter values are not masked, since they would match ordinary words. */
 const minSecretLength = 8;
 
@@ -29,7 +32,7 @@ export function requestOf(url: string | URL, init: FetchJsonInit, idempotencyKey
     };
     for (const [name, value] of Object.entries(defaults)) if (!headers.has(name)) headers.set(name, value);
     return new Request(target, {
-      duplex: 'half',
+      ...allowingStreams,
       ...init,
       method: init.method ?? (body === null ? 'GET' : 'POST'),
       headers,

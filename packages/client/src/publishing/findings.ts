@@ -71,7 +71,7 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
     code: 'SENDONCE_TRANSACTIONS_OVERLAP',
     problem: 'ran one transaction in the middle of another, where their locks did not exclude each other',
     advice:
-      'If they use the same rows, an update may be lost. Await one before you start the other, and inside a transaction use its own object. Set failOnOverlap to fail such an attempt.',
+      'If they use the same rows, an update may be lost. Await one before you start the other, and inside a transaction use its own object. Such an attempt commits unless failOnOverlap is set.',
   },
   setting: {
     code: 'SENDONCE_SHARED_SETTING',
