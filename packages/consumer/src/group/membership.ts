@@ -1,4 +1,5 @@
 import { consumerGroupDescribe, describeGroups, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { defaultRequestTimeoutMs } from '../cluster/request-watch.ts';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
@@ -18,8 +19,11 @@ interface MembershipOptions extends Omit<MemberDependencies, 'groupInstanceId' |
   readonly drainTimeoutMs: number;
 }
 
-/** Added to `drainTimeoutMs` for the rebalance timeout: time to notice the rebalance and to commit. */
-const rebalanceGraceMs = 30_000;
+/**
+ * Added to `drainTimeoutMs` for the rebalance timeout. Before a member can release its partitions, it may need three responses: the heartbeat
+ * that announces the rebalance, its new assignment, and metadata for that assignment's topics.
+ */
+const rebalanceGraceMs = 3 * defaultRequestTimeoutMs;
 
 /**
  * Holds the consumer's group member, and chooses its protocol according to the `groupProtocol` option.

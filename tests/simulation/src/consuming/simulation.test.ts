@@ -73,3 +73,8 @@ test('H1: where partitions stand still, health gives the true reason and lag', a
   for (const cause of ['error', 'open-transaction', 'paused'])
     expect(counts.get(`standstill: ${cause}`), cause).toBeGreaterThan(0);
 }, 240_000);
+
+test('H5: a member that gives up a partition while each response takes 25 s stays in its group', async () => {
+  const { counts } = await expectNoFailure('slow', 4_822_565, 1);
+  expect(counts.get('event: partitions-revoked')).toBeGreaterThan(0);
+}, 240_000);
