@@ -97,6 +97,7 @@ beforeAll(async () => {
   telemetry.outboxHooks.aroundRelay(() => {}, { table: 'public.sendonce_outbox', health: () => health });
   // The client's tests have a real handler.
   telemetry.countUnsettledCall?.('ledger');
+  telemetry.countOverlap?.();
   for (const cause of [allIsWell, ...Object.values(causes)]) await cause(telemetry);
   const recorded = [...ruleText.matchAll(/record: (\S+)/g)].map(([, name]) => name!);
   await until(async () => {

@@ -132,6 +132,17 @@ export const causes: Readonly<Record<string, Cause>> = {
       await sent;
     }),
   ),
+  'Produce quota': withFixture(
+    {
+      transport: (transport) => {
+        const produce = transport.produce.bind(transport);
+        transport.produce = async (...args) =>
+          (await produce(...args)).map((each) => ({ ...each, throttleTimeMs: 100 }));
+        return transport;
+      },
+    },
+    ({ send }) => send(),
+  ),
   'Brokers unreachable': withFixture(
     { producer: { deliveryTimeoutMs: 3_000 } },
     afterOne(async ({ cluster, send, wait }) => {
