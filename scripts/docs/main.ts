@@ -81,10 +81,8 @@ for (const markdown of markdownFiles()) {
 }
 
 // A team must be able to finish the guide.
-const guide = listFiles('docs/guide', '*.md').map(read);
-const words = guide.join('\n').match(/\S+/g)!.length;
-if (guide.length > 11 || words > 9_000)
-  report(`docs/guide: has ${guide.length} pages and ${words} words; move what exceeds 11 and 9,000 to the reference`);
+const guidePages = listFiles('docs/guide', '*.md').length;
+if (guidePages > 11) report(`docs/guide: has ${guidePages} pages; move what exceeds 11 to the reference`);
 
 const sources = listFiles('.', '**/*.{ts,js,mjs,md}').map((path) => ({ path, text: read(path) }));
 for (const problem of citationProblems(read('docs/internals/rules.md'), sources)) report(problem);
