@@ -7,7 +7,7 @@ import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-mem
 import { describe, expect, test } from 'vitest';
 import { SimulatedSocket } from './wire/simulated-socket.ts';
 
-function kafkaTransport(cluster: MemoryCluster, runtime: SimulatedRuntime): Transport {
+function kafkaTransport(cluster: MemoryCluster, runtime: SimulatedRuntime, sessionLifetimeMs = 0): Transport {
   const { host, port } = cluster.addressOf(1);
   const open = async (address: { readonly host: string; readonly port: number }) => {
     const brokerId = [1, 2, 3].find((id) => isDeepStrictEqual(cluster.addressOf(id), address))!;
@@ -15,7 +15,7 @@ function kafkaTransport(cluster: MemoryCluster, runtime: SimulatedRuntime): Tran
     const [socket, atBroker] = SimulatedSocket.pair(path, (deliver) => deliver());
     cluster.serve(brokerId, atBroker);
     const onData = (listener: (chunk: Buffer) => void) => socket.on('data', listener);
-    return { socket: socket.asSocket, tcpSocket: socket.asSocket, onData, sessionLifetimeMs: 0 };
+    return { socket: socket.asSocket, tcpSocket: socket.asSocket, onData, sessionLifetimeMs };
   };
   return createKafkaTransport({
     brokers: [`${host}:${port}`],
@@ -34,6 +34,20 @@ test('T4: the Kafka transport tries a second connection when a response of the f
   await transport.close();
   await runtime.advance(1_000);
   expect(runtime.pendingTasks).toBe(0);
+});
+
+test('T4: the Kafka transport notices a lost response while it replaces a connection whose SASL session ends', async () => {
+  const runtime = createSimulatedRuntime({ seed: 1 });
+  const cluster = createMemoryCluster({ runtime });
+  const transport = kafkaTransport(cluster, runtime, 10_000);
+  await runtime.runUntilSettled(transport.connect());
+  // The renewal of a session of 10 s begins after 7 to 8 s.
+  await runtime.advance(6_500);
+  cluster.faults.loseReply({ api: 'metadata' });
+  await runtime.runUntilSettled(expect(transport.metadata([])).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' }));
+  await runtime.runUntilSettled(transport.metadata([]));
+  expect(runtime.monotonicMs()).toBe(10_000);
+  await transport.close();
 });
 
 describe.each([
@@ -93,17 +107,32 @@ describe.each([
     expect(cluster.records('payments')).toHaveLength(2);
   });
 
-  test.each([5, 13, 25])(
-    'retries an acknowledgement of %i s once, as a timeout, and then waits for it',
-    async (seconds) => {
+  test.each([
+    { times: 2, totals: [18, 19] },
+    { times: 3, totals: [48, 49] },
+  ])('recovers from $times lost responses in a row within $totals s', async ({ times, totals }) => {
+    const { cluster, secondsToSend } = await start();
+    cluster.faults.loseReply({ topic: 'payments', times });
+    expect(await secondsToSend()).toBeOneOf(totals);
+    expect(cluster.records('payments')).toHaveLength(2);
+  });
+
+  test.each([
+    { seconds: 5, retries: 1, totals: [8] },
+    { seconds: 13, retries: 1, totals: [16] },
+    { seconds: 25, retries: 2, totals: [43, 44] },
+    { seconds: 29, retries: 2, totals: [47, 48] },
+  ])(
+    'retries an acknowledgement of $seconds s $retries times, as a timeout, and then waits for it',
+    async ({ seconds, retries, totals }) => {
       const errors: unknown[] = [];
       const { cluster, secondsToSend } = await start({
         hooks: { onAttemptEnded: (_, { errorName }) => void errors.push(errorName) },
       });
-      cluster.faults.delay({ topic: 'payments', times: 3 }, { replyMs: 1_000 * seconds });
-      expect(await secondsToSend()).toBe(3 + seconds);
+      cluster.faults.delay({ topic: 'payments', times: 4 }, { replyMs: 1_000 * seconds });
+      expect(await secondsToSend()).toBeOneOf(totals);
       expect(await secondsToSend()).toBe(seconds);
-      expect(errors.filter(Boolean)).toEqual(['REQUEST_TIMEOUT']);
+      expect(errors.filter(Boolean)).toEqual(Array(retries).fill('REQUEST_TIMEOUT'));
     },
   );
 

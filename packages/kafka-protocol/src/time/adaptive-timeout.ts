@@ -35,8 +35,8 @@ export class AdaptiveTimeout {
     this.#hasTimedOut = true;
   }
 
-  backOff(): void {
-    this.#ms = Math.min(this.#longestMs, growth * this.#ms);
+  backOff(atLeastMs = 0): void {
+    this.#ms = Math.min(this.#longestMs, Math.max(atLeastMs, growth * this.#ms));
     this.#hasTimedOut = true;
   }
 }

@@ -4,7 +4,8 @@ import { scheduleLastCall } from '../time/last-call.ts';
 
 // A lost response leaves a connection open and silent for the whole request timeout (T4). After three seconds of silence the
 // transport opens a second connection, and drops the first only if the second responds before it, or is refused. A broker that
-// acknowledges slowly looks the same, so the retry gets its whole timeout, and its response sets a longer threshold.
+// acknowledges slowly looks the same, so the retry gets 15 s, a second retry gets its whole timeout, and their response sets
+// a longer threshold.
 //
 // With `requestTimeoutMs` set or idempotence off, a produce request always gets its whole timeout, since the broker may be
 // throttling. Calls to `request()` are not watched, because fetches and joins wait by design.
@@ -13,6 +14,8 @@ import { scheduleLastCall } from '../time/last-call.ts';
 // request therefore gets time for its size, at the speed that the link has shown.
 
 const pollIntervalMs = 500;
+/** Half the default request timeout. More would prolong the wait after two lost responses, and less would retry slow brokers twice. */
+const shortestRetryMs = 15_000;
 /** The speed that is assumed of a link until it has shown more: 256 kbit/s. */
 const lowestBytesPerMs = 32;
 
@@ -55,7 +58,6 @@ export class SilenceWatch<Connection extends WatchedConnection> {
   #bytesPerMs = lowestBytesPerMs;
   #polledAtMs = 0;
   #silenceMs = 0;
-  #isRetry = false;
 
   constructor(
     runtime: Runtime,
@@ -88,15 +90,9 @@ export class SilenceWatch<Connection extends WatchedConnection> {
     return this.#silenceMs;
   }
 
-  /** Whether a connection was dropped for its silence, and no response has arrived since. */
-  get isRetry(): boolean {
-    return this.#isRetry;
-  }
-
   /** Notes that the connection is dropped for its silence. The retry starts the watch again, so that it sees a quick response. */
   retried(): void {
-    this.#isRetry = true;
-    this.backOff();
+    this.#timeout.backOff(shortestRetryMs);
     this.stop();
   }
 
@@ -124,7 +120,6 @@ export class SilenceWatch<Connection extends WatchedConnection> {
 
   #learn({ replies, answeredBytes = 0 }: Connection): void {
     if (replies === this.#seenReplies) return;
-    this.#isRetry = false;
     this.#timeout.succeeded(this.#silenceMs);
     // A quick response shows only that the link has at least this speed.
     const leastBytesPerMs = this.#silenceMs > pollIntervalMs ? lowestBytesPerMs : this.#bytesPerMs;
@@ -141,7 +136,7 @@ export class SilenceWatch<Connection extends WatchedConnection> {
         Math.floor((connection.oldestRequestBytes ?? 0) / this.#bytesPerMs / pollIntervalMs) * pollIntervalMs;
       if (this.#silenceMs >= this.#timeout.ms + travelMs) this.#onSilent(connection, this.#silenceMs);
     } else {
-      if (connection !== null && connection === this.#watched) this.#learn(connection);
+      if (this.#watched !== null) this.#learn(this.#watched);
       this.#watched = connection;
       this.#silenceMs = 0;
     }

@@ -75,9 +75,7 @@ export class BrokerLink {
   /** Fails the calls of a silent connection, because another broker can serve them. */
   giveWay(): void {
     const connection = this.#connection;
-    if (connection === null || !this.isSilent || this.#mustWaitFor(connection)) return;
-    this.#silence.retried();
-    connection.close(this.#silentError('REQUEST_TIMEOUT', 'but another broker responded'));
+    if (connection !== null && this.isSilent) this.#dropSilent(connection, 'but another broker responded');
   }
 
   /** Sends the call as soon as a connection is open and writable. */
@@ -350,14 +348,19 @@ export class BrokerLink {
 
   /** Opens a probe connection to distinguish a dead connection from a busy broker. */
   #onSilent(connection: Connection): void {
-    if (this.#state.name !== 'ready') return;
+    const { name } = this.#state;
+    // During a session renewal, the replacement has already shown that the broker responds.
+    if (name === 'draining') this.#dropSilent(connection, 'but responded on another connection');
+    if (name !== 'ready') return;
     const { replies } = connection;
     this.#go({ name: 'probing', connection, replies });
     void this.#track(this.#openProbe(connection));
   }
 
-  #mustWaitFor(suspect: Connection): boolean {
-    return suspect.mayBeThrottled || this.#silence.isRetry;
+  #dropSilent(connection: Connection, how: string): void {
+    if (connection.mayBeThrottled) return;
+    this.#silence.retried();
+    connection.close(this.#silentError('REQUEST_TIMEOUT', how));
   }
 
   async #openProbe(suspect: Connection): Promise<void> {
@@ -375,7 +378,7 @@ export class BrokerLink {
     } else if (!this.isSilent) {
       fresh.close(closedError());
       if (this.#state.name === 'probing') this.#use(suspect);
-    } else if (this.#mustWaitFor(suspect)) {
+    } else if (suspect.mayBeThrottled) {
       fresh.close(closedError());
       this.#silence.backOff();
       this.#use(suspect);

@@ -75,8 +75,7 @@ export class WatchedRequests implements WatchedConnection {
     const request = this.#requests[0]!;
     const isUnresponsive = silenceMs >= this.#watch.thresholdMs + unresponsiveAfterMs;
     if (this.#broker.state === 'paused' && !(isUnresponsive && this.#canOthersServe(request))) return;
-    const mustWait = this.#watch.isRetry || (request.api === 'produce' && request.produce.mayBeThrottled);
-    if (this.#broker.isRunning && mustWait) {
+    if (this.#broker.isRunning && request.api === 'produce' && request.produce.mayBeThrottled) {
       this.#watch.backOff();
       return;
     }

@@ -116,19 +116,22 @@ function begin({ network, process, rng, trace }: SlowWorld, { slowness, pauseMs 
 }
 
 function checkingHooks({ plan: { kind }, coverage, trace, report }: SlowWorld): ProducerHooks {
-  /** The attempt that each broker's last false alarm has cost, until the broker next responds. */
-  const alarmAtMs = new Map<number, number>();
+  /** When each broker's false alarms since its last response were raised. One alarm ends all attempts in flight. */
+  const alarmsAtMs = new Map<number, Set<number>>();
   return {
     onAttemptEnded: ({ brokerId, startedAtMs }, { errorName, error, endedAtMs }) => {
       trace.note(`broker ${brokerId}`, () => `attempt of ${startedAtMs} ms: ${error?.message ?? 'stored'}`);
       if (error === null) {
-        alarmAtMs.delete(brokerId);
+        alarmsAtMs.delete(brokerId);
         return;
       }
       coverage.add('slow: a false alarm');
       if (errorName !== 'REQUEST_TIMEOUT') report('nothing is reported as a crash', error.message);
-      if ((alarmAtMs.get(brokerId) ?? endedAtMs) < endedAtMs) report('a false alarm costs one retry', error.message);
-      alarmAtMs.set(brokerId, endedAtMs);
+      const alarms = (alarmsAtMs.get(brokerId) ?? new Set<number>()).add(endedAtMs);
+      alarmsAtMs.set(brokerId, alarms);
+      const [firstAtMs = endedAtMs] = alarms;
+      if (alarms.size > (endedAtMs - firstAtMs < 15_000 ? 1 : 2))
+        report('a response within 15 s costs at most one retry, and a slower one two', error.message);
       if (kind === 'narrow link' || kind === 'quota' || kind === 'pauses')
         report(`${kind}: nothing is retried`, error.message);
     },
