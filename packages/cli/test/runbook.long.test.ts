@@ -66,7 +66,7 @@ test('the runbook gets past a poison message, and handles the last hour again wi
     .poll(async () => (await sendonce('status', environment)).out, { timeout: 120_000, interval: 1_000 })
     .toMatch(/blocked by SyntaxError for .*orders:0:17 \(key order-17\).*\n.*\n +-> sendonce find orders:0:17/);
   expect((await sendonce('find orders:0:17', environment)).out).toContain('blocked by SyntaxError, at this event');
-  await follow('Skip a poison message', environment);
+  await follow('Skip a failing event', environment);
   await client.idle();
   expect(await taxes()).toHaveLength(19);
   expect(await sendonce('find order-17', environment)).toMatchObject({

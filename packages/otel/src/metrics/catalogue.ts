@@ -188,7 +188,7 @@ export const counters = {
     'process',
     'messaging.client.consumed.messages',
     'message',
-    'Messages passed to a handler or deduplicator, counted once per attempt. Failed attempts have error.type.',
+    'Events passed to a handler or deduplicator, counted once per attempt. Failed attempts have error.type.',
     topic,
     errorType,
     group,
@@ -196,7 +196,7 @@ export const counters = {
   consumerRetries: counter(
     'sendonce.consumer.retries',
     'retry',
-    'Retries scheduled for failed messages, in place or through a retry topic, including waits for an unavailable store.',
+    'Retries scheduled for failed events, in place or through a retry topic, including waits for an unavailable store.',
     group,
     topic,
     errorType,
@@ -204,7 +204,7 @@ export const counters = {
   deadLetters: counter(
     'sendonce.consumer.dead_letters',
     'message',
-    'Messages written to a dead-letter topic, by the topic that they were last read from.',
+    'Events written to a dead-letter topic, by the topic that they were last read from.',
     group,
     topic,
     errorType,
@@ -212,7 +212,7 @@ export const counters = {
   skippedMessages: counter(
     'sendonce.consumer.skipped',
     'message',
-    'Failed messages that the failure policy dropped.',
+    'Failed events that the failure policy dropped.',
     group,
     topic,
     errorType,
@@ -227,7 +227,7 @@ export const counters = {
   dedupMessages: counter(
     'sendonce.consumer.dedup.messages',
     'message',
-    'Messages by deduplication outcome.',
+    'Events by deduplication outcome.',
     own.dedupOutcome,
     own.dedupFailure,
     own.dedupStore,
@@ -236,7 +236,7 @@ export const counters = {
   partitionBlocks: counter(
     'sendonce.consumer.dedup.partition.blocks',
     'delivery',
-    'Deliveries of a message that blocked its partition.',
+    'Deliveries of an event that blocked its partition.',
     topic,
     own.dedupOutcome,
     own.dedupNamespace,
@@ -252,7 +252,7 @@ export const counters = {
   leaseTakeovers: counter(
     'sendonce.consumer.dedup.lease.takeovers',
     'takeover',
-    'Claims that took over a key whose lease had expired.',
+    'Claims that took over an idempotency key whose lease had expired.',
     own.dedupNamespace,
   ),
   leasesLost: counter(
@@ -287,7 +287,7 @@ export const counters = {
   propagationConflicts: counter(
     'sendonce.propagation.conflicts',
     'message',
-    'Messages with more than one trace context header, so that none was used.',
+    'Records with more than one trace context header, so that none was used.',
   ),
 } as const satisfies Record<string, CounterDefinition>;
 
@@ -338,7 +338,7 @@ export const histograms = {
     name: 'messaging.process.duration',
     unit: 's',
     description:
-      'Duration of an attempt to handle a message, including its deduplication or transaction. Messages of a batch share it.',
+      'Duration of an attempt to handle an event, including its deduplication or transaction. Events of a batch share it.',
     boundaries: seconds,
   },
   dedupDuration: {
@@ -384,7 +384,7 @@ export const gauges = {
     name: 'sendonce.consumer.lag',
     unit: '{message}',
     description:
-      'Offsets left to handle in the assigned partitions whose lag is known, apart from those of waiting keys. -1 instead of 0 if none is assigned or any lag is unknown.',
+      'Offsets left to handle in the assigned partitions whose lag is known, apart from those of held keys. -1 instead of 0 if none is assigned or any lag is unknown.',
   },
   partitionsAssigned: {
     name: 'sendonce.consumer.partitions.assigned',
@@ -404,12 +404,12 @@ export const gauges = {
   keysWaiting: {
     name: 'sendonce.consumer.keys.waiting',
     unit: '{key}',
-    description: 'With holdKeys: keys whose first message has failed and waits for a retry, by error.type.',
+    description: 'With holdKeys: record keys whose first event has failed and waits for a retry, by error.type.',
   },
   keysOldestAge: {
     name: 'sendonce.consumer.keys.oldest.age',
     unit: 's',
-    description: 'With holdKeys: the age of the oldest waiting message, by its timestamp, or 0 if none waits.',
+    description: 'With holdKeys: the age of the oldest waiting event, by its timestamp, or 0 if none waits.',
   },
   consumersActive: {
     name: 'sendonce.consumer.active',
@@ -419,7 +419,7 @@ export const gauges = {
   consumersReady: {
     name: 'sendonce.consumer.ready',
     unit: '{consumer}',
-    description: 'Consumers that can handle a new message (canHandle in their health).',
+    description: 'Consumers that can handle a new event (canHandle in their health).',
   },
   outboxBacklog: {
     name: 'sendonce.outbox.backlog',
@@ -439,7 +439,7 @@ export const gauges = {
   outboxFailed: {
     name: 'sendonce.outbox.failed',
     unit: '{row}',
-    description: 'Rows that were refused permanently and hold back their keys, or -1 if unknown.',
+    description: 'Rows that were refused permanently and hold back their record keys, or -1 if unknown.',
   },
   outboxTopicsBlocked: {
     name: 'sendonce.outbox.topics.blocked',

@@ -59,14 +59,14 @@ const consuming = (optionsOf: (fixture: GroupFixture) => Partial<ConsumerOptions
 export const consumersAreWell = consuming(() => ({ handle: () => {} }));
 
 export const consumerCauses: Readonly<Record<string, (hooks: Hooks) => Promise<void>>> = {
-  'Message keeps failing': consuming(() => ({ handle: fail })),
-  'Key keeps failing': consuming(() => ({ handle: fail, holdKeys: true })),
+  'Event keeps failing': consuming(() => ({ handle: fail })),
+  'Held key keeps failing': consuming(() => ({ handle: fail, holdKeys: true })),
   'Slow handler': consuming(({ wait }) => ({ handle: () => wait(20_000) })),
   'Dead letters': consuming(({ producer }) => ({
     handle: fail,
     onFailure: retryThenDeadLetter({ producer, topic: 'failed', attempts: 1 }),
   })),
-  'Skipped messages': consuming(() => ({ handle: fail, onFailure: () => ({ outcome: 'skipped' }) })),
+  'Skipped events': consuming(() => ({ handle: fail, onFailure: () => ({ outcome: 'skipped' }) })),
   'Member removed': (hooks) =>
     inGroup(hooks, async ({ consume, wait }) => {
       for (let index = 0; index < 2; index++) {
