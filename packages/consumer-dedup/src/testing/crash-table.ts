@@ -6,20 +6,30 @@ const columns: readonly (readonly [Durability, string])[] = [
   ['memory', 'Memory'],
 ];
 
-/**
- * Renders the crash table of docs/reference/deduplication.md. Each cell has the final number of effects, and the outcome in the process
- * that takes over.
- */
+/** Each crash point in words that need no knowledge of the store's steps, since a reader may look at one row alone. */
+const moments: Readonly<Record<CrashPoint['id'], string>> = {
+  'before-claim': 'before it has looked up the idempotency key',
+  'after-claim': 'after it has reserved the idempotency key, but before the handler starts',
+  'during-handler': 'in the handler, before the handler’s effect',
+  'after-effect': 'after the handler’s effect, but before the idempotency key is stored as done',
+  'after-mark': 'after the idempotency key is stored as done, but before the offset is committed to Kafka',
+};
+const withHost = 'with its whole host, as in a power cut. Compared with a crash of the process alone, the result is';
+
+/** Renders the crash table of docs/reference/deduplication.md. Each cell has the final number of effects, and what the next consumer does. */
 export function crashTable(): string {
-  const rows = crashPoints.map((point) => row([point.name, ...columns.map(([durability]) => cell(point, durability))]));
+  const rows = crashPoints.map((point) =>
+    row([moments[point.id], ...columns.map(([durability]) => cell(point, durability))]),
+  );
   const names = ['The process dies', ...columns.map(([, name]) => name)];
-  const vanished = row(['at any point, with its host', ...columns.map(([durability]) => hostVanishes[durability])]);
+  const vanished = row([withHost, ...columns.map(([durability]) => hostVanishes[durability])]);
   return [row(names), row(names.map(() => '---')), ...rows, vanished].join('\n');
 }
 
 function cell({ holds }: CrashPoint, durability: Durability): string {
-  const { effects, outcome, why } = holds[durability];
-  return `${effects === 1 ? '1' : `**${effects}**`}, ${outcome}: ${why}`;
+  const { effects, outcome } = holds[durability];
+  const next = outcome === 'duplicate' ? 'skips the event' : 'runs the handler';
+  return `${effects === 1 ? '1 effect' : `**${effects} effects**`}: the next consumer ${next}`;
 }
 
 function row(cells: readonly string[]): string {
