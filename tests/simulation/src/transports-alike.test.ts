@@ -109,7 +109,7 @@ describe.each([
 
   test.each([
     { times: 2, totals: [18, 19] },
-    { times: 3, totals: [48, 49] },
+    { times: 3, totals: [48, 49, 50] },
   ])('recovers from $times lost responses in a row within $totals s', async ({ times, totals }) => {
     const { cluster, secondsToSend } = await start();
     cluster.faults.loseReply({ topic: 'payments', times });

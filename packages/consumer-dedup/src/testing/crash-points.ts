@@ -13,7 +13,7 @@ export type Durability = 'transaction' | 'lease' | 'memory';
 /** A point at which a consumer process crashes. */
 export interface CrashPoint {
   readonly id: 'before-claim' | 'after-claim' | 'during-handler' | 'after-effect' | 'after-mark';
-  /** Describes the point in the crash table of the documentation, such as "before the claim". */
+  /** Describes the point in the names of tests, such as "before the claim". */
   readonly name: string;
   /** For each kind of store, the required result when the message is redelivered to another process after the crash. */
   readonly holds: Readonly<Record<Durability, CrashResult>>;
@@ -87,9 +87,9 @@ export const crashPoints: readonly CrashPoint[] = [
  * disappears, as in a power cut or a network partition. No connection is closed then, so the store does not notice the crash at once.
  */
 export const hostVanishes: Readonly<Record<Durability, string>> = {
-  transaction: 'the same, after `leaseMs`; PGlite’s data stays on the host’s disk',
-  lease: 'the same: the lease expires',
-  memory: 'the same: the keys were in the process',
+  transaction: '1 effect, but the next consumer may wait for `leaseMs`. PGlite’s data stays on the dead host’s disk',
+  lease: '**2 effects** if the effect had happened and the idempotency key was not yet stored as done, otherwise 1',
+  memory: '**2 effects** if the effect had happened and the offset was not yet committed, otherwise 1',
 };
 
 /**

@@ -14,7 +14,7 @@ const moments: Readonly<Record<CrashPoint['id'], string>> = {
   'after-effect': 'after the handler’s effect, but before the idempotency key is stored as done',
   'after-mark': 'after the idempotency key is stored as done, but before the offset is committed to Kafka',
 };
-const withHost = 'with its whole host, as in a power cut. Compared with a crash of the process alone, the result is';
+const withHost = 'at any moment, together with its host, as in a power cut';
 
 /** Renders the crash table of docs/reference/deduplication.md. Each cell has the final number of effects, and what the next consumer does. */
 export function crashTable(): string {
