@@ -28,6 +28,7 @@ const colours = {
   event: '#79c0ff',
   trouble: '#ffa657',
   proof: '#56d364',
+  harm: '#ff7b72',
 };
 
 function chapterLines(): string[] {
@@ -47,6 +48,7 @@ function chapterLines(): string[] {
 function colourOf(line: string): string {
   if (/^Chapter |^═|^\$ |^ +With(out)? sendonce$/.test(line)) return colours.title;
   if (/^ +✓/.test(line)) return colours.proof;
+  if (/^ +✗/.test(line)) return colours.harm;
   if (/^ +»/.test(line)) return colours.trouble;
   if (/^ +\S/.test(line)) return colours.event;
   return colours.text;

@@ -42,6 +42,19 @@ describe('the demo', () => {
     const tables = stdout.match(/^( +\d){4}$/gm)?.map((row) => row.trim().split(/ +/).join(' '));
     expect(tables).toEqual(['1 0 0 0', '2 1 2 1', '3 1 2 2', '1 1 1 1', '2 1 1 1', '3 1 1 1']);
     expect(stdout).not.toMatch(/Chapter 5|Enter/);
+    expect(stdout).not.toMatch(/^ +✓ .*(twice|lost|without it)/m);
+    expect(stdout.slice(stdout.indexOf('Chapter 4')).match(/we start over.*|service: .*producer id \d+/g)).toEqual(
+      [1, 2].flatMap(() => [
+        'we start over, with a new service and a new broker. The log already has 13 earlier payments',
+        'service: producer id 5001',
+        'service: restarted, producer id 5002',
+      ]),
+    );
+    expect(stdout.slice(stdout.indexOf('The main result')).split('\n', 3)).toEqual([
+      'The main result',
+      '  ✗ 3 payments, each with a crash, without sendonce: 1 lost, 2 charged twice, 1 booked twice',
+      '  ✓ 3 payments, each with a crash, with sendonce: each charged once and booked once',
+    ]);
     // npm prints four lines of its own first.
     expect(stdout.split('\n').length + 4).toBeLessThanOrEqual(240);
     expect(stdout).toBe(stripVTControlCharacters(stdout));

@@ -32,7 +32,7 @@ describe('a walkthrough', () => {
 
   it('shows every scene, and counts the checks that failed', async () => {
     const { printer, summary } = run([first, second]);
-    expect(await summary).toEqual({ checks: 2, failedChecks: ['b is two'] });
+    expect(await summary).toEqual({ checks: 2, failedChecks: ['b is two'], results: [] });
     expect(printer.shown).toEqual([
       '1 First',
       { type: 'check', claim: 'a holds', held: true },
@@ -40,6 +40,17 @@ describe('a walkthrough', () => {
       { type: 'check', claim: 'b is two', held: false, detail: 'expected "2", saw "1"' },
       'end',
     ]);
+  });
+
+  it('keeps a result for the end, and fails if a bad outcome that a scene claims does not occur', async () => {
+    const result = { text: 'one lost', isBad: true };
+    const early = scene('Early', async (stage) => {
+      stage.result(result);
+      stage.checkBadOutcome('charged twice', 1, 2);
+    });
+    const { printer, summary } = run([early]);
+    expect(await summary).toEqual({ checks: 1, failedChecks: ['charged twice'], results: [result] });
+    expect(printer.shown).toMatchObject(['1 Early', { type: 'check', isBad: true }, 'end']);
   });
 
   it('asks the reader between two scenes, and says what comes', async () => {
@@ -61,7 +72,7 @@ describe('a walkthrough', () => {
       },
     };
     const { summary } = run([slow], { reader: { ...nobody, read: async () => isRead.resolve() } });
-    expect(await summary).toEqual({ checks: 1, failedChecks: [] });
+    expect(await summary).toEqual({ checks: 1, failedChecks: [], results: [] });
   });
 
   it('a scene that throws has failed; what it showed before is still shown, and the next scene is played', async () => {
@@ -70,7 +81,7 @@ describe('a walkthrough', () => {
       throw new TypeError('no such broker');
     });
     const { printer, summary } = run([broken, first]);
-    expect(await summary).toEqual({ checks: 2, failedChecks: ['the scene came to its end'] });
+    expect(await summary).toEqual({ checks: 2, failedChecks: ['the scene came to its end'], results: [] });
     expect(printer.shown.slice(1, 3)).toEqual([
       { type: 'say', text: 'So far so good.' },
       { type: 'check', claim: 'the scene came to its end', held: false, detail: 'TypeError: no such broker' },

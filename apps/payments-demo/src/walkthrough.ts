@@ -1,5 +1,5 @@
 import type { Reader } from './narration/reader.ts';
-import type { Printer, ScriptItem, WalkthroughSummary } from './narration/script.ts';
+import type { Printer, Result, ScriptItem, WalkthroughSummary } from './narration/script.ts';
 import { type Chapter, streamScene } from './scenes/stage.ts';
 
 export interface WalkthroughOptions {
@@ -9,12 +9,14 @@ export interface WalkthroughOptions {
   readonly reader: Reader;
 }
 
-/** Collects the checks of what is shown. */
+/** Collects the checks and results of what is shown. */
 export class CheckTally {
   #checks = 0;
   readonly #failed: string[] = [];
+  readonly #results: Result[] = [];
 
   note(item: ScriptItem): void {
+    if (item.type === 'result') this.#results.push({ text: item.text, isBad: item.isBad });
     if (item.type !== 'check') return;
     this.#checks += 1;
     if (!item.held) this.#failed.push(item.claim);
@@ -23,7 +25,7 @@ export class CheckTally {
   /** A walkthrough without a check has shown nothing, and so has failed. */
   get summary(): WalkthroughSummary {
     const failedChecks = this.#checks === 0 ? ['something was checked'] : [...this.#failed];
-    return { checks: this.#checks, failedChecks };
+    return { checks: this.#checks, failedChecks, results: [...this.#results] };
   }
 }
 
@@ -39,8 +41,9 @@ export async function runWalkthrough({
     if (index > 0) await reader.turnPage(chapter.title);
     printer.chapterStarts(chapter);
     for await (const item of streamScene(chapter, seed)) {
-      printer.item(item);
       tally.note(item);
+      if (item.type === 'result') continue;
+      printer.item(item);
       await reader.read(item);
     }
   }

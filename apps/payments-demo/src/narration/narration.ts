@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { PictureRow, ScriptItem, Table } from './script.ts';
+import type { Check, PictureRow, Result, ScriptItem, Table } from './script.ts';
 
 /** What a scene shows the reader, item by item. */
 export class Narration {
@@ -32,9 +32,25 @@ export class Narration {
 
   /** Checks a value against what the text claims; both are shown when they differ. */
   checkEqual(claim: string, actual: unknown, expected: unknown): void {
-    this.check(claim, isDeepStrictEqual(actual, expected), `expected ${shown(expected)}, saw ${shown(actual)}`);
+    this.#show({ type: 'check', ...compared(claim, actual, expected) });
+  }
+
+  /** Like `checkEqual`, for damage that the scene causes on purpose. The reader sees it marked as a bad outcome. */
+  checkBadOutcome(claim: string, actual: unknown, expected: unknown): void {
+    this.#show({ type: 'check', ...compared(claim, actual, expected), isBad: true });
+  }
+
+  /** Adds a line to the main result, with which the walkthrough ends. */
+  result(result: Result): void {
+    this.#show({ type: 'result', ...result });
   }
 }
+
+const compared = (claim: string, actual: unknown, expected: unknown): Check => ({
+  claim,
+  held: isDeepStrictEqual(actual, expected),
+  detail: `expected ${shown(expected)}, saw ${shown(actual)}`,
+});
 
 const shown = (value: unknown): string =>
   JSON.stringify(value, (_name, field) => (typeof field === 'bigint' ? String(field) : field)) ?? 'nothing';

@@ -10,14 +10,19 @@ const script: ScriptItem[] = [
   { type: 'picture', title: 'with numbers', rows: [{ tone: 'notebook', text: 'broker: known already' }] },
   { type: 'table', title: 'The log', columns: ['offset'], rows: [[40n]] },
   { type: 'check', claim: 'stored once', held: true, detail: 'not shown' },
+  { type: 'check', claim: 'charged twice', held: true, isBad: true },
   { type: 'check', claim: 'in order', held: false, detail: 'expected 1, saw 2' },
+];
+const results = [
+  { text: 'without: one lost', isBad: true },
+  { text: 'with: none lost', isBad: false },
 ];
 
 function printed(makePrinter: (stream: PassThrough) => Printer, stream = new PassThrough()): string {
   const printer = makePrinter(stream);
   printer.chapterStarts({ number: 2, sceneNumber: 3, title: 'A scene' });
   for (const item of script) printer.item(item);
-  printer.end({ checks: 2, failedChecks: ['in order'] });
+  printer.end({ checks: 3, failedChecks: ['in order'], results });
   return String(stream.read());
 }
 
@@ -38,9 +43,14 @@ describe('text', () => {
         '      40',
         '',
         '  ✓ stored once',
-        '  ✗ FAILED in order: expected 1, saw 2',
+        '  ✗ charged twice',
+        '  ! CHECK FAILED in order: expected 1, saw 2',
         '',
-        '1 of 2 checks FAILED:',
+        'The main result',
+        '  ✗ without: one lost',
+        '  ✓ with: none lost',
+        '',
+        '1 of 3 checks FAILED:',
         '  in order',
         '',
       ].join('\n'),
@@ -76,7 +86,8 @@ describe('JSON', () => {
       { scene: 3, ...script[3], rows: [['40']] },
       { scene: 3, ...script[4] },
       { scene: 3, ...script[5] },
-      { scene: null, type: 'end', checks: 2, failedChecks: ['in order'] },
+      { scene: 3, ...script[6] },
+      { scene: null, type: 'end', checks: 3, failedChecks: ['in order'], results },
     ]);
   });
 });

@@ -12,6 +12,21 @@ export interface PictureRow {
   readonly text: string;
 }
 
+/** One line of the main result, which is shown when all chapters have ended. */
+export interface Result {
+  readonly text: string;
+  readonly isBad: boolean;
+}
+
+/** A claim, and whether it held. */
+export interface Check {
+  readonly claim: string;
+  readonly held: boolean;
+  readonly detail?: string;
+  /** Set if the claim describes damage, such as a second charge, that the scene causes on purpose. */
+  readonly isBad?: true;
+}
+
 /** What a scene has to show, in order. */
 export type ScriptItem =
   /** A paragraph for the reader. */
@@ -21,8 +36,8 @@ export type ScriptItem =
   | ({ readonly type: 'table' } & Table)
   /** What one would see, in letters. The title stands before each line of it. */
   | { readonly type: 'picture'; readonly title: string; readonly rows: readonly PictureRow[] }
-  /** A claim, and whether it held. */
-  | { readonly type: 'check'; readonly claim: string; readonly held: boolean; readonly detail?: string };
+  | ({ readonly type: 'check' } & Check)
+  | ({ readonly type: 'result' } & Result);
 
 export interface ChapterHeading {
   /** The chapter's position in the walkthrough, from 1. */
@@ -42,4 +57,5 @@ export interface Printer {
 export interface WalkthroughSummary {
   readonly checks: number;
   readonly failedChecks: readonly string[];
+  readonly results: readonly Result[];
 }

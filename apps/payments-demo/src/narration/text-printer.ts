@@ -33,7 +33,9 @@ export class TextPrinter implements Printer {
     this.#previous = item.type;
   }
 
-  end({ checks, failedChecks }: WalkthroughSummary): void {
+  end({ checks, failedChecks, results }: WalkthroughSummary): void {
+    if (results.length > 0) this.#write(`\n${this.#paint(['bold', 'cyan'], 'The main result')}\n`);
+    for (const { text, isBad } of results) this.#write(this.#outcome(text, isBad));
     if (failedChecks.length === 0) {
       this.#write(`\n${this.#paint(['bold', 'green'], `All ${checks} checks held.`)}\n`);
     } else {
@@ -57,11 +59,18 @@ export class TextPrinter implements Printer {
       case 'picture':
         return this.#picture(item.title, item.rows);
       case 'check': {
-        const words = item.detail === undefined || item.held ? item.claim : `${item.claim}: ${item.detail}`;
-        const line = this.#indented(words, item.held ? '  ✓ ' : '  ✗ FAILED ');
-        return `${this.#paint(item.held ? 'green' : ['bold', 'red'], line)}\n`;
+        if (item.held) return this.#outcome(item.claim, item.isBad === true);
+        const words = item.detail === undefined ? item.claim : `${item.claim}: ${item.detail}`;
+        return `${this.#paint(['bold', 'red'], this.#indented(words, '  ! CHECK FAILED '))}\n`;
       }
+      case 'result':
+        // The summary has the results, and `end` prints them.
+        return '';
     }
+  }
+
+  #outcome(text: string, isBad: boolean): string {
+    return `${this.#paint(isBad ? 'red' : 'green', this.#indented(text, isBad ? '  ✗ ' : '  ✓ '))}\n`;
   }
 
   /** On a narrow terminal the title stands above the rows, and their columns move together. */

@@ -52,7 +52,7 @@ export const chaos: Scene = {
     stage.checkEqual('every payment was acknowledged', acknowledged, paymentCount + resent);
     stage.checkEqual('every acknowledged payment is stored exactly once, in order', violations(report), []);
 
-    stage.checkEqual(
+    stage.checkBadOutcome(
       `what is left: ${resent} payments are in the log twice, since the service sent them in two runs`,
       report.repeatedAcrossSessions,
       resent,

@@ -9,14 +9,8 @@ import { migrate } from '../system/database/schema.ts';
 import { paymentsTopic, tryPaymentId } from '../system/payment.ts';
 import { type PaymentSystem, startPaymentSystem } from '../system/payment-system.ts';
 import type { Reconciliation } from '../system/reconcile/reconciliation.ts';
+import type { Effects } from './effects.ts';
 import { PlainSystem } from './plain-system.ts';
-
-/** What one payment has caused. */
-interface Effects {
-  readonly events: number;
-  readonly charges: number;
-  readonly bookings: number;
-}
 
 const order = { from: 'account-13', to: 'account-1', amountMinor: 2_000, currency: 'EUR' } as const;
 const newCluster = (): MemoryCluster =>

@@ -85,6 +85,7 @@ function notStoredMarksOf(trace: Trace): Mark[] {
 function thingsAt(trace: Trace, view: View, ms: number): PictureRow[][] {
   const { leader, brokers } = at(trace.cluster, ms);
   const { isUp, producerId } = at(trace.service, ms);
+  const hasRestarted = trace.service.some(({ atMs, now }) => atMs > 0 && atMs <= ms && !now.isUp);
   const taken = at(trace.ledger, ms).taken - trace.ledger[0]!.now.taken;
   const things = brokers.map((broker) => {
     const isLeader = broker.brokerId === leader;
@@ -92,7 +93,8 @@ function thingsAt(trace: Trace, view: View, ms: number): PictureRow[][] {
     return drawBroker(broker, view, `${nameOf(trace, broker.brokerId)}${role}`, isLeader);
   });
   if (!isUp) things.unshift([{ tone: 'trouble', text: 'service: down' }]);
-  else if (view.details) things.unshift([{ tone: 'plain', text: `service: producer id ${producerId}` }]);
+  else if (view.details)
+    things.unshift([{ tone: 'plain', text: `service: ${hasRestarted ? 'restarted, ' : ''}producer id ${producerId}` }]);
   if (taken > 0) things.push([{ tone: 'money', text: `€${taken} taken` }]);
   return things;
 }

@@ -73,7 +73,7 @@ async function oldTimestamps(stage: Stage): Promise<void> {
   stage.table(logTable(cluster, 0));
   stage.table(producerStateTable(cluster, 0));
   stage.checkEqual('the producer warned, once for the topic', warned, [topic]);
-  stage.checkEqual(
+  stage.checkBadOutcome(
     'the payment is stored twice: the consumer’s deduplication has to catch it',
     cluster.dump(topic, 0).length,
     2,

@@ -24,7 +24,7 @@ export const fiveInFlight: Scene = {
     stage.table(producerStateTable(cluster, 0));
     const oldest = await produceRaw(transport, { ...identity, baseSequence: 0 }, payment(0));
     const second = await produceRaw(transport, { ...identity, baseSequence: 1 }, payment(1));
-    stage.checkEqual(
+    stage.checkBadOutcome(
       'the repeat of the sixth-last is rejected as “out of order”, although it is stored',
       protocolErrorName(oldest.errorCode),
       'OUT_OF_ORDER_SEQUENCE_NUMBER',

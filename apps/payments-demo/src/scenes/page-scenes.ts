@@ -13,16 +13,24 @@ export function fromPage(title: string, parts: Readonly<Record<string, Paid>>): 
     title,
     hasOwnClock: true,
     play: async (stage) => {
+      let previous: PageScene | null = null;
       for (const [id, paid] of Object.entries(parts)) {
         const scene = chapters.flatMap(({ scenes }) => scenes).find((each) => each.id === id);
         if (scene === undefined) throw new RangeError(`The page has no scene ${id}.`);
-        await playPageScene(stage, scene, paid);
+        await playPageScene(stage, scene, paid, scene.story.before === previous?.story.before);
+        previous = scene;
       }
     },
   };
 }
 
-async function playPageScene(stage: Stage, { story, view, lines, isTwin }: PageScene, paid: Paid): Promise<void> {
+/** @param isRepeat Whether the story begins with the log of the story before it, which the reader has then seen already. */
+async function playPageScene(
+  stage: Stage,
+  { story, view, lines, isTwin }: PageScene,
+  paid: Paid,
+  isRepeat: boolean,
+): Promise<void> {
   const trace = await play(story);
   const variants = isTwin
     ? [
@@ -33,10 +41,22 @@ async function playPageScene(stage: Stage, { story, view, lines, isTwin }: PageS
   const script = lines(new EventFinder(trace));
   for (const [index, { atMs, say }] of script.entries()) {
     stage.say(say);
+    if (index === 0) stage.event(beginningOf(story));
     const untilMs = script[index + 1]?.atMs ?? trace.lengthMs;
-    for (const each of variants) stage.picture(each.title, drawMoment(each.trace, view, atMs, untilMs));
+    for (const each of variants) {
+      const rows = drawMoment(each.trace, view, atMs, untilMs);
+      stage.picture(each.title, index === 0 && isRepeat ? rows.filter(({ text }) => text.startsWith('service')) : rows);
+    }
   }
   for (const each of variants) checkPaid(stage, each.title.trim(), each.trace, each.paid);
+}
+
+/** Each story has a service and a cluster of its own. The reader is told so, since IDs and offsets begin again, and the log may not be empty. */
+function beginningOf({ before, brokers }: PageScene['story']): string {
+  const earlier = before.flat().length;
+  const log =
+    earlier === 0 ? 'The log is empty' : `The log already has ${earlier} earlier payment${earlier === 1 ? '' : 's'}`;
+  return `we start over, with a new service and ${brokers === 1 ? 'a new broker' : 'new brokers'}. ${log}`;
 }
 
 function checkPaid(stage: Stage, how: string, { ledger, ordered }: Trace, paid: Paid): void {
@@ -44,5 +64,7 @@ function checkPaid(stage: Stage, how: string, { ledger, ordered }: Trace, paid: 
   const payments = ordered.at(-1)!.now;
   const due = payments * price * { once: 1, twice: 2 }[paid];
   const what = `${how === '' ? '' : `${how}: `}${payments === 1 ? 'the' : 'every'} payment`;
-  stage.check(`${what} is taken ${paid}: €${taken}`, taken === due, `expected €${due}`);
+  const claim = `${what} is taken ${paid}: €${taken}`;
+  if (paid === 'once') stage.checkEqual(claim, taken, due);
+  else stage.checkBadOutcome(claim, taken, due);
 }

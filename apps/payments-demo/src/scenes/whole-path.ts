@@ -1,3 +1,4 @@
+import { resultOf } from './effects.ts';
 import type { Scene } from './stage.ts';
 
 /** The same three crashes, first without sendonce, and then in the system of `npm run demo:web`. */
@@ -12,25 +13,27 @@ export const wholePath: Scene = {
     );
     stage.say(
       'Everything runs in this process: Postgres, three in-memory brokers and a simulated card provider. The crashes are injected, ' +
-        'and the results are read back from each of them.',
+        'and what has crashed restarts. ✗ marks a bad outcome, and ✓ a good one.',
     );
     // Loaded only here: the other scenes need no database.
     const { CrashTest } = await import('./crash-test.ts');
     await using test = await CrashTest.open(stage);
 
-    stage.say(
-      'First the usual code. The service commits, then sends. The ledger charges, books, then commits its offset.',
-    );
+    stage.say('The usual code: the service commits, then sends. The ledger charges, books, and commits its offset.');
     const without = await test.withoutSendonce();
-    stage.checkEqual('payment 1 is committed, but its event is lost', without[0], {
+    stage.checkBadOutcome('payment 1 is committed, but its event is lost', without[0], {
       events: 0,
       charges: 0,
       bookings: 0,
     });
-    stage.checkEqual('payment 2 is charged twice', without[1], { events: 1, charges: 2, bookings: 1 });
-    stage.checkEqual('payment 3 is charged twice and booked twice', without[2], { events: 1, charges: 2, bookings: 2 });
+    stage.checkBadOutcome('payment 2 is charged twice', without[1], { events: 1, charges: 2, bookings: 1 });
+    stage.checkBadOutcome('payment 3 is charged twice and booked twice', without[2], {
+      events: 1,
+      charges: 2,
+      bookings: 2,
+    });
 
-    stage.say('Now the same crashes with sendonce.');
+    stage.say('Now we start over, with an empty topic and no payments: the same crashes with sendonce.');
     const { effects, books } = await test.withSendonce(stage.hooks.producer);
     const once = { events: 1, charges: 1, bookings: 1 };
     stage.checkEqual('payment 1 arrives: its event was committed with it, in the outbox', effects[0], once);
@@ -50,5 +53,7 @@ export const wholePath: Scene = {
       { accepted, notified, isBalanced, differences },
       { accepted: 3, notified: 3, isBalanced: true, differences: [] },
     );
+    stage.result(resultOf('without sendonce', without));
+    stage.result(resultOf('with sendonce', effects));
   },
 };

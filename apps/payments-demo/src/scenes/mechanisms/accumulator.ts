@@ -19,7 +19,7 @@ export async function accumulator(stage: Stage): Promise<void> {
   const single = await requestsDuring(plain.cluster, async () => {
     for (let number = 1; number <= callers; number += 1) await plain.send(number, number);
   });
-  stage.checkEqual(`without it, they take ${callers} requests`, single, callers);
+  stage.checkBadOutcome(`without it, they take ${callers} requests`, single, callers);
 }
 
 /** Counts the produce requests that reach the cluster while `work` runs. */

@@ -31,7 +31,7 @@ export async function epochBump(stage: Stage): Promise<void> {
   await using plain = await startHandWritten(stage);
   await plain.send(1, 1);
   narrateWithout(stage, plain);
-  stage.checkEqual(
+  stage.checkBadOutcome(
     'without it, payment 2 reuses sequence 1: it is acknowledged as a duplicate, and never stored',
     [await plain.send(2, 1), storedPayments(plain.cluster)],
     [null, [0, 1]],

@@ -10,8 +10,8 @@ export const mechanisms: Scene = {
   async play(stage) {
     stage.say(
       'The part of a service that sends is a producer, what it sends are records, and each log is a partition. ' +
-        'Each mechanism runs in our producer against an in-memory broker, and then a hand-written producer tries without it. ' +
-        'Payment 0 is already stored, with sequence 0.',
+        'Each mechanism runs in our producer, then a hand-written one tries without it. ' +
+        'Each try starts over on a new in-memory broker. In 1 to 4, it already has payment 0, with sequence 0.',
     );
     for (const show of [accumulator, lateSequenceAssignment, retriesAtTheFront, epochBump, longLivedPool])
       await show(stage);

@@ -31,7 +31,7 @@ export async function lateSequenceAssignment(stage: Stage): Promise<void> {
 
   await using plain = await startHandWritten(stage);
   narrateWithout(stage, plain);
-  stage.checkEqual(
+  stage.checkBadOutcome(
     'without it, payment 1 has used up sequence 1, and payment 2 is rejected as out of order',
     await plain.send(2, 2),
     'OUT_OF_ORDER_SEQUENCE_NUMBER',

@@ -31,7 +31,7 @@ export async function longLivedPool(stage: Stage): Promise<void> {
     await producer.send(payment(number));
   }
   await retire(stage, ...producers);
-  stage.checkEqual(
+  stage.checkBadOutcome(
     `without it, each request has its own producer, and the broker keeps ${requests} after they have closed`,
     separate.partition(topic, 0).producerState().length,
     requests,

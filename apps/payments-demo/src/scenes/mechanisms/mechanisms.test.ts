@@ -9,7 +9,9 @@ it.each([1, 2026])(
     expect(script.filter((item) => item.type === 'check' && !item.held)).toEqual([]);
 
     const sections = script
-      .map((item) => ('text' in item ? item.text : item.type === 'check' ? `✓ ${item.claim}` : ''))
+      .map((item) =>
+        'text' in item ? item.text : item.type === 'check' ? `${item.isBad ? '✗' : '✓'} ${item.claim}` : '',
+      )
       .join('\n')
       .split(/^\d\. /m)
       .slice(1);
@@ -20,6 +22,6 @@ it.each([1, 2026])(
       expect.stringMatching(/^An epoch bump after a delivery timeout/),
       expect.stringMatching(/^A long-lived pool/),
     ]);
-    for (const section of sections) expect(section).toMatch(/^broker A .*^✓ .*^✓ without it/ms);
+    for (const section of sections) expect(section).toMatch(/^broker A .*^✓ .*^✗ without it/ms);
   },
 );

@@ -29,10 +29,9 @@ export async function retriesAtTheFront(stage: Stage): Promise<void> {
   const errors = [await plain.send(1, 1)];
   narrateWithout(stage, plain);
   for (const number of [2, 3, 1]) errors.push(await plain.send(number, number));
-  stage.checkEqual('without it, payments 2 and 3 overtake the retry, and both are rejected as out of order', errors, [
-    'NOT_ENOUGH_REPLICAS',
-    'OUT_OF_ORDER_SEQUENCE_NUMBER',
-    'OUT_OF_ORDER_SEQUENCE_NUMBER',
-    null,
-  ]);
+  stage.checkBadOutcome(
+    'without it, payments 2 and 3 overtake the retry, and both are rejected as out of order',
+    errors,
+    ['NOT_ENOUGH_REPLICAS', 'OUT_OF_ORDER_SEQUENCE_NUMBER', 'OUT_OF_ORDER_SEQUENCE_NUMBER', null],
+  );
 }
