@@ -25,7 +25,7 @@ run('changeset', 'version');
 const { version } = readManifest('packages/client');
 if (version !== readManifest('.').version) {
   run('npm', 'pkg', 'set', `version=${version}`);
-  edit('CHANGELOG.md', (text) => withRelease(text, version, changesets));
+  edit('CHANGELOG.md', (text) => withRelease(text, { version, date: new Date(), changesets }));
 }
 for (const { update } of versionFiles()) update();
 const manifests = [readManifest('.'), ...publishedWorkspaces().map(({ manifest }) => manifest)];

@@ -1,13 +1,41 @@
 import { expect, it } from 'vitest';
 import { withRelease, withTarballOf } from './version-texts.ts';
 
-it('puts a release above the earlier ones, features first and word for word', () => {
-  const changesets = [
-    { summary: 'A fix for `$`\nin keys.', releases: [{ type: 'patch' }] },
-    { summary: 'A feature.', releases: [{ type: 'patch' }, { type: 'minor' }] },
+const changelogWith = (...summaries: string[]): string =>
+  withRelease('# Changelog\n\n## 0.1.0\n\n## Older\n', {
+    version: '0.2.0',
+    date: new Date('2027-01-02T23:30:00Z'),
+    changesets: summaries.map((summary) => ({ summary })),
+  });
+
+it('puts a dated release above the earlier ones, changed behaviour first and word for word', () => {
+  const summaries = [
+    'Deprecated: `old`.',
+    'Fixed: `$`\nin keys.\n\nMore.',
+    'Added: One.',
+    'Changed: A default.',
+    'Added:\nTwo.',
   ];
-  expect(withRelease('# Changelog\n\n## 0.1.0\n\n## Older\n', '0.2.0', changesets)).toBe(
-    '# Changelog\n\n## 0.2.0\n\n- A feature.\n- A fix for `$`\n  in keys.\n\n## 0.1.0\n\n## Older\n',
+  expect(changelogWith(...summaries).split('\n\n')).toEqual([
+    '# Changelog',
+    '## 0.2.0 (2027-01-02)',
+    '### Changed',
+    '- A default.',
+    '### Added',
+    '- One.\n- Two.',
+    '### Fixed',
+    '- `$`\n  in keys.',
+    '  More.',
+    '### Deprecated',
+    '- `old`.',
+    '## 0.1.0',
+    '## Older\n',
+  ]);
+});
+
+it('lists a changeset that names no section as changed behaviour, and leaves out empty sections', () => {
+  expect(changelogWith('Fixed delays: they are now random.')).toBe(
+    '# Changelog\n\n## 0.2.0 (2027-01-02)\n\n### Changed\n\n- Fixed delays: they are now random.\n\n## 0.1.0\n\n## Older\n',
   );
 });
 

@@ -2,7 +2,6 @@ import type { Manifest } from '../workspaces.ts';
 
 export interface Changeset {
   readonly summary: string;
-  readonly releases: readonly { readonly type: string }[];
 }
 
 const itemOf = ({ summary }: Changeset): string => `- ${summary.replaceAll(/\n(?=.)/g, '\n  ')}`;
@@ -10,11 +9,31 @@ const itemOf = ({ summary }: Changeset): string => `- ${summary.replaceAll(/\n(?
 /** For Changesets. A package's changelog has no commit hashes, and no list of the packages that share its version. */
 export default { getReleaseLine: itemOf, getDependencyReleaseLine: (): string => '' };
 
-/** The changelog of `sendonce` with a new first section. Each change appears once, whatever packages it names, and features come first. */
-export function withRelease(changelog: string, version: string, changesets: readonly Changeset[]): string {
-  const isPatch = ({ releases }: Changeset): number => Number(releases.every(({ type }) => type === 'patch'));
-  const items = changesets.toSorted((a, b) => isPatch(a) - isPatch(b)).map(itemOf);
-  return changelog.replace(/^(?=## )/m, () => `## ${version}\n\n${items.join('\n')}\n\n`);
+export interface Release {
+  readonly version: string;
+  readonly date: Date;
+  readonly changesets: readonly Changeset[];
+}
+
+/** The sections of a release, in order. A changeset chooses one by beginning with its name and a colon. */
+const sections = ['Changed', 'Added', 'Fixed', 'Deprecated'] as const;
+
+/** A changeset that names no section counts as changed behaviour, so that a reader cannot miss it. */
+function entryOf({ summary }: Changeset): { readonly section: string; readonly item: string } {
+  const section = sections.find((name) => summary.startsWith(`${name}:`));
+  if (section === undefined) return { section: 'Changed', item: itemOf({ summary }) };
+  return { section, item: itemOf({ summary: summary.slice(section.length + 1).trimStart() }) };
+}
+
+/** The changelog of `sendonce` with a new first release, dated in UTC. Each change appears once, whatever packages it names. */
+export function withRelease(changelog: string, { version, date, changesets }: Release): string {
+  const entries = changesets.map(entryOf);
+  const blocks = sections.flatMap((name) => {
+    const items = entries.filter(({ section }) => section === name).map(({ item }) => item);
+    return items.length === 0 ? [] : [`### ${name}`, items.join('\n')];
+  });
+  const heading = `## ${version} (${date.toISOString().slice(0, 10)})`;
+  return changelog.replace(/^(?=## )/m, () => `${[heading, ...blocks].join('\n\n')}\n\n`);
 }
 
 /** A page that names the package's tarball at its version. */
