@@ -52,9 +52,10 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
    * @defaultValue `'value'`
    */
   readonly fingerprint?: FingerprintSource<M> | undefined;
+  // See rule D8.
   /**
    * The minimum time for which a processed key is remembered. Make it longer than any replay that
-   * you might run (rule D8).
+   * you might run.
    * @defaultValue `604_800_000` (7 days)
    */
   readonly retentionMs?: number | undefined;

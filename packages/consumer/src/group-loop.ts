@@ -41,9 +41,10 @@ const longestPauseMs = 30_000;
 /** The longest backoff after a transient error. */
 const longestRetryMs = 2_000;
 
+// See rules H1 and H5.
 /**
  * Maintains group membership: joins, heartbeats, applies assignments and rejoins. Only `close`
- * stops it (rules H1, H5).
+ * stops it.
  */
 export class GroupLoop {
   readonly #deps: Dependencies;

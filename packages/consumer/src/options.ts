@@ -83,11 +83,11 @@ export interface ConsumerOptions<
    * @defaultValue `500`
    */
   readonly maxBatchMessages?: number | undefined;
+  // See rule H2.
   /**
    * How many messages per partition `handle` may process concurrently. Messages with the same key
-   * stay in order; those without a key are unordered. With 1, the whole partition stays in order
-   * (rule H2). If a message is unfinished when its partition is revoked, fewer than 32 × `concurrency`
-   * later ones that had finished are redelivered with it.
+   * stay in order; those without a key are unordered. With 1, the whole partition stays in order. If a message is unfinished when its
+   * partition is revoked, fewer than 32 × `concurrency` later ones that had finished are redelivered with it.
    * @defaultValue `1`
    */
   readonly concurrency?: number | undefined;
@@ -134,8 +134,9 @@ export interface ConsumerOptions<
    * @defaultValue no transactions
    */
   readonly transactions?: TransactionRunner<Transaction> | undefined;
+  // See rule H3.
   /**
-   * Decides what happens when a handler throws (rule H3). Use `retryThenDeadLetter` for a dead-letter
+   * Decides what happens when a handler throws. Use `retryThenDeadLetter` for a dead-letter
    * topic, or `retryTopicsThenDeadLetter` for retry topics.
    * @defaultValue {@link retryForever}, which blocks the partition and reports it
    */
@@ -201,9 +202,10 @@ export interface ConsumerOptions<
    * @defaultValue `3_000`
    */
   readonly heartbeatIntervalMs?: number | undefined;
+  // See rule H5.
   /**
    * How long running handlers may take to finish when their partition is revoked or the consumer
-   * shuts down (rule H5).
+   * shuts down.
    * @defaultValue `30_000`
    */
   readonly drainTimeoutMs?: number | undefined;
@@ -219,8 +221,9 @@ export interface ConsumerOptions<
    * @defaultValue `1_000`
    */
   readonly commitIntervalMs?: number | undefined;
+  // See rule H7.
   /**
-   * The memory budget for fetched, decompressed and waiting records of all partitions together (rule H7). If
+   * The memory budget for fetched, decompressed and waiting records of all partitions together. If
    * `maxDecompressedBytes` is larger, batches that are being handled may take up to that instead.
    * @defaultValue `67_108_864`
    */

@@ -58,7 +58,8 @@ export class DeliveryError extends SendonceError {
   }
 }
 
-/** The record was not acknowledged within `deliveryTimeoutMs` (rule C8). */
+// See rule C8.
+/** The record was not acknowledged within `deliveryTimeoutMs`. */
 export class DeliveryTimeoutError extends DeliveryError {
   override readonly name = 'DeliveryTimeoutError';
   constructor(message: string, { code = 'DELIVERY_TIMEOUT', retriable = true, ...options }: DeliveryErrorOptions) {
@@ -116,7 +117,8 @@ export class TransactionError extends SendonceError {
   }
 }
 
-/** `bufferMemory` stayed full for `maxBlockMs` (rule C14). The record was not sent. */
+// See rule C14.
+/** `bufferMemory` stayed full for `maxBlockMs`. The record was not sent. */
 export class BufferFullError extends SendonceError {
   override readonly name = 'BufferFullError';
   constructor(message: string, options: ErrorOptions = {}) {

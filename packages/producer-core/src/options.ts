@@ -38,8 +38,9 @@ export interface ProducerOptions {
    * @defaultValue `'sendonce'`
    */
   readonly clientId?: string | undefined;
+  // See rule C15.
   /**
-   * Whether the broker deduplicates retries by producer ID and sequence number. Never turned off implicitly (rule C15).
+   * Whether the broker deduplicates retries by producer ID and sequence number. Never turned off implicitly.
    * @defaultValue `true`
    */
   readonly idempotence?: boolean | undefined;
@@ -49,14 +50,16 @@ export interface ProducerOptions {
    * @defaultValue `'all'`
    */
   readonly acks?: Acks | -1 | 0 | 1 | undefined;
+  // See rule C5.
   /**
-   * The maximum number of unacknowledged produce requests per broker. At most 5 with idempotence (rule C5).
+   * The maximum number of unacknowledged produce requests per broker. At most 5 with idempotence.
    * @defaultValue `5`
    */
   readonly maxInFlight?: number | undefined;
+  // See rule C18.
   /**
-   * The longest that a record waits for others to share its request, and only while its broker is busy with another request (rule
-   * C18). If the broker is responding slowly, its backlog is added, up to one second. 0 never waits.
+   * The longest that a record waits for others to share its request, and only while its broker is busy with another request. If the
+   * broker is responding slowly, its backlog is added, up to one second. 0 never waits.
    * @defaultValue `5`
    */
   readonly lingerMs?: number | undefined;
@@ -70,8 +73,9 @@ export interface ProducerOptions {
    * @defaultValue `1048576`
    */
   readonly maxRequestSize?: number | undefined;
+  // See rule C14.
   /**
-   * The memory available for buffering unacknowledged records (rule C14).
+   * The memory available for buffering unacknowledged records.
    * @defaultValue `33554432`
    */
   readonly bufferMemory?: number | undefined;
@@ -92,8 +96,9 @@ export interface ProducerOptions {
    * @defaultValue `30000`
    */
   readonly requestTimeoutMs?: number | undefined;
+  // See rule C8.
   /**
-   * The total time to deliver a batch from its creation, including queueing, retries and backoff (rule C8).
+   * The total time to deliver a batch from its creation, including queueing, retries and backoff.
    * @defaultValue `120000`
    */
   readonly deliveryTimeoutMs?: number | undefined;
@@ -112,8 +117,9 @@ export interface ProducerOptions {
    * @defaultValue `300000`
    */
   readonly metadataMaxAgeMs?: number | undefined;
+  // See rule C19.
   /**
-   * The brokers' `producer.id.expiration.ms`, or `Infinity` if producer state never expires (rule C19).
+   * The brokers' `producer.id.expiration.ms`, or `Infinity` if producer state never expires.
    * @defaultValue `86400000`
    */
   readonly producerIdExpirationMs?: number | undefined;
@@ -128,11 +134,11 @@ export interface ProducerOptions {
    * @defaultValue murmur2 hash of the key, as in Java; sticky partitioning without a key
    */
   readonly partitioner?: Partitioner | undefined;
+  // See rule D1.
   /**
-   * Returns a record's business key, such as a payment ID, for the `idempotency-key` header by which consumers deduplicate (rule
-   * D1). A record that already has a non-blank header of that name, in any letter case, keeps it. Returning `undefined` sets no
-   * header. If the function throws, or returns a blank key or anything but text or bytes, the record is rejected with a {@link
-   * ConfigError}.
+   * Returns a record's idempotency key, such as a payment ID, for the `idempotency-key` header by which consumers deduplicate. A record
+   * that already has a non-blank header of that name, in any letter case, keeps it. Returning `undefined` sets no header. If the
+   * function throws, or returns a blank key or anything but text or bytes, the record is rejected with a {@link ConfigError}.
    * @defaultValue none
    */
   readonly idempotencyKey?: IdempotencyKeyReader | undefined;
@@ -146,8 +152,9 @@ export interface ProducerOptions {
    * @defaultValue none
    */
   readonly logger?: ProducerLogger | AnyLogger | undefined;
+  // See rule C17.
   /**
-   * The clock, timers and randomness (rule C17).
+   * The clock, timers and randomness.
    * @defaultValue `platformRuntime`
    */
   readonly runtime?: Runtime | undefined;

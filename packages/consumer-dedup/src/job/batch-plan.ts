@@ -33,10 +33,11 @@ export function isEntry<M>(read: Read<M>): read is Entry<M> {
   return !('status' in read);
 }
 
+// See rule D5, and the regression cases R5 and R6.
 /**
  * Returns one group per distinct key, so that each key is claimed once. `by-key` sorts the groups, for transactions, whose claims wait for
- * a key while they hold others: if all transactions lock keys in the same order, they cannot deadlock. See rule D5, and the regression
- * cases R5 and R6 in `testing/lease-cases.ts`.
+ * a key while they hold others: if all transactions lock keys in the same order, they cannot deadlock. The regression cases are in
+ * `testing/lease-cases.ts`.
  */
 export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | 'by-key'): KeyGroup<M>[] {
   if (reads.length === 1) return reads.filter(isEntry).map(groupOf);
@@ -110,9 +111,10 @@ export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): readonly KeyG
   return groups.length < 2 ? groups : groups.toSorted((a, b) => a.index - b.index);
 }
 
+// See rule D5.
 /**
  * Returns one outcome per submitted message, in order. A message with the same key as an earlier one in the batch is a duplicate or a
- * conflict, depending on the key's stored record. If the key was not processed, all its messages share the first one's outcome (rule D5).
+ * conflict, depending on the key's stored record. If the key was not processed, all its messages share the first one's outcome.
  */
 export function spread<M, R>(
   reads: readonly Read<M>[],

@@ -36,11 +36,12 @@ export interface EachBatchPayload<M> extends Pick<EachMessagePayload<M>, 'pause'
 export type EachBatch<M> = (payload: EachBatchPayload<M>) => Promise<void>;
 
 export interface EachMessageOptions<M> {
+  // See rule D2.
   /**
    * Called for a message that was not processed: it failed, has no key, or its key is in progress
    * elsewhere or conflicts with another payload. Return `'throw'` to block the partition and have
    * KafkaJS redeliver the message, or `'commit'` to skip it permanently, for example after writing
-   * it to a dead-letter topic (rule D2).
+   * it to a dead-letter topic.
    * @defaultValue a function that returns `'throw'`
    */
   onUncommittable?:

@@ -11,7 +11,8 @@ export {
   StoreUnavailableError,
 } from '@sendonce/postgres';
 
-/** The message has no key, or one that can't be used (rule D1). Code `MISSING_KEY` or `UNUSABLE_KEY`. */
+// See rule D1.
+/** The message has no key, or one that can't be used. Code `MISSING_KEY` or `UNUSABLE_KEY`. */
 export class KeyError extends DedupError {
   override readonly name = 'KeyError';
   constructor(message: string, code: 'MISSING_KEY' | 'UNUSABLE_KEY', options: ErrorOptions = {}) {
@@ -61,7 +62,8 @@ export class ResultError extends DedupError {
   }
 }
 
-/** The key was already processed with a different payload (rule D2). Redelivery cannot help. */
+// See rule D2.
+/** The key was already processed with a different payload. Redelivery cannot help. */
 export class ConflictError extends DedupError {
   override readonly name = 'ConflictError';
   constructor(message: string, options: ErrorOptions = {}) {

@@ -3,9 +3,10 @@ import type { Outcome } from './outcome.ts';
 
 /** The context of a single-message handler with a lease store. */
 export interface LeaseContext {
+  // See rule D4.
   /**
    * The claim's fencing token. Store it with the effect and reject lower ones, so that a handler
-   * that has lost its lease does no harm (rule D4).
+   * that has lost its lease does no harm.
    */
   readonly fence: number;
   /**
@@ -42,7 +43,8 @@ export interface BatchMarks {
 
 /** The context of a single-message or batch handler with a transaction store. */
 export interface TransactionContext<Client> {
-  /** Write the effect with this client, so that it commits atomically with the claim (rule D3). */
+  // See rule D3.
+  /** Write the effect with this client, so that it commits atomically with the claim. */
   readonly client: Client;
   /** The number of this attempt, which starts at 1 and increases each time the handler is retried in a new transaction. */
   readonly attempt: number;

@@ -54,7 +54,8 @@ export interface InProgress {
   readonly error: InProgressError;
 }
 
-/** The message was not processed, and its key is not marked as done. If the handler threw, `error` is that same error (rule D7). */
+// See rule D7.
+/** The message was not processed, and its key is not marked as done. If the handler threw, `error` is that same error. */
 export interface Failed {
   readonly status: 'failed';
   /** The message's business key, or `null` if the key could not be read. */
@@ -63,7 +64,8 @@ export interface Failed {
   readonly error: unknown;
 }
 
-/** The result of processing one message (rule D2). */
+// See rule D2.
+/** The result of processing one message. */
 export type Outcome<R = unknown> = Processed<R> | Duplicate | Conflict | InProgress | Failed;
 
 /** The outcomes after which a message's offset may be committed without losing it. */
@@ -75,7 +77,8 @@ export type Committable<R = unknown> = Processed<R> | Duplicate;
  */
 export type Uncommittable = Conflict | InProgress | Failed;
 
-/** Whether the message's offset may be committed: its effect was done, now or before (rule D2). */
+// See rule D2.
+/** Whether the message's offset may be committed: its effect was done, now or before. */
 export function isCommittable<R>(outcome: Outcome<R>): outcome is Committable<R> {
   return outcome.status === 'processed' || outcome.status === 'duplicate';
 }

@@ -33,9 +33,9 @@ export interface DoneAnswer {
 /** The claim response for a key that the caller may now process, until the lease expires. */
 export interface LeasedAnswer {
   readonly state: 'leased';
+  // See rule D4.
   /**
-   * The fencing token: a safe integer that increases with every claim of the key, by any consumer
-   * (rule D4).
+   * The fencing token: a safe integer that increases with every claim of the key, by any consumer.
    */
   readonly fence: number;
   /** How many claims of the key the store knows of, this one included. */
@@ -103,8 +103,9 @@ export interface Announcement {
 /** Logs a store's warning. `code` is one of the documented warning codes. */
 export type StoreWarner = (code: string, message: string) => void;
 
+// See rule D4.
 /**
- * A store in which the claim and the effect are separate steps (rule D4). All times are by the
+ * A store in which the claim and the effect are separate steps. All times are by the
  * store's clock. Each call returns one entry per request, in order, and rejects if the store is
  * unreachable.
  *
@@ -148,9 +149,10 @@ export interface LeaseStore {
   ): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]>;
   /** Extends each lease to `leaseMs` from now. Returns false for a lease whose claim has been superseded. */
   renew(namespace: string, leases: readonly Lease[], leaseMs: number): Promise<readonly boolean[]>;
+  // See rule R3.
   /**
    * Marks keys as done and keeps them for `retentionMs`, or at most one lease longer. Checking the fencing token and marking the key must
-   * be one atomic step (R3). Returns true for each key that was marked, also if this claim had already marked it, or if the lease has
+   * be one atomic step. Returns true for each key that was marked, also if this claim had already marked it, or if the lease has
    * expired but no other consumer has taken the key over.
    */
   complete(
@@ -207,8 +209,9 @@ export interface DedupTransaction<Client> {
   readonly expiry?: Promise<never> | null;
   /** How long the transaction may run before `expiry` rejects. */
   readonly maxTransactionMs?: number | null;
+  // See rule D5.
   /**
-   * Claims keys in the order given. The caller passes each key once, and sorts the keys so that transactions cannot deadlock (rule D5).
+   * Claims keys in the order given. The caller passes each key once, and sorts the keys so that transactions cannot deadlock.
    * Returns `fresh` for a new key, which this transaction then holds until it ends, and the stored record for a processed key.
    *
    * If a concurrent transaction has claimed one of the keys, the call waits for it. After `waitMs` the call rejects with
@@ -287,7 +290,8 @@ export interface DedupTransaction<Client> {
  */
 export type MaintenanceStep = 'none' | 'cleared' | 'overlap-begun' | 'advanced' | 'busy';
 
-/** A store where the claim and the effect commit together (rule D3). */
+// See rule D3.
+/** A store where the claim and the effect commit together. */
 export interface TransactionStore<Client> {
   readonly kind: 'transaction';
   /** The store's name in hook events and error messages, such as `postgres` or `pglite`. */

@@ -1,6 +1,7 @@
+// See rule D8.
 /**
  * Keys are stored in three rotating tables ("generations"), so that retention is a TRUNCATE and
- * never a DELETE. Plain time partitioning would admit a key twice across a boundary (rule D8).
+ * never a DELETE. Plain time partitioning would admit a key twice across a boundary.
  * Here, two transactions run concurrently only if they both insert into one common table.
  *
  * The epoch determines which tables a transaction uses. Even epochs are steady: generation g is

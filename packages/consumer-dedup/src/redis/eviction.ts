@@ -1,8 +1,9 @@
 import { StoreSetupError } from '../model/errors.ts';
 import type { RedisNode } from './client.ts';
 
+// See rule R8.
 /**
- * Rejects servers that may evict keys, which would let duplicates through (R8). `INFO` reports the
+ * Rejects servers that may evict keys, which would let duplicates through. `INFO` reports the
  * policy even where a hosting service has disabled `CONFIG`.
  */
 export async function refuseEviction(nodes: readonly RedisNode[]): Promise<void> {

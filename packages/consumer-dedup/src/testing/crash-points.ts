@@ -30,8 +30,9 @@ export interface CrashResult {
 const once = (outcome: 'processed' | 'duplicate', why: string): CrashResult => ({ effects: 1, outcome, why });
 const twice = (why: string): CrashResult => ({ effects: 2, outcome: 'processed', why });
 
+// See rule D9.
 /**
- * Every point at which a consumer can crash, with the required results (rule D9). A test enforces them on every store, and the crash table
+ * Every point at which a consumer can crash, with the required results. A test enforces them on every store, and the crash table
  * in docs/reference/deduplication.md is generated from this list.
  */
 export const crashPoints: readonly CrashPoint[] = [

@@ -35,7 +35,8 @@ export interface ConformanceEnvironment extends StoreTraits {
 export interface ConformanceCase {
   /** A sentence that states the required behaviour, suitable as the name of a test. */
   readonly name: string;
-  /** The numbers of the rules that the case checks, such as `D4`. See docs/internals/rules.md. */
+  // The labels are the numbers of docs/internals/rules.md.
+  /** Short labels for the guarantees that the case checks, for grouping cases in a report. */
   readonly rule: string;
   /** Whether the case applies to a store. */
   applies(traits: StoreTraits): boolean;

@@ -68,7 +68,8 @@ async function takeOver(store: LeaseStore, namespace: string, key: string): Prom
   }
 }
 
-/** The conformance cases for lease stores (rule D4). */
+// See rule D4.
+/** The conformance cases for lease stores. */
 export const leaseCases: readonly Case[] = [
   {
     name: 'a claim is held for its lease, not for its retention, and the fence grows with every claim',

@@ -3,7 +3,8 @@ import { expectEqual, expectStatuses } from './expect.ts';
 import type { Case } from './fixture.ts';
 import { messageOf } from './messages.ts';
 
-/** The conformance cases for transaction stores, where the claim and the effect commit together (rule D3). */
+// See rule D3.
+/** The conformance cases for transaction stores, where the claim and the effect commit together. */
 export const transactionCases: readonly Case[] = [
   {
     name: 'offsets are stored with the effects, up to the first message that may not be committed, and repeats don’t move them back',

@@ -27,7 +27,8 @@ interface Dependencies {
   readonly supervisor: Supervisor;
 }
 
-/** Finds the partitions that can be fetched, plans their requests with `planFetches`, and sends those requests (rule H7). */
+// See rule H7.
+/** Finds the partitions that can be fetched, plans their requests with `planFetches`, and sends those requests. */
 export class Fetcher {
   readonly #deps: Dependencies;
   readonly budget: MemoryBudget;

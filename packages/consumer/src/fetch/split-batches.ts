@@ -27,9 +27,10 @@ function endsInAbort(records: Buffer, at: number, { recordCount }: RecordBatchHe
   );
 }
 
+// See rule H6.
 /**
  * Splits fetched bytes into batches and flags those to skip: transaction markers and aborted
- * records (rule H6). A partial last batch is dropped and fetched again.
+ * records. A partial last batch is dropped and fetched again.
  *
  * `named` is the response's list of aborted transactions. Each spans from its first offset to its
  * marker.

@@ -12,9 +12,10 @@ export interface Subscriber {
   readonly generation: number;
 }
 
+// See rule H5.
 /**
  * Supported assignors, in order of preference. Java and librdkafka know the first three,
- * and KafkaJS the last, so a group can migrate with a rolling restart (rule H5).
+ * and KafkaJS the last, so a group can migrate with a rolling restart.
  */
 export const protocolNames = ['cooperative-sticky', 'range', 'roundrobin', 'RoundRobinAssigner'] as const;
 

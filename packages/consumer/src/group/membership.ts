@@ -25,10 +25,11 @@ interface MembershipOptions extends Omit<MemberDependencies, 'groupInstanceId' |
  */
 const rebalanceGraceMs = 3 * defaultRequestTimeoutMs;
 
+// See rule H5.
 /**
  * Holds the consumer's group member, and chooses its protocol according to the `groupProtocol` option.
  *
- * `'auto'` uses KIP-848 where the broker supports it, and otherwise the classic protocol (rule H5). A group with classic members is
+ * `'auto'` uses KIP-848 where the broker supports it, and otherwise the classic protocol. A group with classic members is
  * joined as classic, since the first KIP-848 member would convert the whole group. An empty group on several topics or a pattern is also
  * started as classic, because none of the broker's assignors balances both each topic and the totals. A member never switches back from
  * classic.

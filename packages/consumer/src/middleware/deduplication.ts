@@ -13,8 +13,9 @@ import { isDone } from './offset-guard.ts';
 
 type Refused = Exclude<DedupOutcome, { readonly status: 'processed' | 'duplicate' }>;
 
+// See rules H1 and H4.
 /**
- * Runs the handler through the deduplicator (rules H1, H4). A duplicate is skipped and reported. A message with a conflicting or missing
+ * Runs the handler through the deduplicator. A duplicate is skipped and reported. A message with a conflicting or missing
  * key fails with an `UnprocessableError`: the failure policy dead-letters it, or it blocks its partition. While the store is unavailable or
  * another consumer holds the key, the message waits.
  *

@@ -21,7 +21,8 @@ interface HandlerRun {
   isLate: boolean;
 }
 
-/** Runs the handler in a transaction that also commits the consumed offsets (rule X7). */
+// See rule X7.
+/** Runs the handler in a transaction that also commits the consumed offsets. */
 export function transactions(
   next: Step,
   options: ResolvedOptions,

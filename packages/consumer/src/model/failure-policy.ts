@@ -58,8 +58,9 @@ export type FailureAction =
 /** @deprecated Use {@link FailureAction}. */
 export type Verdict = Exclude<FailureAction, { readonly outcome: 'dead-lettered' }>;
 
+// See rule H3.
 /**
- * Decides what happens to a failed message (rule H3). If the policy throws or rejects, the partition stays blocked and the policy is called
+ * Decides what happens to a failed message. If the policy throws or rejects, the partition stays blocked and the policy is called
  * again. If it returns anything but a {@link FailureAction}, the message is retried and the mistake is reported as `INVALID_VERDICT`.
  *
  * Declare your own policy as `FailurePolicy<FailureAction>`. The default type argument lacks `dead-lettered`, so that an exhaustive switch

@@ -33,9 +33,10 @@ export interface MessageContext {
   readonly group: GroupMetadata;
 }
 
+// See rule H3.
 /**
  * Handles one message. Its offset is committed after the returned promise resolves; a throw or
- * rejection goes to the failure policy (rule H3). `Claim` is what the `dedup` option adds to the
+ * rejection goes to the failure policy. `Claim` is what the `dedup` option adds to the
  * context, and `Value` what the `decode` option returns.
  */
 export type MessageHandler<Claim = unknown, Value = Buffer | null> = (

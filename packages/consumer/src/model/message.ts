@@ -32,7 +32,8 @@ export function headersOf(pairs: readonly (readonly [string, Buffer | null])[]):
   return headers;
 }
 
-/** A consumed record, the same for every transport (rule H6). `JSON.stringify` accepts it, and writes the offset as a string. */
+// See rule H6.
+/** A consumed record, the same for every transport. `JSON.stringify` accepts it, and writes the offset as a string. */
 export interface ConsumerMessage<Value = Buffer | null> {
   /** The topic from which the message was read, which may be a retry topic. To tell kinds of messages apart, use `sourceTopic`. */
   readonly topic: string;

@@ -1,6 +1,7 @@
 import type { TopicPartition } from '../model/topic-partition.ts';
 
-/** An event for operators. Every skipped message and every stall emits one (rule H1). */
+// See rule H1.
+/** An event for operators. Every skipped message and every stall emits one. */
 export type ConsumerEvent =
   | {
       readonly type: 'partitions-assigned';

@@ -41,9 +41,9 @@ export interface Incident {
   readonly reason: string;
 }
 
+// See rule H1.
 /**
- * Tracks the error of each source until a success resolves it. An error is reported when it starts and once a minute while it lasts (rule
- * H1).
+ * Tracks the error of each source until a success resolves it. An error is reported when it starts and once a minute while it lasts.
  */
 export class OngoingErrors {
   readonly #deps: Dependencies;

@@ -17,8 +17,9 @@ interface Dependencies {
   stop(): void;
 }
 
+// See rule H1.
 /**
- * Keeps an internal error from ending the process (rule H1). The error is reported, and the work is resumed after a backoff. If resuming
+ * Keeps an internal error from ending the process. The error is reported, and the work is resumed after a backoff. If resuming
  * could skip a message, the consumer is stopped instead. Closing the supervisor ends all background work.
  */
 export class Supervisor {

@@ -14,9 +14,10 @@ interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offse
   readonly reason: string;
 }
 
+// See rule H1.
 /**
  * Logs dead-lettered and skipped messages: the first at once, and those that follow in one summary
- * a minute, so that every one is counted (rule H1).
+ * a minute, so that every one is counted.
  */
 export class UnhandledMessages {
   readonly #runtime: Runtime;

@@ -120,8 +120,9 @@ export class AssignedPartitions {
     if (old.handling.isBusy && old.commits.isInTransactions) void ending?.then(() => partition.commitAgain());
   }
 
+  // See rule H5.
   /**
-   * Revokes partitions gracefully (rule H5): signals running handlers, waits up to `timeoutMs` for
+   * Revokes partitions gracefully: signals running handlers, waits up to `timeoutMs` for
    * them, and commits what has finished.
    */
   async release(names: readonly TopicPartition[], timeoutMs: number): Promise<void> {

@@ -53,8 +53,9 @@ const firstWithTopicIds = 10;
 /** The error codes of a producer that will never begin another transaction. */
 const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
+// See rule H2.
 /**
- * Commits handled offsets (rule H2): at once if nothing was committed for `intervalMs`, and
+ * Commits handled offsets: at once if nothing was committed for `intervalMs`, and
  * otherwise when that has elapsed. One request is in flight at a time, so commits cannot be
  * reordered. With `transactions` every commit is a transaction. With an interval of `null` it
  * commits nothing.

@@ -35,8 +35,9 @@ const guaranteed = 1 / 8;
 /** At most this fraction of the pool is counted against one partition, so that a single huge message does not stop the other partitions. */
 const countedAtMost = 1 / 2;
 
+// See rule H7.
 /**
- * Limits the memory of all fetched, decompressed and waiting records (rule H7) to the larger of `fetchAheadBytes` and
+ * Limits the memory of all fetched, decompressed and waiting records to the larger of `fetchAheadBytes` and
  * `maxDecompressedBytes`. Each partition has a *share* that no other can take, and borrows anything beyond that from a common *pool*. A
  * batch's size is known only once it has arrived, so the batch that exhausts the pool may exceed the limit. See "Memory" in
  * docs/internals/mechanisms.md.

@@ -48,8 +48,9 @@ interface Dependencies {
   readonly committer: { schedule(): void } | null;
 }
 
+// See rule H1.
 /**
- * Gathers the facts from which `health()` is computed, and reports stalls (rule H1). It samples positions periodically, so it adds no cost
+ * Gathers the facts from which `health()` is computed, and reports stalls. It samples positions periodically, so it adds no cost
  * per message. It also repeats the reports of ongoing errors.
  */
 export class ProgressWatch {

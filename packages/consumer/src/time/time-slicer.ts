@@ -6,9 +6,10 @@ const maxCallsPerClockRead = 64;
 /** If this much time passes between two clock reads, the clock is read after every message. */
 const slowMs = 1;
 
+// See rule H5.
 /**
  * Yields to the event loop while handlers finish without I/O. Promises alone never yield, so
- * heartbeats and requests would stall for as long as records are buffered (rule H5).
+ * heartbeats and requests would stall for as long as records are buffered.
  */
 export class TimeSlicer {
   readonly #runtime: Runtime;

@@ -33,8 +33,9 @@ interface Dependencies {
   readonly onInternalError: (error: unknown) => void;
 }
 
+// See rule H2.
 /**
- * Handles up to `concurrency` messages of a partition at once, keeping each key in order (rule H2). The committed offset stops at the
+ * Handles up to `concurrency` messages of a partition at once, keeping each key in order. The committed offset stops at the
  * oldest unfinished message. If the others get too far ahead of that message, no more are started until it finishes.
  */
 export class ByKey implements DeliveryStrategy {

@@ -40,8 +40,9 @@ const slowPolicyMs = 5_000;
 /** The longest backoff during an outage. It is short, so that consumption resumes soon after the outage ends. */
 const longestWaitMs = 5_000;
 
+// See rules H1 and H3.
 /**
- * Takes a partition's failed messages to an outcome (rules H1, H3). After each failure it asks the failure policy, which either moves or
+ * Takes a partition's failed messages to an outcome. After each failure it asks the failure policy, which either moves or
  * skips the message, or has it retried after a backoff. During an outage the policy is not asked, and the message just waits. A message
  * that is still failing is reported as an ongoing error.
  */

@@ -18,7 +18,8 @@ interface Dependencies {
   readonly committer: Committer;
 }
 
-/** Delivers one message at a time, in log order (rule H2). */
+// See rule H2.
+/** Delivers one message at a time, in log order. */
 export class InOrder implements DeliveryStrategy {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;

@@ -41,7 +41,8 @@ export class ConfigError extends SendonceError {
 export type TransportErrorKind = 'closed' | 'unreachable';
 
 export interface TransportErrorOptions extends ErrorOptions {
-  /** `no` only if no byte of the request was sent (T2). */
+  // See rule T2.
+  /** `no` only if no byte of the request was sent. */
   readonly sent: 'no' | 'maybe';
   readonly kind?: TransportErrorKind | undefined;
   readonly code?: string | undefined;

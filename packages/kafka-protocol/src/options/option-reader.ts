@@ -1,4 +1,5 @@
-/** Option validation shared by all packages, so that invalid options are reported consistently (rule C15). */
+// See rule C15.
+/** Option validation shared by all packages, so that invalid options are reported consistently. */
 
 import { ConfigError } from '../errors/errors.ts';
 import { type AnyLogger, isLogger } from '../log/logger.ts';

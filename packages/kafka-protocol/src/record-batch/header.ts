@@ -136,9 +136,10 @@ export interface FinishedBatch {
   readonly recordCount: number;
 }
 
+// See rule C2.
 /**
  * Writes the header of a producer's batch of `size` bytes, except for producer ID, epoch, sequence and CRC, which are written
- * later (rule C2).
+ * later.
  */
 export function writeBatchHeader(batch: Buffer, size: number, finished: FinishedBatch): void {
   writeInt64(headerAt.baseOffset, 0);
@@ -157,7 +158,8 @@ export function writeBatchHeader(batch: Buffer, size: number, finished: Finished
   batch.set(scratch);
 }
 
-/** The producer ID, epoch and base sequence number, assigned when it is first sent (rule C2). */
+// See rule C2.
+/** The producer ID, epoch and base sequence number, assigned when it is first sent. */
 export interface BatchSequence {
   readonly producerId: bigint;
   readonly epoch: number;
@@ -177,8 +179,9 @@ export function markTransactional(batch: Buffer): void {
   batch.writeInt16BE(batch.readInt16BE(headerAt.attributes) | transactionalBit, headerAt.attributes);
 }
 
+// See rule C2.
 /**
- * Writes producer ID, epoch and base sequence into a finished batch of `size` bytes, then its CRC32C (rule C2). Nothing else
+ * Writes producer ID, epoch and base sequence into a finished batch of `size` bytes, then its CRC32C. Nothing else
  * changes.
  */
 export function stampBatch(batch: Buffer, size: number, numbers: BatchSequence): void {

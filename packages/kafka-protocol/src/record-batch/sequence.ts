@@ -1,6 +1,7 @@
 const sequenceModulus = 2 ** 31;
 
-/** The sequence number of the record `count` positions after the one with `sequence`: after 2^31-1 comes 0 (rule C10). */
+// See rule C10.
+/** The sequence number of the record `count` positions after the one with `sequence`: after 2^31-1 comes 0. */
 export function sequenceAfter(sequence: number, count: number): number {
   const sum = sequence + count;
   return sum < sequenceModulus ? sum : sum - sequenceModulus;

@@ -24,8 +24,9 @@ function encodeBatch(records: readonly DecodedRecord[], header: RecordBatchHeade
   return batch;
 }
 
+// See rule C11.
 /**
- * Rule C11, MESSAGE_TOO_LARGE: two uncompressed batches with the records of one, the first with `firstCount` or the larger half.
+ * The remedy for MESSAGE_TOO_LARGE: two uncompressed batches with the records of one, the first with `firstCount` or the larger half.
  * They share the whole's range of sequence numbers and are ready to send. `codecs` must have the whole's, if it is compressed.
  * @throws {RangeError} when there is only one record.
  * @throws {RecordBatchError} when the batch is invalid.

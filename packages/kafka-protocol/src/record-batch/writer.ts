@@ -46,8 +46,9 @@ function writeHeaders(buffer: Buffer, at: number, pairs: HeaderPairs): number {
   return next;
 }
 
+// See rule C1.
 /**
- * Encodes records straight into a batch's buffer (rule C1). The hot path: no allocation, no BigInt, one pass over each string.
+ * Encodes records straight into a batch's buffer. The hot path: no allocation, no BigInt, one pass over each string.
  *
  * One pass, because UTF-8 takes as many bytes as a string has units exactly when all are ASCII. So lengths are written as if
  * they were, and where a string then took more, and its length another byte, what follows the length is moved by that byte.

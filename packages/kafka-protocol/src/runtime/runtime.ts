@@ -3,8 +3,9 @@ import { cancelTimeout, endOfTurn, monotonicMs, startTimeout, type Timeout } fro
 /** A pending timer, to be handed back to {@link Runtime.cancel}. */
 export type TimerHandle = unknown;
 
+// See rule C17.
 /**
- * The producer's source of time, timers and randomness (rule C17).
+ * The producer's source of time, timers and randomness.
  *
  * The default is {@link platformRuntime}. Tests pass the simulated runtime from `@sendonce/producer-core/testing`, which makes a
  * run a pure function of its seed.

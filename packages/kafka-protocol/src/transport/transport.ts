@@ -14,8 +14,9 @@ export interface ProducePartition {
    */
   readonly topicId?: string | undefined;
   readonly partition: number;
+  // See rule T1.
   /**
-   * A complete record batch (magic 2) with sequence numbers and CRC, opaque to the transport (T1). The transport must never
+   * A complete record batch (magic 2) with sequence numbers and CRC, opaque to the transport. The transport must never
    * modify it, and must not read it after the request's promise settles, because the producer then reuses the memory.
    */
   readonly batch: Uint8Array;
@@ -34,9 +35,10 @@ export interface ProduceTransaction {
 /** One produce request. A partition appears at most once. */
 export interface ProduceRequest {
   readonly acks: Acks;
+  // See rule T4.
   /**
    * How long to wait for the response, in milliseconds; also sent as the time that the broker may wait for replicas. A transport
-   * may leave out the time for connecting, earlier requests and throttling. A timeout closes the connection (T4).
+   * may leave out the time for connecting, earlier requests and throttling. A timeout closes the connection.
    */
   readonly timeoutMs: number;
   /** The time that the broker may wait for replicas, if it differs from `timeoutMs`. A transport may ignore it. */
@@ -138,17 +140,18 @@ export interface MetadataOptions {
   readonly allowAutoTopicCreation?: boolean | undefined;
 }
 
+// The items are rules T1 to T4, in order, and the conformance suite is rule T5.
 /**
  * Sends requests to a cluster and returns the responses. It makes no delivery decisions:
  *
- * - T1: it never retries, changes sequence numbers or decodes a batch.
- * - T2: it rejects with `TransportError`, with `sent: 'no'` only if no byte was sent.
- * - T3: requests reach a broker in call order.
- * - T4: a timeout closes the connection, and every other request in flight on it rejects too. The next request uses a new
+ * - It never retries, changes sequence numbers or decodes a batch.
+ * - It rejects with `TransportError`, with `sent: 'no'` only if no byte was sent.
+ * - Requests reach a broker in call order.
+ * - A timeout closes the connection, and every other request in flight on it rejects too. The next request uses a new
  *   connection.
  *
  * A top-level error code in a response (`initProducerId`, `metadata`) rejects with `ProtocolError`. Topic and partition errors
- * are returned as codes. `conformanceCases` in `@sendonce/producer-core/testing` checks all of this (T5).
+ * are returned as codes. `conformanceCases` in `@sendonce/producer-core/testing` checks all of this.
  */
 export interface Transport {
   /**
@@ -183,8 +186,9 @@ export interface Transport {
 }
 
 export interface ProtocolRequestOptions {
+  // See rule T4.
   /**
-   * The request timeout in milliseconds, after which the connection is closed (T4). For a long poll, add the time that the broker
+   * The request timeout in milliseconds, after which the connection is closed. For a long poll, add the time that the broker
    * may hold the request. A transport may leave out the time for connecting, earlier requests and throttling.
    */
   readonly timeoutMs: number;
@@ -215,9 +219,10 @@ export interface ProtocolResponse<R extends Fields> {
 /** @deprecated Use {@link ProtocolResponse}. */
 export type ProtocolAnswer<R extends Fields> = ProtocolResponse<R>;
 
+// See rules T1 to T4.
 /**
- * A transport that can send any request defined in `@sendonce/kafka-protocol`, as consumers, groups and transactions need. T1 to
- * T4 apply to these requests too.
+ * A transport that can send any request defined in `@sendonce/kafka-protocol`, as consumers, groups and transactions need. The rules of
+ * {@link Transport} apply to these requests too.
  */
 export interface ProtocolTransport extends Transport {
   /**

@@ -1,7 +1,8 @@
+// See rule O1.
 /**
  * Writes outbox rows through a foreign client: one that the application or its ORM has made, and that sendonce did not hand out.
  *
- * A row must commit with the caller's other writes (rule O1). A plain INSERT cannot ensure that: on a client that is in no transaction, it
+ * A row must commit with the caller's other writes. A plain INSERT cannot ensure that: on a client that is in no transaction, it
  * would commit at once. Libraries have no common way to say whether a transaction is open, so the server decides:
  *
  * 1. The first statement inserts the rows only if its transaction already has an ID, which means that an earlier statement of that

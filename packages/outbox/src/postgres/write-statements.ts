@@ -1,7 +1,8 @@
+// See rule O3.
 /**
  * The statements that add, schedule and cancel rows in the application's transaction. The functions append their parameters to `values`.
  *
- * A row's ID is assigned as late as possible, because relays send in ID order (rule O3). An ID taken at the time of `add` would be too
+ * A row's ID is assigned as late as possible, because relays send in ID order. An ID taken at the time of `add` would be too
  * early: the transaction could then wait for another one's lock, build on that one's writes, and still have its event sent first. At
  * commit, a transaction already holds all its locks. There are two ways to assign the ID then:
  *

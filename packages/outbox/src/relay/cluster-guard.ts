@@ -28,8 +28,9 @@ const refreshTimeoutMs = 2_000;
  */
 const maxSilentPolls = 6;
 
+// See rule O5.
 /**
- * Ensures that all live clients of an outbox use the same Kafka cluster (rule O5). Any client's relay may send any row, so with two
+ * Ensures that all live clients of an outbox use the same Kafka cluster. Any client's relay may send any row, so with two
  * clusters, events would go to the wrong one.
  *
  * 1. Each client has a row with its cluster ID, and reads that row every second.

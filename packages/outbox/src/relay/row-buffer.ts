@@ -1,3 +1,4 @@
+// See rules C20 and O3.
 /**
  * The relay's row buffer: the rows in its memory, and the cursors that say where to read next.
  *
@@ -8,7 +9,7 @@
  * 1. The relay reads the rows above a cursor, in ID order, except those that it already has. The cursor never passes the settled ID,
  *    because above that ID, rows can still appear out of order (`settled-ids.ts`).
  * 2. Each row joins the queue of its key, called a lane (`topic-queue.ts`). A lane has one run in flight at a time. A run is one or more of
- *    the lane's first rows, which the producer keeps in one batch, so that they succeed or fail together (rules C20 and O3).
+ *    the lane's first rows, which the producer keeps in one batch, so that they succeed or fail together.
  * 3. Acknowledged rows stay in the buffer until they have been deleted from the table, so that they are not read again.
  *
  * When the buffer is short of room, it drops rows that are in the way, and reads them again later:

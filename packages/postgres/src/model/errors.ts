@@ -13,9 +13,10 @@ export interface DedupErrorOptions extends ErrorOptions {
   readonly retriable?: boolean | undefined;
 }
 
+// See rule D7.
 /**
  * The base class of the errors of transactions and of the deduplicator. Match on `code`; messages may change. A handler's own
- * error is never wrapped (rule D7).
+ * error is never wrapped.
  */
 export class DedupError extends SendonceError {
   override readonly name: string = 'DedupError';
@@ -41,8 +42,9 @@ export class DedupConfigError extends DedupError {
 // A class can have only one parent, so this one cannot also extend `ConfigError`. This mark makes `instanceof ConfigError` true anyway.
 Object.defineProperty(DedupConfigError.prototype, Symbol.for('@sendonce/producer-core/ConfigError'), { value: true });
 
+// See rule D6.
 /**
- * The store is unreachable or timed out; the offset must not be committed (rule D6).
+ * The store is unreachable or timed out; the offset must not be committed.
  *
  * `commit` is the status of the effect: `not-done`, or `unknown` if the response to the last step
  * was lost. Process the message again: if the effect was committed, the outcome is `duplicate`.
@@ -76,9 +78,10 @@ export class StoreSetupError extends DedupError {
   }
 }
 
+// See rule D4.
 /**
  * The lease expired before the handler finished, so another consumer may have processed the message
- * too (rule D4).
+ * too.
  */
 export class LeaseLostError extends DedupError {
   override readonly name = 'LeaseLostError';

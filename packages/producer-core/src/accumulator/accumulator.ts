@@ -45,7 +45,8 @@ const hookBytes = 1_024;
 /** The IDs of this many dropped topics are kept, to detect that one was recreated meanwhile. */
 const formerTopicsMax = 1_000;
 
-/** Puts each record into its partition's open batch, encoded once, or lets it wait for metadata or memory (rules C1, C14). */
+// See rules C1 and C14.
+/** Puts each record into its partition's open batch, encoded once, or lets it wait for metadata or memory. */
 export class Accumulator {
   readonly topics = new Map<string, TopicState>();
   /** Records accepted but not yet in a batch. */

@@ -2,8 +2,9 @@ import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { TopicState } from './topic-state.ts';
 
+// See rule C19.
 /**
- * Rule C19: brokers expire producer state by record timestamp, so it may expire before an old record's last retry. Reported once
+ * Brokers expire producer state by record timestamp, so it may expire before an old record's last retry. Reported once
  * per topic.
  */
 export function reportOldTimestamp(

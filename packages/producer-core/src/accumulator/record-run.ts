@@ -12,8 +12,9 @@ export interface RunStart {
   hasRoomFor(record: ProducerRecord): boolean;
 }
 
+// See rule C20.
 /**
- * Rule C20: records that are written all together or not at all, because they stay in one batch. Send the first with {@link options},
+ * Records that are written all together or not at all, because they stay in one batch. Send the first with {@link options},
  * and in the same turn each further one that the run {@link accepts}. A further record that cannot join is rejected, and never sent.
  *
  * A producer that does not know runs, or a first record that must wait, accepts no further record.

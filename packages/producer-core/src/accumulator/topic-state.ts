@@ -33,7 +33,8 @@ export class TopicState extends Topic {
   /** Why the last metadata request for it failed. */
   lastError: Error | null = null;
   readonly sticky: StickyPartition;
-  /** Old timestamps are reported once per topic (rule C19). */
+  // See rule C19.
+  /** Old timestamps are reported once per topic. */
   hasReportedOldTimestamps = false;
 
   constructor(name: string, sticky: StickyPartition, nowMs: number) {
@@ -70,7 +71,8 @@ export class TopicState extends Topic {
   }
 }
 
-/** A record that could not be appended at once: its topic is not known yet, or memory is full (C14). */
+// See rule C14.
+/** A record that could not be appended at once: its topic is not known yet, or memory is full. */
 export class WaitingRecord extends Deadline {
   readonly topic: TopicState;
   readonly record: ProducerRecord;

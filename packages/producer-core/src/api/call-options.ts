@@ -1,8 +1,9 @@
 import { checkFields, duration, optional, withMethods } from '@sendonce/kafka-protocol/option-reader';
 
 export interface SendOptions {
+  // See rule C14.
   /**
-   * Aborts the wait for buffer memory or metadata (rule C14); the send then rejects with the signal's reason. Has no effect once
+   * Aborts the wait for buffer memory or metadata; the send then rejects with the signal's reason. Has no effect once
    * the record is in a batch.
    * @defaultValue none
    */
@@ -30,9 +31,10 @@ const timeoutOnly = ['timeoutMs'];
 const timeoutReader = optional(duration(undefined, { maxMs: Number.POSITIVE_INFINITY }));
 const signalReader = optional(withMethods<AbortSignal>('addEventListener', 'throwIfAborted'));
 
+// See rule C15.
 /**
  * Reads the options of a call that takes a signal and nothing else.
- * @throws {ConfigError} naming the invalid or unknown option (rule C15).
+ * @throws {ConfigError} naming the invalid or unknown option.
  */
 export function readSignal(call: string, options: SendOptions | undefined): AbortSignal | undefined {
   if (options === undefined) return undefined;
@@ -40,9 +42,10 @@ export function readSignal(call: string, options: SendOptions | undefined): Abor
   return signalReader(options.signal, 'signal');
 }
 
+// See rule C15.
 /**
  * Reads the options of `close`. Infinity waits for as long as it takes.
- * @throws {ConfigError} naming the invalid or unknown option (rule C15).
+ * @throws {ConfigError} naming the invalid or unknown option.
  */
 export function readTimeoutMs(options: CloseOptions | undefined): number | undefined {
   if (options === undefined) return undefined;

@@ -57,7 +57,8 @@ export interface AttemptInfo {
 
 export interface AttemptOutcome {
   readonly endedAtMs: number;
-  /** The producer's action for the response (rule C11), or `lost` if there was no response. */
+  // See rule C11.
+  /** The producer's action for the response, or `lost` if there was no response. */
   readonly action: string;
   /** Whether this attempt wrote the batch, as far as is known. Also `none` if the request was never sent. */
   readonly effect: 'none' | 'maybe' | 'stored';
@@ -91,9 +92,10 @@ export interface BatchOutcome {
 /** One InitProducerId request. */
 export interface ProducerIdRequest {
   readonly producer: ProducerInfo;
+  // See rules C10 and X3.
   /**
-   * `epochs-used-up`: a partition exhausted its epochs and continues under a new producer ID (rule C10). `new-epoch`: the epoch
-   * is bumped so that late requests of the previous transaction cannot affect the next one (rule X3). `cluster-changed`: another
+   * `epochs-used-up`: a partition exhausted its epochs and continues under a new producer ID. `new-epoch`: the epoch
+   * is bumped so that late requests of the previous transaction cannot affect the next one. `cluster-changed`: another
    * cluster has replaced the one that issued the producer ID.
    */
   readonly reason: 'start' | 'epochs-used-up' | 'new-epoch' | 'cluster-changed';
@@ -136,7 +138,8 @@ export type ProducerEvent =
       readonly trigger: string;
       readonly renumbered: number;
     }
-  /** A partition paused to determine which in-flight batches were written before it continues (rule C9). */
+  // See rule C9.
+  /** A partition paused to determine which in-flight batches were written before it continues. */
   | { readonly type: 'resolving'; readonly topic: string; readonly partition: number; readonly trigger: string }
   /** The broker has lost records that it acknowledged, through an unclean leader election or log truncation. */
   | {
@@ -158,8 +161,9 @@ export type ProducerEvent =
     }
   /** The brokers report another cluster ID. Previously acknowledged records are in the former cluster. */
   | { readonly type: 'cluster-changed'; readonly from: string; readonly to: string }
+  // See rule C19.
   /**
-   * Record timestamps are so old that the producer state may expire before a retry, causing duplicates (rule C19). Emitted once
+   * Record timestamps are so old that the producer state may expire before a retry, causing duplicates. Emitted once
    * per topic.
    */
   | {
@@ -199,14 +203,16 @@ export type ProducerEvent =
   | { readonly type: 'outage-ended'; readonly durationMs: number }
   /** The producer stopped permanently, for example because it was fenced. */
   | { readonly type: 'fatal'; readonly error: Error }
-  /** This process creates many short-lived producers (rule C16). Emitted once per process. */
+  // See rule C16.
+  /** This process creates many short-lived producers. Emitted once per process. */
   | { readonly type: 'producer-churn'; readonly producersCreated: number; readonly withinMs: number };
 
+// See rule C17.
 /**
  * Hooks are called synchronously, so keep them short. All are optional, and an absent hook costs no allocation. If one throws,
  * that is only counted in `stats().hookFailures`. Returned promises are not awaited.
  *
- * `onRecord` and `onPoolRefused` run in the sender's async context. The others run outside any caller's context (rule C17), except
+ * `onRecord` and `onPoolRefused` run in the sender's async context. The others run outside any caller's context, except
  * `onRecordRefused`, which may run in either.
  */
 export interface ProducerHooks {

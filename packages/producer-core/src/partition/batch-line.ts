@@ -46,8 +46,9 @@ export class BatchLine {
     this.#sequencedCount++;
   }
 
+  // See rule C8.
   /**
-   * C8: releases the sequence numbers of batches that were never sent, newest first to avoid gaps. Returns the first free
+   * Releases the sequence numbers of batches that were never sent, newest first to avoid gaps. Returns the first free
    * sequence number, or `null` if none was released.
    */
   releaseSequences(): number | null {

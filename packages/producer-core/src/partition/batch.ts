@@ -7,12 +7,13 @@ import { Callers } from './callers.ts';
 import type { FlushGroup } from './flush-tracker.ts';
 import type { Topic } from './topic.ts';
 
+// See rule C9.
 /**
  * - `open`: accepts records.
  * - `ready`: closed, and waiting for its first attempt (or the first after an epoch bump).
  * - `inFlight`: an attempt is in flight.
  * - `retrying`: has sequence numbers, and waits for a retry.
- * - `resolving`: has sequence numbers, and takes part in resolution (C9).
+ * - `resolving`: has sequence numbers, and takes part in resolution.
  * - `settled`: its callers were notified. The partition may still need its delivery status.
  */
 export type BatchState = 'open' | 'ready' | 'inFlight' | 'retrying' | 'resolving' | 'settled';
@@ -47,7 +48,8 @@ export interface ProduceAttempt {
   ofFormerTopic: boolean;
 }
 
-/** Records of one partition that are sequenced, sent and completed together. The batch is its own delivery deadline (C8). */
+// See rule C8.
+/** Records of one partition that are sequenced, sent and completed together. The batch is its own delivery deadline. */
 export class ProducerBatch extends Deadline {
   readonly partition: BatchPartition;
   readonly createdAtMs: number;
@@ -56,7 +58,8 @@ export class ProducerBatch extends Deadline {
 
   /** Until the batch is finished; the writer's buffer is the pool's. */
   writer: RecordBatchWriter | null;
-  /** The finished batch: what each attempt sends (C1). Empty before, and after the memory was given back. */
+  // See rule C1.
+  /** The finished batch: what each attempt sends. Empty before, and after the memory was given back. */
   bytes: Buffer = noBytes;
   buffer: Buffer | null = null;
   /** Bytes counted against `bufferMemory` beside the pool's buffer. */
@@ -64,7 +67,8 @@ export class ProducerBatch extends Deadline {
   /** False while a codec works on another thread. */
   prepared = false;
   recordCount = 0;
-  /** The indexes of the records that must not be separated from their predecessor (C20). */
+  // See rule C20.
+  /** The indexes of the records that must not be separated from their predecessor. */
   followers: Set<number> | null = null;
   /** Of what is sent; 0 until it is closed. Known for longer than the bytes are held. */
   sizeBytes = 0;
@@ -83,7 +87,8 @@ export class ProducerBatch extends Deadline {
   epoch = -1;
   baseSequence = -1;
 
-  /** The attempt in flight, if any. A response to any other is stale (C12). */
+  // See rule C12.
+  /** The attempt in flight, if any. A response to any other is stale. */
   attempt: ProduceAttempt | null = null;
   /** Attempts that were sent. */
   attempts = 0;
@@ -176,7 +181,8 @@ export class ProducerBatch extends Deadline {
     if (chargedBytes > 0) memory.discharge(chargedBytes);
   }
 
-  /** The bytes are needed while an attempt is in flight, and while the partition may have to probe with them (C9). */
+  // See rule C9.
+  /** The bytes are needed while an attempt is in flight, and while the partition may have to probe with them. */
   releaseIfDone(memory: BufferPool): void {
     if (this.state !== 'settled' || this.attempt !== null || (this.hasSequence && !this.knownStored)) return;
     const { buffer, chargedBytes } = this;
@@ -188,8 +194,9 @@ export class ProducerBatch extends Deadline {
     if (chargedBytes > 0) memory.discharge(chargedBytes);
   }
 
+  // See rule C9.
   /**
-   * Clears producer ID, epoch and sequence, and all that was learned under them. Only valid if the batch was not written (C9).
+   * Clears producer ID, epoch and sequence, and all that was learned under them. Only valid if the batch was not written.
    */
   resetProducerState(): void {
     this.hasSequence = false;

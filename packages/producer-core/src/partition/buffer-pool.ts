@@ -2,8 +2,9 @@
 const smallestBytes = 4 * 1024;
 const growthFactor = 4;
 
+// See rule C14.
 /**
- * Batch buffers, bounded by `bufferMemory` (rule C14). What counts is the capacity handed out, and what is held for callers
+ * Batch buffers, bounded by `bufferMemory`. What counts is the capacity handed out, and what is held for callers
  * whose records wait outside a batch.
  */
 export class BufferPool {

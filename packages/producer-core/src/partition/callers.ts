@@ -36,7 +36,8 @@ export class Callers {
     this.#end = at + slotsPerCaller;
   }
 
-  /** Takes over the callers of the records at these ascending indexes of a batch that is split (C11). */
+  // See rule C11.
+  /** Takes over the callers of the records at these ascending indexes of a batch that is split. */
   inherit(whole: Callers, indexes: readonly number[]): void {
     let position = 0;
     for (const [offsetDelta, ...rest] of whole.#list()) {

@@ -6,8 +6,9 @@
  */
 const staysOpenMs = 1_000;
 
+// See rule C7.
 /**
- * Rule C7: a partition may have several batches in flight only to a broker that certainly has its producer state. Any other
+ * A partition may have several batches in flight only to a broker that certainly has its producer state. Any other
  * accepts any sequence number, and so could write the second batch without the first.
  */
 export class Gate {

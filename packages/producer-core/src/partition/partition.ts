@@ -15,13 +15,15 @@ import type { Topic } from './topic.ts';
  * newest.
  */
 const spanMax = 5;
-/** The largest epoch that the protocol can carry; after it comes a new producer id (rule C10). */
+// See rule C10.
+/** The largest epoch that the protocol can carry; after it comes a new producer id. */
 export const lastEpoch = 32_767;
 
+// See rules C9 and C10.
 /**
  * - `flowing`: normal operation.
- * - `resolving`: determining which batches were written, before any gets new sequence numbers (C9).
- * - `awaitingIdentity`: the epochs are exhausted; nothing is sent until there is a new producer ID (C10).
+ * - `resolving`: determining which batches were written, before any gets new sequence numbers.
+ * - `awaitingIdentity`: the epochs are exhausted; nothing is sent until there is a new producer ID.
  */
 export type PartitionState = 'flowing' | 'resolving' | 'awaitingIdentity';
 
@@ -45,9 +47,10 @@ export interface PartitionTimes {
   onRetryTime(partition: Partition): void;
 }
 
+// See rules C2 to C7, C9 and C10.
 /**
  * The state machine of one partition: it assigns sequence numbers, picks the next batch to send, and resolves batches whose
- * delivery status is unknown (rules C2 to C7, C9, C10). It does no I/O and reads no clock: calls pass the time and return
+ * delivery status is unknown. It does no I/O and reads no clock: calls pass the time and return
  * decisions.
  */
 export class Partition implements BatchPartition {
@@ -81,7 +84,8 @@ export class Partition implements BatchPartition {
   readonly #line: BatchLine;
   /** The batch that accepts records, if any. Cached because every record needs it. */
   open: ProducerBatch | null = null;
-  /** Rule C18: the open batch may be sent although it is not full. */
+  // See rule C18.
+  /** Whether the open batch may be sent although it is not full. */
   openIsDue = false;
   /** Capacity that the last batch needed: the next one starts with it. */
   capacityHintBytes = 0;
@@ -148,7 +152,8 @@ export class Partition implements BatchPartition {
     return this.#line.unsent;
   }
 
-  /** Whether an earlier batch is in flight or queued, whose completion will release the open batch (C18). */
+  // See rule C18.
+  /** Whether an earlier batch is in flight or queued, whose completion will release the open batch. */
   get isBusy(): boolean {
     if (this.outstanding > 0) return true;
     const oldest = this.#line.oldestUnsent;
@@ -210,7 +215,8 @@ export class Partition implements BatchPartition {
 
   // ---- choosing the next batch
 
-  /** Whether more than one batch may be in flight to this broker (C7). */
+  // See rule C7.
+  /** Whether more than one batch may be in flight to this broker. */
   gateIsOpen(brokerId: number, nowMs: number): boolean {
     return !this.#settings.idempotence || this.#gate.isOpenTo(brokerId, nowMs);
   }
@@ -264,7 +270,8 @@ export class Partition implements BatchPartition {
 
   // ---- outcomes
 
-  /** Every attempt ends here, once, before its outcome is looked at. False when the batch no longer waits for it (C12). */
+  // See rule C12.
+  /** Every attempt ends here, once, before its outcome is looked at. False when the batch no longer waits for it. */
   attemptEnded(attempt: ProduceAttempt, wasSent: boolean): boolean {
     const { batch } = attempt;
     if (batch.attempt !== attempt) return false;
@@ -342,7 +349,8 @@ export class Partition implements BatchPartition {
     }
   }
 
-  /** The attempt was inconclusive; the batch is retried with the same sequence numbers (C3). */
+  // See rule C3.
+  /** The attempt was inconclusive; the batch is retried with the same sequence numbers. */
   retriable(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     if (batch.state === 'inFlight') batch.moveTo(this.state === 'resolving' ? 'resolving' : 'retrying');
     if (!batch.wasSent && this.state === 'flowing') this.#releaseSequences();
@@ -395,9 +403,10 @@ export class Partition implements BatchPartition {
     this.#line.replace(whole, halves);
   }
 
+  // See rules C9 and C8.
   /**
-   * The batch has failed for its callers. If it has sequence numbers it may still have been written, so the partition is resolved
-   * (C9). If neither it nor a later batch was ever sent, its sequence numbers are released instead (C8).
+   * The batch has failed for its callers. If it has sequence numbers it may still have been written, so the partition is resolved. If
+   * neither it nor a later batch was ever sent, its sequence numbers are released instead.
    */
   ended(batch: ProducerBatch, trigger: ResolutionTrigger, nowMs: number): readonly Decision[] {
     if (batch.hasSequence && this.#settings.idempotence) {
@@ -455,9 +464,10 @@ export class Partition implements BatchPartition {
     return this.#line.clear().filter(({ state }) => state !== 'settled');
   }
 
+  // See rules X3 and C7.
   /**
-   * Called before the partition's first batch in a transaction. Under the same epoch, sequences continue from the last commit
-   * (X3). That batch is sent alone, because Redpanda accepts it with any sequence number (C7).
+   * Called before the partition's first batch in a transaction. Under the same epoch, sequences continue from the last commit. That
+   * batch is sent alone, because Redpanda accepts it with any sequence number.
    */
   joinTransaction({ producerId, epoch }: ProducerIdentity): void {
     this.#gate.close();
@@ -492,7 +502,8 @@ export class Partition implements BatchPartition {
     return this.#decided();
   }
 
-  /** C10: a new producer id is there. */
+  // See rule C10.
+  /** Continues under a new producer ID. */
   takeIdentity(identity: ProducerIdentity): void {
     this.#moveTo('flowing');
     this.producerId = identity.producerId;

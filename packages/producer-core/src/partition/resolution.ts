@@ -1,6 +1,7 @@
 import type { ProducerBatch } from './batch.ts';
 
-/** Why a partition must determine which batches were written (C9). */
+// See rule C9.
+/** Why a partition must determine which batches were written. */
 export type ResolutionTrigger = 'delivery-timeout' | 'refused' | 'out-of-order' | 'unknown-producer';
 
 export type ResolutionStep =
@@ -11,8 +12,9 @@ export type ResolutionStep =
   /** The leader has none of what is left. */
   | { readonly do: 'bump' };
 
+// See rule C9.
 /**
- * The next step of resolution (C9), given the sequenced batches, oldest first, with none in flight. A batch known to be written
+ * The next step of resolution, given the sequenced batches, oldest first, with none in flight. A batch known to be written
  * appears only behind batches that need their own acknowledgement, and needs no probe.
  *
  * Every batch that was sent is probed, oldest first. One rejection proves nothing, because a restarted leader remembers only the

@@ -60,15 +60,17 @@ export interface ProducerPoolOptions {
    * @deprecated Has no effect: a pool has one producer, which serves all partitions concurrently.
    */
   readonly size?: number | undefined;
+  // See rule C17.
   /**
-   * The clock and timers (rule C17).
+   * The clock and timers.
    * @defaultValue `platformRuntime`
    */
   readonly runtime?: Runtime | undefined;
 }
 
+// See rule C16.
 /**
- * A long-lived producer for a whole process to share (rule C16). It is created on first use and recreated after being fenced. Use
+ * A long-lived producer for a whole process to share. It is created on first use and recreated after being fenced. Use
  * it wherever a {@link Producer} is expected.
  *
  * While no producer is ready, `send` and `sendBatch` wait in call order, and fail with `NO_PRODUCER` if it cannot be created.

@@ -39,14 +39,16 @@ export interface TransactionPoolOptions {
    * @defaultValue `60000`
    */
   readonly maxBlockMs?: number | undefined;
+  // See rule C17.
   /**
-   * The clock and timers (rule C17).
+   * The clock and timers.
    * @defaultValue `platformRuntime`
    */
   readonly runtime?: Runtime | undefined;
 }
 
-/** A pool of transactional producers, for concurrent transactions (rule X6). */
+// See rule X6.
+/** A pool of transactional producers, for concurrent transactions. */
 export interface TransactionPool extends AsyncDisposable {
   /**
    * Like {@link TransactionalProducer.transaction}, on an idle producer. If all are busy, calls wait in order. Records of

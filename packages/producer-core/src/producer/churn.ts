@@ -5,8 +5,9 @@ const shortLifeMs = 60_000;
 const windowMs = 300_000;
 const warnAt = 10;
 
+// See rule C16.
 /**
- * Rule C16. Each producer requests a producer ID and leaves producer state on every replica of every partition it wrote to, for a
+ * Each producer requests a producer ID and leaves producer state on every replica of every partition it wrote to, for a
  * day. A process that creates one per request silently fills broker memory.
  */
 export class ChurnWatch {

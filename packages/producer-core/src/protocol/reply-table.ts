@@ -1,7 +1,8 @@
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 
+// See rule C11.
 /**
- * How the producer handles each error code of a produce response (rule C11). A code without a row is `refused`, with `effect:
+ * How the producer handles each error code of a produce response. A code without a row is `refused`, with `effect:
  * 'maybe'`.
  *
  * `effect` says whether the attempt wrote the batch: `none` if the broker raises the error before appending, `maybe` if it can
@@ -13,13 +14,15 @@ export interface ReplyRow {
     | 'stored'
     /** Written by an earlier attempt; the offset in the response is not the batch's. */
     | 'duplicate'
-    /** Retry with the same sequence numbers after a backoff (C3). */
+    // See rule C3.
+    /** Retry with the same sequence numbers after a backoff. */
     | 'retry'
     /** Retry with the same sequence numbers after a metadata refresh. */
     | 'refresh-and-retry'
     /** As `refresh-and-retry`, but the batch fails after several such responses. */
     | 'unknown-topic'
-    /** A sequence gap: wait if this is not the oldest batch, otherwise resolve the partition (C9). */
+    // See rule C9.
+    /** A sequence gap: wait if this is not the oldest batch, otherwise resolve the partition. */
     | 'out-of-order'
     /** The broker has no state for this producer: resolve the partition, then bump the epoch. */
     | 'unknown-producer'
@@ -29,7 +32,8 @@ export interface ReplyRow {
     | 'fenced'
     /** Not authorized: the batch fails. */
     | 'unauthorized'
-    /** The batch fails, and its partition determines which batches were written (C9). */
+    // See rule C9.
+    /** The batch fails, and its partition determines which batches were written. */
     | 'refused';
   readonly effect: 'none' | 'maybe' | 'stored';
 }

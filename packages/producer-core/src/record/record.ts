@@ -16,8 +16,9 @@ export interface ProducerRecord {
   readonly headers?: RecordHeaders | undefined;
   /** Overrides the partitioner. */
   readonly partition?: number | undefined;
+  // See rule C19.
   /**
-   * Milliseconds since the Unix epoch. Old timestamps weaken duplicate detection on retries (rule C19).
+   * Milliseconds since the Unix epoch. Old timestamps weaken duplicate detection on retries.
    * @defaultValue the time of the call
    */
   readonly timestamp?: number | undefined;

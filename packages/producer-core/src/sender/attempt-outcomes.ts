@@ -14,8 +14,9 @@ import { pauseBeforeRetry, pauseForMarkers } from './retry-pause.ts';
 import type { SenderPorts } from './sender-ports.ts';
 import type { Settlement } from './settlement.ts';
 
+// See rule C11.
 /**
- * Consecutive unknown-topic responses before a topic's batches fail (rule C11). A new topic takes a moment to reach all brokers.
+ * Consecutive unknown-topic responses before a topic's batches fail. A new topic takes a moment to reach all brokers.
  */
 export const unknownTopicLimit = 5;
 
@@ -27,7 +28,8 @@ export type NextStep =
   /** A batch was split: this part must be recompressed. */
   | { readonly do: 'prepare'; readonly batch: ProducerBatch };
 
-/** How an attempt ended, and what that means for its batch and its partition (rule C11, row by row). */
+// See rule C11.
+/** How an attempt ended, and what that means for its batch and its partition. */
 export class AttemptOutcomes {
   readonly #ports: SenderPorts;
   readonly #settlement: Settlement;

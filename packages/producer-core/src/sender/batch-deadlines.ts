@@ -11,8 +11,9 @@ interface Silence {
   readonly sinceMs: number;
 }
 
+// See rule C8.
 /**
- * Tracks pending batches and their delivery timeouts (C8). While any is pending, it also checks every few seconds for
+ * Tracks pending batches and their delivery timeouts. While any is pending, it also checks every few seconds for
  * unresponsive brokers, since a frozen broker fails no request before it times out.
  */
 export class BatchDeadlines {

@@ -10,7 +10,8 @@ export class BrokerLane {
   readonly brokerId: number;
   /** How many partitions the broker leads. */
   partitions = 0;
-  /** Requests in flight, at most `maxInFlight` (C5). */
+  // See rule C5.
+  /** Requests in flight, at most `maxInFlight`. */
   inFlight = 0;
   /** When the last request was sent. */
   sentAtMs = 0;
@@ -28,7 +29,8 @@ export class BrokerLane {
     this.brokerId = brokerId;
   }
 
-  /** Whether open batches linger (C18). */
+  // See rule C18.
+  /** Whether open batches linger. */
   get isBusy(): boolean {
     return this.inFlight > 0 || this.isHeld;
   }

@@ -36,8 +36,9 @@ export class BrokerLanes {
     if (lane.isHeld) this.#endHold(lane);
   }
 
+  // See rule C18.
   /**
-   * Rule C18. A broker's cost is per batch, and each response releases callers whose next records spread over all brokers. If every
+   * A broker's cost is per batch, and each response releases callers whose next records spread over all brokers. If every
    * lane sent as soon as it was idle, each request would carry only part of them. Held lanes send together, in fuller batches.
    */
   hold(lane: BrokerLane): void {

@@ -24,15 +24,18 @@ export interface IdentitySource {
 
 /** What a transaction decides for the sender. */
 export interface TransactionRules {
-  /** Whether the partition's batches may be sent. If it must first be added to the transaction, it is woken afterwards (X4). */
+  // See rule X4.
+  /** Whether the partition's batches may be sent. If it must first be added to the transaction, it is woken afterwards. */
   admits(partition: Partition): boolean;
   /** What its produce requests say. */
   readonly requestFields: ProduceTransaction;
-  /** A request may still arrive, and must not affect the next transaction (X3). */
+  // See rule X3.
+  /** A request may still arrive, and must not affect the next transaction. */
   requireNewEpoch(): void;
   /** The cluster was replaced, and the new one knows nothing of the open transaction. */
   clusterChanged(): void;
-  /** Marks the transaction abort-only because a record is, or may be, missing (X1). */
+  // See rule X1.
+  /** Marks the transaction abort-only because a record is, or may be, missing. */
   markAbortOnly(error: Error): void;
 }
 
@@ -48,6 +51,7 @@ export interface SenderPorts extends SettlementPorts {
   readonly outages: Outages;
   /** Ends with the producer. */
   readonly lifetime: AbortSignal;
-  /** The producer stops permanently: a newer one has fenced it, or a state was impossible (C11). */
+  // See rule C11.
+  /** The producer stops permanently: a newer one has fenced it, or a state was impossible. */
   fatal(error: Error): void;
 }

@@ -82,7 +82,8 @@ export class Sender implements PartitionTimes {
     this.#deadlines.add(batch, batch.createdAtMs + this.#ports.options.deliveryTimeoutMs);
   }
 
-  /** The partition is checked once, at the end of the event-loop turn, however many records were appended (rule C18). */
+  // See rule C18.
+  /** The partition is checked once, at the end of the event-loop turn, however many records were appended. */
   recordAppended(partition: Partition): void {
     if (partition.isInTurn) return;
     partition.isInTurn = true;
@@ -186,9 +187,9 @@ export class Sender implements PartitionTimes {
     });
   }
 
+  // See rule C10.
   /**
-   * Drops idle partitions and retires their epoch. False if that must wait for a new producer ID because the epochs are exhausted
-   * (C10).
+   * Drops idle partitions and retires their epoch. False if that must wait for a new producer ID because the epochs are exhausted.
    */
   forget(partitions: readonly Partition[]): boolean {
     const { identity, lifetime, outages } = this.#ports;

@@ -16,11 +16,13 @@ export interface SettlementPorts {
   readonly stats: SenderStats;
   readonly deferred: DeferredCallbacks;
   readonly options: { readonly runtime: Runtime };
-  /** `null` in a producer without transactions. A failure makes one abort-only (X1). */
+  // See rule X1.
+  /** `null` in a producer without transactions. A failure makes one abort-only. */
   readonly transaction: { markAbortOnly(error: Error): void } | null;
 }
 
-/** Completes batches: updates counters immediately, and notifies callers exactly once (C13) through the deferred callbacks. */
+// See rule C13.
+/** Completes batches: updates counters immediately, and notifies callers exactly once through the deferred callbacks. */
 export class Settlement {
   readonly #ports: SettlementPorts;
   readonly #deadlines: BatchDeadlines;
@@ -30,7 +32,8 @@ export class Settlement {
     this.#deadlines = deadlines;
   }
 
-  /** Settles a batch that failed; or that is stored, where a later one of its epoch proved that (C9). */
+  // See rule C9.
+  /** Settles a batch that failed; or that is stored, where a later one of its epoch proved that. */
   end(batch: ProducerBatch, errorOf: (batch: ProducerBatch) => DeliveryError): void {
     const error = batch.knownStored ? null : errorOf(batch);
     batch.moveTo('settled');

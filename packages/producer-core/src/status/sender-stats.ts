@@ -13,7 +13,8 @@ export class SenderStats {
   resolutions = 0;
   epochBumps = 0;
   dataLossSuspected = 0;
-  /** Responses by the action taken (rule C11). */
+  // See rule C11.
+  /** Responses by the action taken. */
   readonly responses: Record<ReplyRow['action'], number> = {
     stored: 0,
     duplicate: 0,

@@ -1,12 +1,13 @@
 import type { ReplyRow } from '../protocol/reply-table.ts';
 import { SenderStats } from './sender-stats.ts';
 
+// See rule C11.
 /**
  * - `initializing`: connecting and requesting a producer ID.
  * - `ready`: accepts records.
  * - `closing`: rejects new records and flushes pending ones.
  * - `closed`: has shut down.
- * - `fenced`: stopped by a fatal error (C11).
+ * - `fenced`: stopped by a fatal error.
  */
 export type ProducerState = 'initializing' | 'ready' | 'closing' | 'closed' | 'fenced';
 
@@ -34,11 +35,13 @@ export interface ProducerStats {
   /** Attempts that got no response. */
   readonly attemptsLost: number;
   readonly splits: number;
-  /** How often a partition had to determine which batches were written (rule C9). */
+  // See rule C9.
+  /** How often a partition had to determine which batches were written. */
   readonly resolutions: number;
   readonly epochBumps: number;
   readonly dataLossSuspected: number;
-  /** Produce responses, per batch, by the action that the producer took (rule C11). Only a test double may omit it. */
+  // See rule C11.
+  /** Produce responses, per batch, by the action that the producer took. Only a test double may omit it. */
   readonly responses?: Readonly<Record<ReplyRow['action'], number>>;
   /** @deprecated Use `responses`. */
   readonly answers: Readonly<Record<ReplyRow['action'], number>>;

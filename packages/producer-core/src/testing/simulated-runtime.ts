@@ -44,8 +44,9 @@ export class SimulationError extends Error {
 const defaultMaxSteps = 1_000_000;
 const tasksShownInErrors = 10;
 
+// See rules C17 and M7.
 /**
- * A {@link Runtime} on virtual time (rules C17, M7). Nothing happens until it is driven: {@link run}, {@link advance} and
+ * A {@link Runtime} on virtual time. Nothing happens until it is driven: {@link run}, {@link advance} and
  * {@link settle} run one task after the other, and let every microtask drain before the next.
  *
  * What runs on it must take time, timers and randomness from it alone. Promises are fine; real I/O and worker threads are not.

@@ -40,7 +40,8 @@ export interface Gone {
  */
 const surelyKnownForMs = 3_600_000;
 
-/** The producer's session with its transaction coordinator: producer ID, epoch and transaction protocol version (X4). */
+// See rule X4.
+/** The producer's session with its transaction coordinator: producer ID, epoch and transaction protocol version. */
 export class CoordinatedSession {
   readonly identity = new TransactionalIdentity();
   readonly transactionalId: string;
@@ -97,7 +98,8 @@ export class CoordinatedSession {
     this.#versionCheckedAtMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Bumps the epoch. This is the only place that detects a newer producer with the same transactional ID (X5). */
+  // See rule X5.
+  /** Bumps the epoch. This is the only place that detects a newer producer with the same transactional ID. */
   async renew(untilMs: number): Promise<void> {
     await this.#takeEpoch('new-epoch', this.identity.current, untilMs);
   }
@@ -115,7 +117,8 @@ export class CoordinatedSession {
     );
   }
 
-  /** Sends EndTxn, or retries an unconfirmed one (X2). */
+  // See rule X2.
+  /** Sends EndTxn, or retries an unconfirmed one. */
   async end(how: 'commit' | 'abort', untilMs: number): Promise<End> {
     const { identity, requestFields } = this;
     const { undecided } = this.#coordinators;

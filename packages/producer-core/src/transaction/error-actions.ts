@@ -5,12 +5,13 @@ import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 /** The purpose of a coordinator request. `commit` and `abort` are both EndTxn. */
 export type Operation = 'identity' | 'partitions' | 'group' | 'offsets' | 'commit' | 'abort';
 
+// See rule X5.
 /**
  * - `again`: retry after a backoff.
  * - `soon`: the previous transaction's markers are still being written; retry after a short backoff.
  * - `elsewhere`: look up the coordinator again, then retry.
  * - `abort`: the transaction can no longer commit. Abort it; the producer stays usable.
- * - `renew`: no transaction is open under this epoch. Request the next epoch; that response shows why (X5).
+ * - `renew`: no transaction is open under this epoch. Request the next epoch; that response shows why.
  * - `refused`: no epoch can be obtained.
  */
 export type ErrorAction = 'done' | 'again' | 'soon' | 'elsewhere' | 'abort' | 'renew' | 'refused';
@@ -73,7 +74,8 @@ const columns: Readonly<Record<Operation, Column>> = {
   abort: { own: nothing, others: 'renew' },
 };
 
-/** The action for an error code in the response to `operation` (X4). */
+// See rule X4.
+/** The action for an error code in the response to `operation`. */
 export function actionFor(operation: Operation, errorCode: number): ErrorAction {
   if (errorCode === code.NONE) return 'done';
   const { own, others } = columns[operation];

@@ -73,9 +73,9 @@ export class OpenTransaction {
     this.#cut.reject(error);
   }
 
+  // See rule X4.
   /**
-   * Whether the partition's batches may be sent. In version 2 its leader adds it to the transaction; in version 1 the client does
-   * (X4).
+   * Whether the partition's batches may be sent. In version 2 its leader adds it to the transaction; in version 1 the client does.
    */
   admits(partition: Partition): boolean {
     if (this.#members.has(partition)) return true;
@@ -114,7 +114,8 @@ export class OpenTransaction {
     this.#isAdding = false;
   }
 
-  /** What was consumed is committed with the rest, or not at all (X7). */
+  // See rule X7.
+  /** What was consumed is committed with the rest, or not at all. */
   addConsumed(): Promise<void> {
     this.offsetCommitsDone = this.#addConsumed();
     return this.offsetCommitsDone;

@@ -72,7 +72,8 @@ export function fencedError(transactionalId: string, present: ProducerIdentity, 
   );
 }
 
-/** The transaction is aborted because of `cause`, whether or not a caller observed it (X1). */
+// See rule X1.
+/** The transaction is aborted because of `cause`, whether or not a caller observed it. */
 export function abortOnlyError(transactionalId: string, cause: Error): TransactionError {
   if (cause instanceof TransactionError) return cause;
   if (isForgotten(cause)) return forgottenError(transactionalId, cause);

@@ -48,7 +48,8 @@ export interface TransactionRecords {
   fatal(error: Error): void;
 }
 
-/** The transaction state machine: runs a producer's transactions one after another (X1 to X3). */
+// See rules X1 to X3.
+/** The transaction state machine: runs a producer's transactions one after another. */
 export class TransactionManager implements TransactionRules {
   readonly #session: CoordinatedSession;
   readonly #records: TransactionRecords;

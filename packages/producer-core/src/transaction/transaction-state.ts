@@ -1,11 +1,12 @@
+// See rules X1 and X2.
 /**
  * - `idle`: no transaction; the next one may begin.
  * - `beginning`: completing what the previous one left unconfirmed.
  * - `open`: accepts records.
  * - `settling`: a commit was requested and waits for all sends.
- * - `abortOnly`: a send failed or it timed out, so it can only be aborted (X1).
+ * - `abortOnly`: a send failed or it timed out, so it can only be aborted.
  * - `ending`: EndTxn is in flight.
- * - `unclear`: EndTxn was not confirmed in time (X2).
+ * - `unclear`: EndTxn was not confirmed in time.
  * - `stopped`: the producer was fenced or closed.
  */
 export type TransactionState =

@@ -38,8 +38,9 @@ export interface ConnectionOptions {
   readonly onNextTurn: () => void;
 }
 
+// See rule T3.
 /**
- * Pipelines requests and matches responses in order (T3). Queueing and timeouts belong to the link; nothing is retried.
+ * Pipelines requests and matches responses in order. Queueing and timeouts belong to the link; nothing is retried.
  */
 export class Connection {
   readonly #options: ConnectionOptions;
@@ -213,9 +214,10 @@ export class Connection {
     afterMicrotasks(this.#flush);
   }
 
+  // See rule T4.
   /**
-   * Closes the connection and fails every in-flight call with `errorOf(call)`. With calls in flight the socket is reset
-   * (T4): a graceful close could keep delivering requests for seconds after they have been retried.
+   * Closes the connection and fails every in-flight call with `errorOf(call)`. With calls in flight the socket is reset: a graceful
+   * close could keep delivering requests for seconds after they have been retried.
    */
   close(error: TransportError, errorOf: (call: Call) => TransportError = () => error): void {
     if (this.#closedWith) return;

@@ -1,6 +1,7 @@
 import type { TransportError } from '@sendonce/kafka-protocol/common';
 import type { Connection } from './connection.ts';
 
+// See rule T3.
 /**
  * The state of a link.
  *
@@ -9,7 +10,7 @@ import type { Connection } from './connection.ts';
  * - `ready`: calls are sent.
  * - `renewing`: calls are sent, while a replacement is opened before the SASL session expires.
  * - `probing`: calls are sent, while a second connection tests whether this one is dead or the broker is slow.
- * - `draining`: the replacement is open; calls are queued until the old connection's responses arrive (T3).
+ * - `draining`: the replacement is open; calls are queued until the old connection's responses arrive.
  * - `closed`: final; further calls fail with the reason.
  */
 export type LinkState =

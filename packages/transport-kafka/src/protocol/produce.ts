@@ -39,7 +39,8 @@ export interface ProduceContext {
   readonly onHints: (brokers: readonly BrokerMetadata[]) => void;
 }
 
-/** Record batches are passed through without copying (T1). */
+// See rule T1.
+/** Record batches are passed through without copying. */
 export function produceRequest(
   request: ProduceRequest,
   context: ProduceContext,

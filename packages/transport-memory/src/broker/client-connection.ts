@@ -42,8 +42,9 @@ interface Pending {
 
 type State = 'opening' | 'open' | 'closed';
 
+// See rules T3 and T4.
 /**
- * The client's end of a connection (T3, T4). As over a socket, requests are written in call order at the end of the
+ * The client's end of a connection. As over a socket, requests are written in call order at the end of the
  * event-loop turn and get their responses in a later turn. A request timeout closes the connection.
  */
 export class ClientConnection implements SocketClient {
@@ -298,7 +299,8 @@ export class ClientConnection implements SocketClient {
     this.close(`${why} (broker ${this.brokerId})`, 'CONNECTION_LOST', 'reset');
   }
 
-  /** Closes the connection and rejects all pending requests (T4). Requests already written may still be processed. */
+  // See rule T4.
+  /** Closes the connection and rejects all pending requests. Requests already written may still be processed. */
   close(why: string, code: string, ending: Ending = 'end'): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';

@@ -3,17 +3,23 @@ export type Profile = 'tutorial' | 'kafka-4' | 'redpanda';
 
 /** The only differences between the profiles. */
 export interface ProfileRules {
-  /** An unknown producer id whose first batch does not start at sequence 0 (M2). */
+  // See rule M2.
+  /** An unknown producer id whose first batch does not start at sequence 0. */
   readonly unknownProducer: 'refuse' | 'accept';
-  /** Batches per producer that a snapshot keeps (M4). */
+  // See rule M4.
+  /** Batches per producer that a snapshot keeps. */
   readonly snapshotWindow: number;
-  /** Whether a restarted replica keeps only the last batch of each producer (M4). */
+  // See rule M4.
+  /** Whether a restarted replica keeps only the last batch of each producer. */
   readonly restartNarrows: boolean;
-  /** What idle time is measured from (M5): the last append, or the newest record's timestamp. */
+  // See rule M5.
+  /** What idle time is measured from: the last append, or the newest record's timestamp. */
   readonly idleSince: 'write' | 'record-timestamp';
-  /** Whether entries expire exactly on time or at the next periodic check (M5). */
+  // See rule M5.
+  /** Whether entries expire exactly on time or at the next periodic check. */
   readonly expiry: 'exact' | 'at-checks';
-  /** Whether an entry is removed when retention deletes its last batch (M5). */
+  // See rule M5.
+  /** Whether an entry is removed when retention deletes its last batch. */
   readonly retentionForgets: boolean;
   /** Whether a partition checks the sequence number of a transaction's first batch. */
   readonly checksFirstOfTransaction: boolean;

@@ -1,4 +1,5 @@
-/** The transport conformance suite (T5) on an in-memory cluster, as tests for any runner. It needs `@sendonce/producer-core`. */
+// See rule T5.
+/** The transport conformance suite on an in-memory cluster, as tests for any runner. It needs `@sendonce/producer-core`. */
 
 import { platformRuntime, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport, Transport } from '@sendonce/kafka-protocol/transport';

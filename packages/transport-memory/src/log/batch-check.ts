@@ -35,8 +35,9 @@ const { CORRUPT_MESSAGE, INVALID_RECORD, MESSAGE_TOO_LARGE, TRANSACTIONAL_ID_AUT
 const batchLengthMin = 14;
 const codecIdMax = 4;
 
+// See rule M3.
 /**
- * Rule M3: checks that the bytes are exactly one valid batch and returns its header. The checks run in Kafka's order,
+ * Checks that the bytes are exactly one valid batch and returns its header. The checks run in Kafka's order,
  * so that a batch with several defects gets the same error. `isInTransaction`: whether the request has a transactional
  * ID.
  */

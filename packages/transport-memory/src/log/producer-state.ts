@@ -2,7 +2,8 @@ import type { ProfileRules } from '../config/profile.ts';
 import { hasProducerId, type LogBatch } from './log-batch.ts';
 import { decodeMarker, type TransactionMarker } from './marker.ts';
 
-/** Batches retained per producer, which equals the producer's in-flight limit (rule C5). */
+// See rule C5.
+/** Batches retained per producer, which equals the producer's in-flight limit. */
 export const rememberedBatches = 5;
 
 /** Metadata of a recent batch in the producer state (Kafka's `BatchMetadata`). */
@@ -134,7 +135,8 @@ export class ProducerEntry {
 
 export interface ProducerStateOptions {
   readonly rules: ProfileRules;
-  /** Idle time after which an entry expires (M5). */
+  // See rule M5.
+  /** Idle time after which an entry expires. */
   readonly producerIdExpirationMs: number;
 }
 
@@ -229,7 +231,8 @@ export class ProducerState {
     if (entry.transactionOffset !== null) this.#open.add(producerId);
   }
 
-  /** Removes entries that are idle at `nowMs` (M5) and returns their producer IDs. */
+  // See rule M5.
+  /** Removes entries that are idle at `nowMs` and returns their producer IDs. */
   expire(nowMs: number): bigint[] {
     return this.#removeWhere((entry) => this.#isIdle(entry, nowMs));
   }

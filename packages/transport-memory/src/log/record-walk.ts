@@ -9,9 +9,10 @@ export interface RecordWalkOptions {
   readonly checkOffsetDeltas: boolean;
 }
 
+// See rule M3.
 /**
  * Checks that the bytes from `start` hold exactly `count` well-formed records (KIP-98's record format), as a broker does
- * before it stores a batch (M3). Returns what is wrong, or null. Allocates nothing.
+ * before it stores a batch. Returns what is wrong, or null. Allocates nothing.
  */
 export function findRecordFault(
   bytes: Uint8Array,

@@ -117,9 +117,9 @@ export class Replica {
     return new Map(Array.from(this.#state.entries(), ([producerId, entry]) => [producerId, entry.copy()]));
   }
 
+  // See rule M4.
   /**
-   * Appends a batch and updates the producer state. Returns whether a segment rolled, which snapshots the prior state
-   * (M4).
+   * Appends a batch and updates the producer state. Returns whether a segment rolled, which snapshots the prior state.
    */
   append(batch: LogBatch): boolean {
     this.#runDueCheck();
@@ -192,7 +192,8 @@ export class Replica {
     }
   }
 
-  /** Removes batches that end at or after `offset`, and their producer state (M6). */
+  // See rule M6.
+  /** Removes batches that end at or after `offset`, and their producer state. */
   truncateTo(offset: number): LogBatch[] {
     const removed = this.log.truncateTo(offset);
     this.highWatermark = Math.min(this.highWatermark, this.log.logEndOffset);
@@ -224,7 +225,8 @@ export class Replica {
     this.#report(this.#state.forgetBefore(this.log.logStartOffset), 'retention');
   }
 
-  /** Recovery: loads the newest valid snapshot and replays the log after it (M4). */
+  // See rule M4.
+  /** Recovery: loads the newest valid snapshot and replays the log after it. */
   restart({ cleanStop }: { readonly cleanStop: boolean }): void {
     if (cleanStop) this.#takeSnapshot();
     this.#rebuildState();
@@ -233,7 +235,8 @@ export class Replica {
     this.#lastCheckMs = this.#options.runtime.monotonicMs();
   }
 
-  /** Runs the expiry check now, as the broker does at its interval (M5). */
+  // See rule M5.
+  /** Runs the expiry check now, as the broker does at its interval. */
   expireProducers(): bigint[] {
     const gone = this.#state.expire(this.#options.runtime.wallClockMs());
     this.#report(gone, 'idle');

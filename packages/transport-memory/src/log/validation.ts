@@ -29,8 +29,9 @@ const accept: ValidationResult = { kind: 'accept' };
 /** An entry without an epoch cannot be validated against. */
 const noEpoch = -1;
 
+// See rule M2.
 /**
- * Rule M2, as one decision. `entry` is the partition's state for the producer ID, if any.
+ * Checks a batch's epoch and sequence numbers, as one decision. `entry` is the partition's state for the producer ID, if any.
  *
  * | producer state | the batch has | result |
  * | --- | --- | --- |

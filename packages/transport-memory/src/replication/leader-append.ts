@@ -24,7 +24,8 @@ interface AppendPosition {
   readonly isOwned: boolean;
 }
 
-/** The result of an append, which is all or nothing (M3). */
+// See rule M3.
+/** The result of an append, which is all or nothing. */
 export type AppendOutcome =
   | { readonly kind: 'stored'; readonly header: RecordBatchHeader; readonly batch: LogBatch; readonly rolled: boolean }
   | {
@@ -43,7 +44,8 @@ export type AppendOutcome =
 
 const logAppendTimeBit = 0b1000;
 
-/** Validates the batch (M3), checks its sequence numbers (M2) and appends it as sent (M4). */
+// See rules M3, M2 and M4.
+/** Validates the batch, checks its sequence numbers and appends it as sent. */
 export function appendAsLeader(
   { replica, verifications }: PartitionMember,
   sent: Uint8Array,

@@ -59,7 +59,8 @@ export type ProduceDone = (result: ProducedPartition) => void;
 const { NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND, REQUEST_TIMED_OUT } =
   protocolErrorCodes;
 
-/** A partition: its replicas, leadership and replication (M6). */
+// See rule M6.
+/** A partition: its replicas, leadership and replication. */
 export class Partition {
   readonly topic: string;
   readonly index: number;

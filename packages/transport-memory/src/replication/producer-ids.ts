@@ -22,9 +22,10 @@ export interface ProducerIdControllerOptions {
   readonly record: RecordEvent;
 }
 
+// See rule M1.
 /**
- * The controller's part of rule M1. Blocks are persisted before they are granted, so no ID is issued twice; a block
- * lost in a restart is never used.
+ * The controller's part in issuing producer IDs: it grants blocks of them to brokers. Blocks are persisted before they are granted, so
+ * no ID is issued twice; a block lost in a restart is never used.
  */
 export class ProducerIdController implements ProducerIdBlockSource {
   readonly #options: ProducerIdControllerOptions;
@@ -73,7 +74,8 @@ export class ProducerIdController implements ProducerIdBlockSource {
   }
 }
 
-/** A broker's part of rule M1: issues the IDs of its block in order. */
+// See rule M1.
+/** A broker's part in issuing producer IDs: it issues the IDs of its block in order. */
 export class ProducerIdAllocator {
   readonly #brokerId: number;
   readonly #source: ProducerIdBlockSource;

@@ -1,7 +1,8 @@
 import type { PartitionMember } from './partition-member.ts';
 
+// See rule M6.
 /**
- * Rule M6: a follower copies the leader's bytes and builds its own producer state. Stored batches are immutable, so the
+ * A follower copies the leader's bytes and builds its own producer state. Stored batches are immutable, so the
  * logs share them.
  */
 export function copyFromLeader(follower: PartitionMember, leader: PartitionMember): void {

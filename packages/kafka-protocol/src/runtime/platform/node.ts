@@ -15,8 +15,9 @@ class ContextSnapshot extends AsyncResource {
 
 const programStart = new ContextSnapshot('sendonce');
 
+// See rule C17.
 /**
- * Rule C17: the sender's timers, sockets and requests belong to no caller. Without this, a batch would be traced as the child
+ * The sender's timers, sockets and requests belong to no caller. Without this, a batch would be traced as the child
  * of whichever request happened to append its first record, and that request's context would live as long as a socket.
  * The context is the one in which this module was loaded: the program's start.
  */

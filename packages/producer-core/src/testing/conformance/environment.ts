@@ -154,7 +154,8 @@ export interface ConformanceEnvironment {
 export interface ConformanceCase {
   /** A sentence; begins with the rules' numbers. */
   readonly name: string;
-  /** The rules that it checks, e.g. `['T2', 'T4']`. */
+  // The labels are the numbers of docs/internals/rules.md.
+  /** Short labels for the guarantees that the case checks, for grouping cases in a report. */
   readonly rules: readonly string[];
   readonly needs: readonly ConformanceCapability[];
   /**

@@ -8,7 +8,8 @@ import { requestCases } from './request-cases.ts';
 import { responseCases } from './response-cases.ts';
 import { transactionCases } from './transaction-cases.ts';
 
-/** Every case of the transport conformance suite (rule T5). Framework-free: each one asserts with `node:assert`. */
+// See rule T5.
+/** Every case of the transport conformance suite. Framework-free: each one asserts with `node:assert`. */
 export const conformanceCases: readonly ConformanceCase[] = [
   ...connectionCases,
   ...responseCases,

@@ -135,7 +135,10 @@ const denied = [
   code.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 ];
 
-/** Rule C11, row by row, as far as a broker (or somebody in between) can be made to respond so. */
+// See rule C11.
+/**
+ * The producer's action for each error code of a produce response, as far as a broker (or somebody in between) can be made to respond so.
+ */
 export const replyCases: readonly ConformanceCase[] = [
   ...retriableBefore.map((errorCode) => survives(errorCode, { carriedOut: false })),
   ...retriableAfter.map((errorCode) => survives(errorCode, { carriedOut: true })),

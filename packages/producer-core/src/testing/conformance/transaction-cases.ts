@@ -110,7 +110,8 @@ const everyApi: readonly ConformanceApi[] = [
   'endTxn',
 ];
 
-/** Transactions, in whichever version the cluster has (X4). */
+// See rule X4.
+/** Transactions, in whichever version the cluster has. */
 export const transactionCases: readonly ConformanceCase[] = [
   defineTransactionCase(
     ['X1', 'X3'],
