@@ -1,5 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { type OutputOptions, rolldown } from 'rolldown';
+import { markInternalSubpaths } from './bundle-internal-subpaths.ts';
 import { entryPointsOf, readManifest } from './workspaces.ts';
 
 // Runs in a package's folder, after tsc. Jest cannot require ES modules without an experimental flag, so each entry point gets a CommonJS
@@ -19,7 +20,10 @@ export function commonjsDeclarations(esm: string): string {
 }
 
 if (import.meta.main) {
-  const entries = entryPointsOf(readManifest(process.cwd()));
+  const manifest = readManifest(process.cwd());
+  // Both formats use these declarations.
+  markInternalSubpaths(manifest);
+  const entries = entryPointsOf(manifest);
   const built = await rolldown({
     input: Object.fromEntries(entries.map(({ subpath, esm }) => [subpath.slice(2) || 'index', esm])),
     platform: 'node',

@@ -14,7 +14,7 @@ export interface ModulePair {
   readonly values: readonly string[];
 }
 
-const compilerOptions = {
+export const compilerOptions = {
   target: 'ES2023',
   lib: ['ES2024', 'ESNext.Disposable'],
   module: 'NodeNext',
@@ -68,7 +68,7 @@ function compareModules(project: Project, modules: readonly ModulePair[]): Break
   return [...breaks, ...types.flatMap((compare) => compare())];
 }
 
-function exportsOf({ checker, program }: Project, file: string): Map<string, Declared> {
+export function exportsOf({ checker, program }: Project, file: string): Map<string, Declared> {
   const source = program.getSourceFile(file);
   const module = source && checker.getSymbolAtLocation(source);
   if (module === undefined) throw new Error(`${file} is missing or is not a module: run npm run build first`);
