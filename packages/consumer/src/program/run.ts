@@ -23,7 +23,10 @@ export function run(
   surroundings: Surroundings,
   name = 'sendonce-dead-letters',
 ): Promise<number> {
-  const program = new Command(name);
+  const program = new Command(name).addHelpText(
+    'before',
+    'Deprecated: use `sendonce dead-letters`, which takes the same arguments.\n',
+  );
   return runProgram(program, argv, surroundings, (setExitCode) =>
     defineDeadLetters(program, name, surroundings, setExitCode),
   );

@@ -18,6 +18,7 @@ export function connectionForPrisma(): PostgresClient | null {
  * ```ts
  * const prisma = new PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) });
  * ```
+ * @deprecated Use `joined(prisma)` from `sendonce`, and give the adapter your pool as it is.
  */
 export function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool {
   return poolView(pool, connectionForPrisma);
@@ -38,6 +39,7 @@ export interface PrismaTransactions<Transaction> {
  * ```ts
  * await withPrisma(prisma, client, (tx) => tx.entry.create({ data }));
  * ```
+ * @deprecated Use `joined(prisma)` from `sendonce`, once at start-up, and then query `prisma` itself.
  */
 export async function withPrisma<Transaction, T>(
   prisma: PrismaTransactions<Transaction>,

@@ -17,6 +17,7 @@ export interface TypeormDataSource<Manager> {
  * ```ts
  * await typeormManager(dataSource, client).save(entry);
  * ```
+ * @deprecated Use `joined(dataSource)` from `sendonce`, once at start-up, and then its own manager and repositories.
  */
 export function typeormManager<Manager>(dataSource: TypeormDataSource<Manager>, client: HandlerClient): Manager {
   const connection = connect(client);

@@ -29,6 +29,7 @@ export async function runBroker(
   // A console ignores a closed pipe.
   const output = new Console(surroundings.stdout);
   const command = new Command(name)
+    .addHelpText('before', 'Deprecated: use `sendonce broker`, which takes the same arguments.')
     .exitOverride()
     .showSuggestionAfterError(false)
     .configureOutput({ writeOut: (text) => output.log(text.trimEnd()), outputError: () => {} });
