@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { citationProblems } from './citations.ts';
+import { citationProblems, shippedCitationProblems } from './citations.ts';
 
 const rulesPage = ['# Rules', '', '**C1 Encode once.** As in C2.'].join('\n');
 const listed = ' * P1: It happened (a client)\n';
@@ -21,5 +21,12 @@ it('a rule that no test cites is named', () => {
   const source = { path: 'packages/a/src/a.test.ts', text: `${listed}test('C1: …')` };
   expect(citationProblems(rulesPage, [source])).toEqual([
     'docs/internals/rules.md: no test cites P1, so nothing shows that it is kept',
+  ]);
+});
+
+it('a shipped docstring may not cite a rule, but the code beside it may contain such a word', () => {
+  const text = "/** Words. */\ntype Rule = 'C2';\n/**\n * Encoded once (rule C1).\n */";
+  expect(shippedCitationProblems([{ path: 'a.d.ts', text }])).toEqual([
+    'a.d.ts: a docstring cites C1; say the fact in words, and cite the rule in a // comment',
   ]);
 });

@@ -34,3 +34,12 @@ export function citationProblems(rulesPage: string, sources: readonly SourceText
     problems.push(`docs/internals/rules.md: no test cites ${rule}, so nothing shows that it is kept`);
   return problems;
 }
+
+/** Editors show the docstrings of built declarations to users, to whom a rule's number says nothing. Line comments are not shipped there. */
+export function shippedCitationProblems(declarations: readonly SourceText[]): string[] {
+  return declarations.flatMap(({ path, text }) =>
+    (text.match(/\/\*\*[\s\S]*?\*\//g) ?? [])
+      .flatMap((docstring) => docstring.match(citation) ?? [])
+      .map((rule) => `${path}: a docstring cites ${rule}; say the fact in words, and cite the rule in a // comment`),
+  );
+}
