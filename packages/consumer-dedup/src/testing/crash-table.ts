@@ -6,11 +6,14 @@ const columns: readonly (readonly [Durability, string])[] = [
   ['memory', 'Memory'],
 ];
 
+/** Three crash points share this description. They become one row of the table for as long as their results are equal. */
+const beforeEffect = 'before the handler has had its effect';
+
 /** Each crash point in words that need no knowledge of the store's steps, since a reader may look at one row alone. */
 const moments: Readonly<Record<CrashPoint['id'], string>> = {
-  'before-claim': 'before it has looked up the idempotency key',
-  'after-claim': 'after it has reserved the idempotency key, but before the handler starts',
-  'during-handler': 'in the handler, before the handler’s effect',
+  'before-claim': beforeEffect,
+  'after-claim': beforeEffect,
+  'during-handler': beforeEffect,
   'after-effect': 'after the handler’s effect, but before the idempotency key is stored as done',
   'after-mark': 'after the idempotency key is stored as done, but before the offset is committed to Kafka',
 };
@@ -23,7 +26,7 @@ export function crashTable(): string {
   );
   const names = ['The process dies', ...columns.map(([, name]) => name)];
   const vanished = row([withHost, ...columns.map(([durability]) => hostVanishes[durability])]);
-  return [row(names), row(names.map(() => '---')), ...rows, vanished].join('\n');
+  return [row(names), row(names.map(() => '---')), ...new Set(rows), vanished].join('\n');
 }
 
 function cell({ holds }: CrashPoint, durability: Durability): string {
