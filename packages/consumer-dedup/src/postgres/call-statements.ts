@@ -14,6 +14,9 @@
 // A version column would need a migration, and would miss the writes of earlier releases; the sum of hashes has neither drawback. An
 // advisory lock on the event, taken earlier in the same request, keeps other runs from writing between a comparison and its commit.
 //
+// One race remains: a run may commit just as the other starts a call that the first never made. No warning is logged for that call, but its
+// row stays, so `sendonce status` lists it as unsettled.
+//
 // The `inOrder` forms also check that a failover has not lost the event's predecessor, so that no call is made out of order: see
 // `failover/key-order.ts`.
 
