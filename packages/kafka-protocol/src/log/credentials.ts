@@ -1,9 +1,12 @@
 /** Each pattern's first group is kept: a URL's user name, a parameter's name, an authentication scheme. */
 const credentials = [
   // A base64 password may have a slash that nobody encoded. Digits before the slash are taken for a port, and what follows for a path.
-  /(:\/\/[^\s:/@[]{0,200}:)(?:[^\s/]{1,500}|(?!\d{1,5}\/)[^\s@]{1,500})(?=@)/g,
-  // A value that is already masked is left alone, so that masking twice does not remove the character after it.
-  /((?:password|passwd|pwd|secret|token|api[_-]?key|signature)(?:=|"\s?:\s?))(?!\*{3})(?:"[^"]{0,500}"|'[^']{0,500}'|[^\s&;,]+)/gi,
+  // A leading bracket starts an IPv6 address.
+  /(:\/\/(?!\[)[^\s:/@]{0,200}:)(?:[^\s/]{1,500}|(?!\d{1,5}\/)[^\s@]{1,500})(?=@)/g,
+  // The path of these URLs names a database, and hardly ever has an @. So here, digits and a slash before an @ start a base64 password.
+  /((?:postgres(?:ql)?|mysql|mongodb(?:\+srv)?|rediss?|amqps?):\/\/[^\s:/@]{0,200}:)\d{1,5}\/[\w+/=-]{0,500}(?=@)/g,
+  // A value of exactly *** is left alone, so that masking twice does not remove the punctuation after it, or what `inOneLine` put there.
+  /((?:password|passwd|pwd|secret|token|api[_-]?key|signature)(?:=|"\s?:\s?))(?!\*{3}[)\]}>"'.:]{0,20}(?:[\s&;,…]|\\u\{|$))(?:"[^"]{0,500}"|'[^']{0,500}'|[^\s&;,]+)/gi,
   /(\bBearer )[\w.~+/=-]{16,}/g,
 ];
 
