@@ -1,5 +1,5 @@
 import type { Consumer } from '@sendonce/consumer';
-import { outsideCallers, RunningItems, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { isKafkaOutage, outsideCallers, RunningItems, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { callback, duration, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { OutboxRelay } from '@sendonce/outbox';
@@ -13,7 +13,6 @@ import { RetryTopicReaders } from './consuming/retry-topic-readers.ts';
 import type { Databases } from './database/open.ts';
 import { type ClientHealth, type ClientState, healthOf } from './health.ts';
 import { untilIdle } from './idle.ts';
-import { isOutage } from './kafka/outage.ts';
 import { ensureTopics, readTopics, type Topics } from './kafka/topics.ts';
 import type { Cancel, KeyStore, Publish } from './model/context.ts';
 import type { Log } from './model/log.ts';
@@ -127,7 +126,7 @@ export class RunningClient implements Client {
       await ensure(settings.waitForBrokersMs ?? 0);
     } catch (error) {
       // With an outbox, a service must be able to start and accept events while Kafka is down.
-      if (settings.waitForBrokersMs !== undefined || !isOutage(error)) throw error;
+      if (settings.waitForBrokersMs !== undefined || !isKafkaOutage(error)) throw error;
       log(`Kafka is unavailable. These topics are created when it returns: ${names.join(', ')}.`, {
         code: 'SENDONCE_WAITING_FOR_BROKERS',
       });

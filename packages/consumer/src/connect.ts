@@ -1,4 +1,4 @@
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { isKafkaOutage } from '@sendonce/kafka-protocol/common';
 import { StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Observer } from './observe/observer.ts';
 import type { ResolvedOptions } from './options.ts';
@@ -25,7 +25,7 @@ export async function connect(
     try {
       return await transport.connect();
     } catch (error) {
-      if (startsDuringOutage && error instanceof TransportError && error.retriable) return;
+      if (startsDuringOutage && isKafkaOutage(error)) return;
       const { pauseMs, warning } = attempts.after(error);
       if (warning !== null) observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS', { err: error });
       await new Condition(runtime).wait(pauseMs);

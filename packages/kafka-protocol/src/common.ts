@@ -9,6 +9,7 @@ export {
   TransportError,
   type TransportErrorKind,
 } from './errors/errors.ts';
+export { isKafkaOutage } from './errors/outage.ts';
 export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { issuesText } from './formats/schema-issues.ts';

@@ -6,7 +6,13 @@ import {
   protocolErrorCodes,
   type ValueOf,
 } from '@sendonce/kafka-protocol';
-import { ProtocolError, type Runtime, TransportError, withoutPauses } from '@sendonce/kafka-protocol/common';
+import {
+  isKafkaOutage,
+  ProtocolError,
+  type Runtime,
+  TransportError,
+  withoutPauses,
+} from '@sendonce/kafka-protocol/common';
 import type {
   ClusterMetadata,
   MetadataOptions,
@@ -186,7 +192,7 @@ export class KafkaTransport implements ProtocolTransport {
         await this.#metadata([], false, others <= 0);
         return;
       } catch (error) {
-        const isItsOwn = error instanceof TransportError && error.retriable && error.code !== 'NO_BROKER_REACHABLE';
+        const isItsOwn = isKafkaOutage(error) && error.code !== 'NO_BROKER_REACHABLE';
         if (others <= 0 || !isItsOwn || signal?.aborted) throw error;
       }
     }

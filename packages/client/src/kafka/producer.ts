@@ -1,11 +1,10 @@
-import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { isKafkaOutage, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Transport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterSource } from '@sendonce/outbox/internal';
 import { combineHooks, createProducer, createProducerPool, type Producer } from '@sendonce/producer-core';
 import type { Log } from '../model/log.ts';
 import { TimeLimit } from '../model/time.ts';
 import type { Settings } from '../settings/options.ts';
-import { isOutage } from './outage.ts';
 
 /** How long a client with an outbox waits for its producer at start-up: long enough for wrong credentials to make `createClient` reject. */
 const firstAttemptMs = 3_000;
@@ -36,7 +35,7 @@ export async function startProducer(
       }).catch((error: unknown) => {
         // The producer's error advises setting waitForBrokersMs. That advice is useless with an outbox, whose relay retries anyway, so the
         // error's cause is thrown instead.
-        throw postgres !== undefined && isOutage(error) && isOutage(error.cause) ? error.cause : error;
+        throw postgres !== undefined && isKafkaOutage(error) && isKafkaOutage(error.cause) ? error.cause : error;
       });
     },
   });

@@ -1,5 +1,6 @@
 import {
   backoffMs,
+  isKafkaOutage,
   ProtocolError,
   type RetryPolicyOptions,
   type Runtime,
@@ -152,5 +153,5 @@ function checked(identity: ProducerIdentity): ProducerIdentity {
 
 function isTransient(error: unknown): boolean {
   if (error instanceof ProtocolError) return isRetriableForIdentity(error.errorCode);
-  return error instanceof TransportError && error.retriable;
+  return isKafkaOutage(error);
 }
