@@ -175,6 +175,16 @@ export class HandlingState {
     this.#isBusy = false;
   }
 
+  /** Counts a call as in `stage` until `work` has ended. Code that runs for every message uses `enter` and `leave`, which allocate nothing. */
+  async inStage<T>(stage: CallStage, work: () => T): Promise<Awaited<T>> {
+    this.enter(stage);
+    try {
+      return await work();
+    } finally {
+      this.leave(stage);
+    }
+  }
+
   enter(stage: CallStage): void {
     this.#calls[stage]++;
   }

@@ -21,7 +21,6 @@ import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { CrashCount } from '../partition/crashes.ts';
-import type { CallStage } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import type { Skips } from '../partition/skips.ts';
@@ -49,7 +48,7 @@ interface Dependencies {
 export function withSuspectsAlone(pipeline: Pipeline, deps: Dependencies): Pipeline {
   const gate = Gate.of(deps.sharedRuntime);
   const suspects = new Suspects(pipeline.run, gate, deps);
-  const run: Step = (delivery) => inStage('amongSuspects', delivery, () => suspects.run(delivery));
+  const run: Step = (delivery) => delivery.partition.handling.inStage('amongSuspects', () => suspects.run(delivery));
   const hasNoSuspects = ({ commits }: Partition): boolean => gate.isOpen && commits.crashes?.hasSuspects !== true;
   return {
     ...pipeline,
@@ -83,7 +82,7 @@ class Suspects {
     if (crashes !== null && messages.length === 1 && crashes.isSuspect(offset)) {
       const count = crashes.crashesOf(offset);
       try {
-        if (await inStage('suspect', delivery, () => this.#runSuspect(delivery, crashes, offset))) return;
+        if (await partition.handling.inStage('suspect', () => this.#runSuspect(delivery, crashes, offset))) return;
       } catch (thrown) {
         const failure = AttemptFailure.of(thrown);
         failure.crashes = count - (isCrash(thrown) ? 1 : 0);
@@ -98,7 +97,7 @@ class Suspects {
   async #runSuspect(delivery: Delivery, crashes: CrashCount, offset: number): Promise<boolean> {
     const { skips, holdKeys } = this.#deps;
     const { partition } = delivery;
-    const { pass } = partition;
+    const { pass, handling } = partition;
     const gate = this.#gate;
     if (crashes.takeFailure(offset)) {
       // An operator may have given the message up with `sendonce skip`, so the skips are loaded now. Otherwise the retry could kill the
@@ -109,7 +108,7 @@ class Suspects {
     if (crashes.beginSearch(gate.aloneMs) || crashes.crashesOf(offset) > 0) this.#log(partition, crashes, offset);
     const leftMs = (): number => Math.ceil(stableAfterMs - gate.ageMs);
     if (crashes.isDeciding(offset))
-      await inStage('awaitingUptime', delivery, () => gate.waitWhile(() => leftMs() > 0, partition, pass, leftMs));
+      await handling.inStage('awaitingUptime', () => gate.waitWhile(() => leftMs() > 0, partition, pass, leftMs));
     const started = await gate.alone(partition, pass, async () => {
       if (crashes.runsOut(gate.aloneMs)) await this.#commit(partition, pass);
       return crashes.isSuspect(offset) ? this.#startAlone(delivery, crashes, offset) : null;
@@ -152,7 +151,7 @@ class Suspects {
 
   /** Runs an attempt whose wait is over. Until then, `health()` must not blame the attempt's handler for its partition's standstill. */
   #admit(delivery: Delivery): Promise<unknown> {
-    return inStage('admitted', delivery, () => this.#next(delivery));
+    return delivery.partition.handling.inStage('admitted', () => this.#next(delivery));
   }
 
   #log({ topic, partition, name }: Partition, crashes: CrashCount, offset: number): void {
@@ -163,15 +162,6 @@ class Suspects {
         ? `The process has ended ${count === 1 ? 'once' : `${count} times`} while it handled only the message at offset ${offset} of ${name}. That message runs alone again${when}.`
         : `The last owners of ${name} ended without progress or close(). To find a message that crashes the process, messages now run one at a time, for about ${(crashes.searchLimitMs ?? 0) / 1_000} s.`;
     this.#deps.observer.warn(line, 'SENDONCE_CRASH_SEARCH', { topic, partition, offset });
-  }
-}
-
-async function inStage<T>(stage: CallStage, { partition: { handling } }: Delivery, work: () => T): Promise<Awaited<T>> {
-  handling.enter(stage);
-  try {
-    return await work();
-  } finally {
-    handling.leave(stage);
   }
 }
 
