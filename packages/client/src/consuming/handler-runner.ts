@@ -18,13 +18,7 @@ import { clientPartOf, type HandledMessages } from '../model/client-attempt.ts';
 import type { Publisher } from '../publishing/publisher.ts';
 
 /** A {@link RunHandler} that can describe the run's events and calls in `actions`. */
-export type HandlerRunner = <Given, Context extends object>(
-  handler: (given: Given, context: Context) => unknown,
-  given: Given,
-  context: Context,
-  host: HandlerHost,
-  actions?: string[],
-) => unknown;
+export type HandlerRunner = RunHandler<[actions?: string[]]>;
 
 /** Creates the runner for one consumer. */
 export function handlerRunner(publisher: Publisher, group: GroupCalls, isDeduplicated: boolean): HandlerRunner {
@@ -41,7 +35,7 @@ export function handlerRunner(publisher: Publisher, group: GroupCalls, isDedupli
             return result;
           }),
         )
-        .catch((error: unknown) => Promise.reject(publisher.failureOf(attempt, error)));
+        .catch((error: unknown) => Promise.reject(clientPartOf(attempt)?.codecOutage ?? error));
     return claimed === null ? attempt.run(run) : run();
   };
 }

@@ -26,6 +26,13 @@ export interface ClientAttempt extends AttemptOwner {
   context: (Publishing & { readonly call?: Call }) | null;
   /** The functions that `currentContext()` returns in each `sendonce.transaction` that is nested in this attempt. */
   nestedContexts: WeakMap<NestedScope, Publishing> | null;
+  /** Resolves when the attempt's latest events have been validated and encoded. */
+  encoding: Promise<unknown> | null;
+  /**
+   * The error with which a `publish` rejected because its codec was unavailable, or `null`. A handler that fails is reported with this
+   * error, since application code may have caught it and thrown another.
+   */
+  codecOutage: unknown;
 }
 
 /**

@@ -35,10 +35,6 @@ export class Publisher {
   readonly #findings: Findings;
   /** The topics whose handlers have used `sendonce.transaction`. `null` stands for the function of another `sendonce.transaction`. */
   readonly #joiningTopics = new Set<string | null>();
-  /** For each attempt, a promise that resolves when its latest events have been validated and encoded. */
-  readonly #waiting = new WeakMap<Attempt, Promise<unknown>>();
-  /** For each attempt whose codec was unavailable, the error that `publish` rejected with. */
-  readonly #codecOutages = new WeakMap<Attempt, unknown>();
   readonly #warnIfRescheduled: ReturnType<typeof rescheduledKeyWarning>;
 
   constructor(
@@ -179,23 +175,15 @@ export class Publisher {
 
   /** Encodes an attempt's events in the order of their `publish` calls, even if a codec has to fetch the schema of an earlier one. */
   #encodedInOrder(events: OutgoingEvents): Promise<OutgoingEvents> {
-    const attempt = this.#attempt;
+    const part = clientPartOf(this.#attempt);
     const encode = async () => Promise.all((await validated(events)).map(encoded));
-    if (attempt === null) return encode();
-    const encoding = Promise.resolve(this.#waiting.get(attempt)).then(encode);
+    if (part === null) return encode();
+    const encoding = Promise.resolve(part.encoding).then(encode);
     const noteOutage = (error: unknown): void => {
-      if (Object(error).code === 'ENCODER_UNAVAILABLE') this.#codecOutages.set(attempt, error);
+      if (Object(error).code === 'ENCODER_UNAVAILABLE') part.codecOutage = error;
     };
-    this.#waiting.set(attempt, encoding.catch(noteOutage));
+    part.encoding = encoding.catch(noteOutage);
     return encoding;
-  }
-
-  /**
-   * Returns the error to report for a handler that has thrown `thrown`. If one of its `publish` calls failed because a codec was
-   * unavailable, that error is returned instead, since application code may have caught it and thrown another.
-   */
-  failureOf(attempt: Attempt, thrown: unknown): unknown {
-    return this.#codecOutages.get(attempt) ?? thrown;
   }
 
   async cancel(idempotencyKey: string, options: CancelOptions = {}, client?: OutboxClient): Promise<boolean> {
@@ -224,6 +212,8 @@ export class Publisher {
       handled,
       context: null,
       nestedContexts: null,
+      encoding: null,
+      codecOutage: null,
     };
     attempt.setOwner(part);
     if (attempt.session !== null) attempt.session.failsOnOverlap = this.#failOnOverlap;

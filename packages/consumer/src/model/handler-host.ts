@@ -28,9 +28,10 @@ export interface HandlerHost {
 }
 
 /** Calls the application's `handle` or `handleBatch` for the consumer, and may add fields to the handler's context. */
-export type RunHandler = <Given, Context extends object>(
+export type RunHandler<More extends unknown[] = []> = <Given, Context extends object>(
   handler: (given: Given, context: Context) => unknown,
   given: Given,
   context: Context,
   host: HandlerHost,
+  ...more: More
 ) => unknown;

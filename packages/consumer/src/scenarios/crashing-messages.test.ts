@@ -9,6 +9,14 @@ type Handle = (message: ConsumerMessage, context: MessageContext, kill: () => Pr
 const newGroup = () => new SimulatedGroup(2, { topics: { payments: { partitions: 2 }, dlq: {} } });
 const deadLettersOf = (group: SimulatedGroup) => group.cluster.records('dlq').map(({ value }) => String(value));
 
+/** Each process has a runtime of its own, whose timers end once `isDead` returns true. */
+function processRuntime({ runtime }: SimulatedGroup, isDead = () => false) {
+  const schedule = (ms: number, callback: () => void) => runtime.schedule(ms, () => isDead() || callback());
+  return new Proxy(runtime, {
+    get: (target, name) => (name === 'schedule' ? schedule : Reflect.get(target, name)?.bind?.(target)),
+  });
+}
+
 /** Starts a process, whose handler may kill it. */
 async function startProcess(
   group: SimulatedGroup,
@@ -27,11 +35,7 @@ async function startProcess(
   const handleBatch = async (messages: readonly ConsumerMessage[], context: MessageContext) => {
     for (const message of messages) await one(message, context);
   };
-  // Each process has a runtime of its own, whose timers end with it.
-  const schedule = (ms: number, callback: () => void) => group.runtime.schedule(ms, () => isDead || callback());
-  const runtime = new Proxy(group.runtime, {
-    get: (target, name) => (name === 'schedule' ? schedule : Reflect.get(target, name)?.bind?.(target)),
-  });
+  const runtime = processRuntime(group, () => isDead);
   const producer = await createProducer({ transport: process.transport(group.cluster.transport()), runtime });
   const transport = process.transport(group.cluster.transport());
   const request: typeof transport.request = async (...given) => {
@@ -234,7 +238,7 @@ describe('while a suspect runs alone', () => {
     await group.send(['suspect'], 0);
     for (const _ of numbers(2)) {
       const process = new KillableProcess(Number.POSITIVE_INFINITY);
-      const runtime = new Proxy(group.runtime, { get: (target, name) => Reflect.get(target, name)?.bind?.(target) });
+      const runtime = processRuntime(group);
       const transport = process.transport(group.cluster.transport());
       // Partition 1 advances, so that it has no suspects of its own.
       await group.send(['healthy'], 1);
