@@ -15,7 +15,7 @@ import {
 } from '../cluster/request-watch.ts';
 import { unlessMoved } from '../cluster/unless-moved.ts';
 import { Condition } from '../time/condition.ts';
-import { type GroupAction, GroupError, groupActionFor, groupErrorText } from './group-errors.ts';
+import { type GroupAction, GroupError, GroupLookupError, groupActionFor } from './group-errors.ts';
 
 /** When a request is checked for a lost response. It is longer than a broker waits for a commit to be replicated. */
 const checkAfterMs = 7_000;
@@ -188,9 +188,6 @@ export class Coordinator {
       { timeoutMs: defaultRequestTimeoutMs, connection: 'find' },
     );
     if (found.errorCode === protocolErrorCodes.NONE) return found.nodeId;
-    throw new SendonceError(`No coordinator is available for group "${groupId}": ${groupErrorText(found.errorCode)}`, {
-      code: 'NO_COORDINATOR',
-      retriable: true,
-    });
+    throw new GroupLookupError(`No coordinator is available for group "${groupId}"`, 'NO_COORDINATOR', found.errorCode);
   }
 }

@@ -92,6 +92,20 @@ export function groupErrorText(errorCode: number): string {
   return known === undefined ? `the broker returned ${name}.` : `the broker returned ${name}. ${known}`;
 }
 
+/** A failed lookup of a group's coordinator or offsets. Its `code` is the same for an outage and a missing ACL, but its `errorCode` is not. */
+export class GroupLookupError extends SendonceError {
+  readonly errorCode: number;
+
+  constructor(what: string, code: 'NO_COORDINATOR' | 'OFFSETS_UNKNOWN', errorCode: number) {
+    super(`${what}: ${groupErrorText(errorCode)}`, { code, retriable: true });
+    this.errorCode = errorCode;
+  }
+
+  get isForbidden(): boolean {
+    return protocolErrorName(this.errorCode).endsWith('_AUTHORIZATION_FAILED');
+  }
+}
+
 /** An error code from the group coordinator, with the action that it calls for. */
 export class GroupError extends SendonceError {
   override readonly name = 'GroupError';

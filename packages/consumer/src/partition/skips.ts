@@ -6,8 +6,8 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Coordinator } from '../group/coordinator.ts';
+import { GroupLookupError } from '../group/group-errors.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import { isSkipOf, type Skip, skipsIn } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
@@ -69,8 +69,7 @@ export class Skips {
         partition.wake();
       }
     } catch (error) {
-      // Only the text names the broker's error: a missing ACL has the same `code` (NO_COORDINATOR or OFFSETS_UNKNOWN) as an outage.
-      if (this.#hasReported || !/AUTHORIZATION/.test(textOf(error))) return;
+      if (this.#hasReported || !(error instanceof GroupLookupError && error.isForbidden)) return;
       this.#hasReported = true;
       this.#deps.observer.info(
         `sendonce skip cannot reach this consumer, which may not describe the group "${groupId}".`,

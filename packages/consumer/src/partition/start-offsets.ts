@@ -6,7 +6,7 @@ import { defaultRequestTimeoutMs, type Requests, type WatchedOptions } from '../
 import { areIncarnationsOfOneTopic, haveOneTopicId } from '../cluster/topic-tag.ts';
 import { unlessMoved } from '../cluster/unless-moved.ts';
 import type { Coordinator } from '../group/coordinator.ts';
-import { groupErrorText } from '../group/group-errors.ts';
+import { GroupLookupError } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
 import { type CommitMetadata, decodeMetadata, withoutExtension } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
@@ -61,10 +61,7 @@ export async function committedOffsets(
   const found = new Map<string, GroupOffset>();
   const check = (errorCode: number): void => {
     if (coordinator.actionFor(errorCode) === 'none') return;
-    throw new SendonceError(`Cannot fetch the group's committed offsets: ${groupErrorText(errorCode)}`, {
-      code: 'OFFSETS_UNKNOWN',
-      retriable: true,
-    });
+    throw new GroupLookupError("Cannot fetch the group's committed offsets", 'OFFSETS_UNKNOWN', errorCode);
   };
   check(response.errorCode);
   for (const { name, partitions: members } of response.topics) {
