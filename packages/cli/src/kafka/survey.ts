@@ -70,7 +70,7 @@ export async function survey(
     .filter(({ id }) => !replays.has(id))
     .map((group) => {
       // A stopped group has no subscription, and no commit in a retry topic whose first message is still waiting.
-      const own = [...names].filter((name) => isRetryTopicOf(group.id, name));
+      const own = [...names].filter((name) => isClientRetryTopicOf(group.id, name));
       return {
         ...group,
         commits: currentOf(group, group.commits),
@@ -82,7 +82,7 @@ export async function survey(
     const { name } = layout;
     if (deadLetterTopics.includes(name) || all.get(replayGroupOf(name))?.commits.size) return 'dead-letters';
     const readers = groups.filter(({ topics }) => topics.includes(name)).map(({ id }) => id);
-    return readers.some((id) => isRetryTopicOf(id, name)) ? 'retry' : roleOf(cluster, layout, bounds, readers);
+    return readers.some((id) => isClientRetryTopicOf(id, name)) ? 'retry' : roleOf(cluster, layout, bounds, readers);
   };
   const topics = await mapConcurrently(layouts, concurrentReads, async (layout): Promise<SurveyedTopic> => {
     const { name, topicId } = layout;
@@ -92,5 +92,8 @@ export async function survey(
   return { ...bounds, cluster: identity, groups, topics: new Map(topics.map((topic) => [topic.name, topic])) };
 }
 
-/** The names that the client gives the topics of `retryDelaysMs`. */
-const isRetryTopicOf = (group: string, topic: string): boolean => /^(.*)\.retry-\d+$/.exec(topic)?.[1] === group;
+/**
+ * Matches only the names that the client gives the topics of `retryDelaysMs`. A match is left out of its group's lag, which must not
+ * happen to an event topic such as `billing.retry-requests`.
+ */
+const isClientRetryTopicOf = (group: string, topic: string): boolean => /^(.*)\.retry-\d+$/.exec(topic)?.[1] === group;

@@ -35,6 +35,7 @@ export interface Choice {
 
 export const noCounts: ReturnedCounts = { returned: 0, left: 0, withoutOrigin: 0 };
 export const isSelected = ({ count }: Choice): boolean => count === 'returned';
+/** Also matches names that a user has chosen, such as `billing.retry-10s`, so that a replay to such a topic is not refused. */
 export const isRetryTopicOf = (group: string | null, topic: string): boolean => topic.startsWith(`${group}.retry-`);
 
 export function countsWith(before: ReturnedCounts, choices: readonly Choice[]): ReturnedCounts {
