@@ -56,3 +56,4 @@ export { scheduleLastCall } from './time/last-call.ts';
 export { backoffMs, type RetryPolicyOptions } from './time/retry-policy.ts';
 export { within } from './time/within.ts';
 export { withoutPauses } from './time/without-pauses.ts';
+export { defaultRequestTimeoutMs, longestThrottleMs } from './wire/waits.ts';

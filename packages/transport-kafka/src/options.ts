@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { ConfigError, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, ConfigError, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   duration,
@@ -256,7 +256,7 @@ export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions 
     connectionTimeoutMs: eitherName(read, 'connectionTimeoutMs', 'connectionTimeout'),
     authenticationTimeoutMs: eitherName(read, 'authenticationTimeoutMs', 'authenticationTimeout'),
     reauthenticationThresholdMs: eitherName(read, 'reauthenticationThresholdMs', 'reauthenticationThreshold') ?? 10_000,
-    requestTimeoutMs: eitherName(read, 'requestTimeoutMs', 'requestTimeout') ?? 30_000,
+    requestTimeoutMs: eitherName(read, 'requestTimeoutMs', 'requestTimeout') ?? defaultRequestTimeoutMs,
     allowAutoTopicCreation,
     connectionOpener,
     onRequest: read.onRequest,

@@ -10,7 +10,7 @@ import {
   type VersionRange,
   zeroUuid,
 } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
@@ -43,9 +43,6 @@ export function byTopic(partitions: readonly PartitionLayout[]): { name: string;
   );
 }
 
-/** The Kafka transport's default for `requestTimeoutMs`. */
-const transportTimeoutMs = 30_000;
-
 export interface ClusterIdentity {
   readonly id: string | null;
   readonly brokers: readonly string[];
@@ -68,7 +65,7 @@ export class Cluster implements AsyncDisposable {
   async connect(): Promise<void> {
     this.#session.onProgress('Connecting to Kafka');
     // Connecting takes several round trips, and the transport limits each. Only a shorter --timeout needs a timer of its own.
-    const timeout = this.timeoutMs < transportTimeoutMs ? AbortSignal.timeout(this.timeoutMs) : undefined;
+    const timeout = this.timeoutMs < defaultRequestTimeoutMs ? AbortSignal.timeout(this.timeoutMs) : undefined;
     await this.transport.connect(timeout).catch((error: unknown) => {
       const message = `No broker responded within ${this.#session.timeoutMs / 1_000} s.`;
       throw timeout?.aborted ? new SendonceError(message, { code: 'NO_BROKER_REACHABLE', cause: error }) : error;

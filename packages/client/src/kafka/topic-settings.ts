@@ -1,5 +1,5 @@
 import { describeConfigs, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, reasonOf } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 export interface TopicSetting {
@@ -9,7 +9,7 @@ export interface TopicSetting {
 }
 
 /** The options of the client's requests about topics. */
-export const adminOptions = { timeoutMs: 30_000, connection: 'admin' };
+export const adminOptions = { timeoutMs: defaultRequestTimeoutMs, connection: 'admin' };
 
 const topicResource = 2;
 const topicSource = 1;

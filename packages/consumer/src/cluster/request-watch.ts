@@ -12,11 +12,16 @@
  * A pause of this process gives up nothing and teaches nothing, because a response that arrived during it is read before any probe ends.
  */
 import { type Api, apiVersions, type Fields, type Given, type ValueOf } from '@sendonce/kafka-protocol';
-import { type Runtime, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
+import {
+  defaultRequestTimeoutMs,
+  type Runtime,
+  type TimerHandle,
+  TransportError,
+} from '@sendonce/kafka-protocol/common';
 import type { ProtocolRequestOptions, ProtocolResponse, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
-/** How long a broker may stay silent after a request, as in Java's client. */
-export const defaultRequestTimeoutMs = 30_000;
+export { defaultRequestTimeoutMs };
+
 const probeTimeoutMs = 2_000;
 /** How long a slow response postpones the checks of later requests. */
 const slownessLastsMs = 60_000;

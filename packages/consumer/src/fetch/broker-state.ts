@@ -1,3 +1,4 @@
+import { longestThrottleMs } from '@sendonce/kafka-protocol/common';
 import type { Connections, PlannedFetch } from './fetch-plan.ts';
 import { FetchSession } from './fetch-session.ts';
 import { ResponseSize } from './response-size.ts';
@@ -7,8 +8,6 @@ type Use = Pick<PlannedFetch<unknown>, 'kind' | 'maxWaitMs'>;
 const sessionConnection = 'fetch 0';
 /** The connections for partitions with a backlog. There are two, so that one response can be in transit while the other is handled. */
 const backlogConnections = ['fetch 1', 'fetch 2'];
-/** The longest throttle time that is honoured, far above what a quota causes. A broker that still throttles afterwards reports it again. */
-const longestThrottleMs = 300_000;
 const reportThrottleEveryMs = 60_000;
 
 /** The fetcher's state for one broker: its connections, fetch session, response size and throttling. */

@@ -3,7 +3,7 @@
  * command commits to a second group that has no members, and lists the skipped messages in that commit's metadata. A consumer reads that
  * commit only for partitions with a failing message.
  */
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Coordinator } from '../group/coordinator.ts';
 import { GroupLookupError } from '../group/group-errors.ts';
@@ -12,8 +12,6 @@ import type { Observer } from '../observe/observer.ts';
 import { isSkipOf, type Skip, skipsIn } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
 import { committedOffsets } from './start-offsets.ts';
-
-const defaultTimeoutMs = 30_000;
 
 export const skipGroupOf = (groupId: string): string => `${groupId}.sendonce-skips`;
 
@@ -35,7 +33,7 @@ export class Skips {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
-    const timeoutMs = deps.requestTimeoutMs ?? defaultTimeoutMs;
+    const timeoutMs = deps.requestTimeoutMs ?? defaultRequestTimeoutMs;
     this.#coordinator = new Coordinator(deps.transport, skipGroupOf(deps.groupId), deps.runtime, timeoutMs, 'skips');
   }
 

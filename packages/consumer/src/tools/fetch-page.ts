@@ -1,5 +1,5 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   type DecodedRecord,
   decodeRecordBatch,
@@ -56,7 +56,7 @@ export async function fetchPage(
     readsUncommitted = false,
     keep = () => true,
     isDeferred,
-    timeoutMs = 30_000,
+    timeoutMs = defaultRequestTimeoutMs,
   }: PageRequest = {},
 ): Promise<Page | null> {
   const { topic, partition, from, to } = range;

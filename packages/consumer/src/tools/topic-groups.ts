@@ -6,7 +6,7 @@ import {
   protocolErrorCodes,
   protocolErrorName,
 } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
 import { Coordinator } from '../group/coordinator.ts';
 import { GroupError } from '../group/group-errors.ts';
 import { skipGroupOf } from '../partition/skips.ts';
@@ -75,7 +75,8 @@ export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Prom
   const { transport } = access;
   const { brokers } = await transport.metadata([anyTopic], { allowAutoTopicCreation: false });
   const listing = brokers.map(async ({ brokerId: id }) => {
-    const { body } = await transport.request(id, listGroups, {}, { timeoutMs: 30_000, connection: 'admin' });
+    const options = { timeoutMs: defaultRequestTimeoutMs, connection: 'admin' };
+    const { body } = await transport.request(id, listGroups, {}, options);
     if (body.errorCode === protocolErrorCodes.NONE) return body.groups.map(({ groupId }) => groupId);
     throw new SendonceError(`Broker ${id} returned ${protocolErrorName(body.errorCode)}.`, { code: 'OFFSETS_UNKNOWN' });
   });

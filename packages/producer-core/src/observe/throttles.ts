@@ -1,8 +1,7 @@
+import { longestThrottleMs } from '@sendonce/kafka-protocol/common';
 import type { DeferredCallbacks } from './deferred-callbacks.ts';
 import type { Observer } from './observer.ts';
 
-/** As in the transport, an absurd throttle time must not hide an outage for days. */
-const longestThrottleMs = 300_000;
 const warnEveryMs = 60_000;
 /** Under a steady quota, health does not flip between one throttled response and the next. */
 const lingersMs = 5_000;

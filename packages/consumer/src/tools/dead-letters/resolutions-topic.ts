@@ -5,11 +5,11 @@ import {
   protocolErrorCodes,
   protocolErrorName,
 } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { resolutionsTopicOf } from './resolutions.ts';
 
-const options = { timeoutMs: 30_000, connection: 'admin' };
+const options = { timeoutMs: defaultRequestTimeoutMs, connection: 'admin' };
 const topicResource = 2;
 const { NONE, TOPIC_ALREADY_EXISTS, NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED } = protocolErrorCodes;
 const retriableCodes: readonly number[] = [NOT_CONTROLLER, REQUEST_TIMED_OUT, THROTTLING_QUOTA_EXCEEDED];
