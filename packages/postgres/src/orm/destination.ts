@@ -30,7 +30,15 @@ export interface JoinedPool {
 const waitMs = 5_000;
 /** After a pool's query has failed, the check is skipped for this long, so that it does not delay every handler. */
 const retryMs = 60_000;
-const otherServer = 'it reaches another server or database';
+
+/** How a joined pool's destination differs from that of the handler's connection. */
+interface Difference {
+  /** Whether the pool reaches another server or database, which fails the handler. Other differences cause a warning. */
+  readonly isOtherDatabase?: true;
+  readonly text: string;
+}
+
+const unknown: Difference = { text: 'a pool could not be asked what it reaches' };
 
 /** Identifies a connection's destination. All columns are text, so that the application's type parsers do not change them. */
 const selectDestination = `${onPrimary} SELECT pg_catalog.concat(oid, ' ', datname) AS database,
@@ -82,36 +90,41 @@ async function compare(
     ? firstRow(async () => (await database.script(selectDestination, waitMs))[0]!)
     : (await exec(selectDestination))[0]!;
   const judging = Promise.all([pendingQuery, own]).then(([theirs, ours]) => {
-    const problem =
-      theirs && ours ? differenceOf(theirs, ours, pool, database) : 'a pool could not be asked what it reaches';
-    if (problem === otherServer) comparison.nextAtMs = 0;
+    const problem = theirs && ours ? differenceOf(theirs, ours, pool, database) : unknown;
+    if (problem?.isOtherDatabase) comparison.nextAtMs = 0;
     else comparison.nextAtMs = theirs && ours ? Number.POSITIVE_INFINITY : performance.now() + retryMs;
     return problem;
   });
   const isSameAddress = database.hasAddressOf(pool.options) && !comparison.hasMismatched;
   const problem = isSameAddress ? undefined : await withTimeout(judging, waitMs, 'a pool').catch(() => undefined);
-  if (problem === otherServer) throw session.fail(otherDatabase());
+  if (problem?.isOtherDatabase) throw session.fail(otherDatabase());
   if (problem !== undefined) return report(session, problem);
   if (!isSameAddress) session.report('unknown-destination', `it has not responded within ${waitMs / 1_000} s`);
   if (comparison.pendingQuery !== null) comparison.nextAtMs = Number.POSITIVE_INFINITY;
   void judging.then((late) => {
-    comparison.hasMismatched ||= late === otherServer;
+    comparison.hasMismatched ||= late?.isOtherDatabase === true;
     report(session, late);
   });
 }
 
-function report(session: HandlerSession, problem: string | null): void {
-  if (problem !== null) session.report('destination', problem);
+function report(session: HandlerSession, problem: Difference | null): void {
+  if (problem !== null) session.report('destination', problem.text);
 }
 
 /** Describes how the joined pool's destination (`theirs`) differs from that of the handler's connection, or returns `null`. */
-function differenceOf(theirs: Row, ours: Row, pool: JoinedPool, database: PgDatabase<PostgresClient>): string | null {
-  if (!isSameDatabase(theirs, ours)) return otherServer;
+function differenceOf(
+  theirs: Row,
+  ours: Row,
+  pool: JoinedPool,
+  database: PgDatabase<PostgresClient>,
+): Difference | null {
+  if (!isSameDatabase(theirs, ours)) return { isOtherDatabase: true, text: 'it reaches another server or database' };
   const differences = ['search_path', 'role']
     .filter((name) => theirs[name] !== ours[name])
     .map((name) => `its ${name} is "${theirs[name]}", but they run with "${ours[name]}"`);
-  if (differences.length > 0) return differences.join(', and ');
-  return (pool.options?.options ?? '') === (database.startOptions ?? '') ? null : 'the pools have different "options"';
+  if (differences.length > 0) return { text: differences.join(', and ') };
+  const hasSameOptions = (pool.options?.options ?? '') === (database.startOptions ?? '');
+  return hasSameOptions ? null : { text: 'the pools have different "options"' };
 }
 
 /**

@@ -98,7 +98,7 @@ export class InnerTransactions {
    * releasing its savepoint does not undo SET LOCAL, so it stays listed until we have restored the old values.
    */
   #applied: InnerTransaction[] = [];
-  /** The inner transactions that have written with local settings, for deferred triggers. It is `null` until there is one. */
+  /** The settings that deferred triggers need. It is `null` until the handler or a committed inner transaction has changed a setting. */
   #commitSettings: CommitSettings<InnerTransaction> | null = null;
   #lastOwner: Owner = null;
   #started = 0;
@@ -172,9 +172,10 @@ export class InnerTransactions {
     return this.#commitSettings?.restore(this.#applied) ?? null;
   }
 
-  /** Records that the handler has changed or written under these settings of its own, outside any inner transaction. */
-  keepOwnSettings(names: Iterable<string>): void {
-    this.#commitSettings?.keep(names);
+  /** Records that the handler has changed these settings outside any inner transaction. */
+  noteOwnSettings(names: readonly string[]): void {
+    this.#commitSettings ??= new CommitSettings();
+    this.#commitSettings.noteOwnChange(names);
   }
 
   /** Whether a statement of `owner` would run under another transaction's setting, which we cannot restore because its name is unknown. */
@@ -229,6 +230,8 @@ export class InnerTransactions {
    */
   record(owner: Owner, request: Request): Step | null {
     if (request.isAmbiguous && owner?.sender === request.sender) owner.isAmbiguous = true;
+    if (owner === null && this.#commitSettings !== null && request.statements !== null && request.footprint.isWork)
+      this.#commitSettings.noteOwnWork();
     if (this.#stack.length === 0) return null;
     const { isWork, settings } = request.footprint;
     const local = settings.filter(({ isLocal }) => isLocal);

@@ -74,6 +74,8 @@ function selectCurrent(_: string, at: number): string {
 export class CommitSettings<Writer extends { readonly settings: LocalSettings | null }> {
   /** The transactions that have written and committed, the oldest first, each with the settings that the handler has not taken back since. */
   #writers: { readonly writer: Writer; readonly names: Set<string> }[] = [];
+  /** The settings that the handler has changed outside any inner transaction. */
+  readonly #own = new Set<string>();
 
   add(writer: Writer): void {
     this.#writers.push({ writer, names: new Set(writer.settings!.saved.keys()) });
@@ -84,8 +86,18 @@ export class CommitSettings<Writer extends { readonly settings: LocalSettings | 
     this.#writers = this.#writers.filter(({ writer }) => !isUndone(writer));
   }
 
-  /** Leaves these settings with the handler's own values. */
-  keep(own: Iterable<string>): void {
+  /** Records that the handler has changed these settings outside any inner transaction. They keep its values. */
+  noteOwnChange(names: readonly string[]): void {
+    for (const name of names) this.#own.add(name);
+    this.#keep(names);
+  }
+
+  /** Records that the handler has written outside any inner transaction, so that all the settings that it has changed keep its values. */
+  noteOwnWork(): void {
+    this.#keep(this.#own);
+  }
+
+  #keep(own: Iterable<string>): void {
     for (const name of own) for (const { names } of this.#writers) names.delete(name);
   }
 

@@ -57,8 +57,6 @@ export class StatementRunner {
   readonly #session: RunnerSession;
   readonly #inner = new InnerTransactions();
   #sessionSettings: SessionSettings | null = null;
-  /** The settings that the handler has changed outside any inner transaction. */
-  #ownSettings: Set<string> | null = null;
   #impliedEvents: ImpliedEvents | null = null;
 
   constructor(host: SessionHost, session: RunnerSession) {
@@ -161,8 +159,6 @@ export class StatementRunner {
     await this.#moveTo(owner, log);
     await this.#checkDestination(request);
     const step = this.#inner.record(owner, request);
-    if (owner === null && this.#ownSettings !== null && request.statements !== null && request.footprint.isWork)
-      this.#inner.keepOwnSettings(this.#ownSettings);
     if (this.#inner.hasWork(owner)) this.turns.take(request.sender);
     if (step !== null) await this.#exec(step, log);
   }
@@ -310,11 +306,8 @@ export class StatementRunner {
     if (hasSetting) {
       this.#session.changesSettings = true;
       this.#sessionSettings ??= new SessionSettings();
-      if (this.#ownerOf(request) === null) {
-        const names = request.footprint.settings.flatMap(({ name }) => name ?? []);
-        this.#ownSettings = new Set([...(this.#ownSettings ?? []), ...names]);
-        this.#inner.keepOwnSettings(names);
-      }
+      if (this.#ownerOf(request) === null)
+        this.#inner.noteOwnSettings(request.footprint.settings.flatMap(({ name }) => name ?? []));
     }
     const replaced = this.#sessionSettings?.record(request, hasSetting ? request.footprint.settings : []);
     if (replaced) this.#session.report('setting', replaced);
