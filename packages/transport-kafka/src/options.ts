@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
-import { defaultRequestTimeoutMs, ConfigError, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, defaultRequestTimeoutMs, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   duration,
