@@ -1,4 +1,16 @@
-import { vi } from 'vitest';
+import { afterAll, vi } from 'vitest';
+
+// pg 9 will refuse a query that waits behind others on its client. If the product has sent one, pg's warning fails the test file.
+const queuedQueries: Error[] = [];
+function noteQueuedQuery(warning: Error): void {
+  const isOfProduct = /packages[\\/][\w-]+[\\/]src[\\/]/.test(warning.stack ?? '');
+  if (isOfProduct && warning.message.includes('already executing a query')) queuedQueries.push(warning);
+}
+process.on('warning', noteQueuedQuery);
+afterAll(() => {
+  process.off('warning', noteQueuedQuery);
+  if (queuedQueries.length > 0) throw queuedQueries[0];
+});
 
 // These are mocks so that only the files that use a library load it.
 

@@ -249,7 +249,8 @@ it('O1: events beyond a megabyte are written early, in order, and a savepoint ta
 });
 
 it('O1: in a transaction of the application, concurrent events are not written after their savepoint’s rollback', async () => {
-  const { sendonce, pool, published } = await setUp();
+  // Outside pipeline mode, pg has deprecated concurrent queries on one client, and each `publish` sends its first statement at once.
+  const { sendonce, pool, published } = await setUp({ config: { pipeline: true } });
   const transaction = await pool.connect();
   const publish = (value) => sendonce.publish(event(value), { transaction });
   await transaction.query("BEGIN; INSERT INTO orders VALUES ('a'); SAVEPOINT a");

@@ -342,6 +342,31 @@ describe('when a consumer’s transaction is idle', () => {
     expect(outcome).toMatchObject({ status: 'failed', reason: 'store' });
   });
 
+  it('a cursor that opens during a keep-alive is the only query that waits in pg', async () => {
+    const own = new pg.Pool({ connectionString: service.url });
+    const renewing = latch();
+    own.on('connect', (client) => {
+      const query = client.query.bind(client);
+      client.query = (sql, ...rest) => {
+        if (String(sql).endsWith('SHOW role')) renewing.open();
+        return query(sql, ...rest);
+      };
+    });
+    const warned = vi.fn();
+    process.on('warning', warned);
+    const store = postgresStore({ pool: own });
+    const dedup = createDeduplicator({ store, namespace: uniqueName('renewing'), leaseMs: 1_500 });
+    const outcome = await dedup.process(messageOf('a'), async (_, { client }) => {
+      await client.query('SELECT 1');
+      await renewing.opened;
+      expect(await client.query(new Cursor('SELECT 1 AS one')).read(2)).toEqual([{ one: 1 }]);
+    });
+    process.off('warning', warned);
+    await dedup.close();
+    await own.end();
+    expect([reasonOf(outcome), warned.mock.calls]).toEqual(['processed', []]);
+  });
+
   it('D3: a handler that takes many times leaseMs without a query is allowed to finish', async () => {
     const name = uniqueName('slow');
     const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: name, leaseMs: 800 });

@@ -87,6 +87,8 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
   #isReadOnly = false;
   #isReleased = false;
   #keepAlives: NodeJS.Timeout | undefined;
+  /** Resolves when the keep-alive in flight has ended; `null` if there is none. */
+  #renewing: Promise<void> | null = null;
 
   constructor(client: Client, pool: OwningPool) {
     const javaScript = isJavaScriptClient(client) ? client : null;
@@ -225,6 +227,8 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
 
   async verify(): Promise<void> {
     if (this.outage !== null || this.isOutsideTransaction || this.#deferred !== null) return;
+    // A cursor may be waiting in `pg`'s queue behind the keep-alive, and `pg` has deprecated a second waiting query.
+    if (this.#renewing !== null) return this.#renewing.then(() => this.verify());
     // `pg` reports a statement's error before it learns whether the error also ended the connection or the transaction. After one more
     // round trip, it knows. The query is empty, because an empty query also works in an aborted transaction.
     await this.#track(this.#client.query(';')).catch(this.#onCleanupError);
@@ -253,12 +257,14 @@ export class PgConnection<Client extends PostgresClient> implements Connection<C
       pendingSinceMs = performance.now();
       const onResponse = (error: unknown): void => {
         pendingSinceMs = null;
+        this.#renewing = null;
         if (isLeaseLost(error)) this.#onError(error);
       };
       // Any response shows that the server is alive, even the error that the transaction is aborted. SHOW is used because, unlike SELECT,
       // it does not take the transaction's snapshot. The async function catches the error of an application's wrapper around the client,
       // which may throw instead of rejecting.
-      (async () => this.#client.query(`${onPrimary} SHOW role`))().then(() => onResponse(null), onResponse);
+      const response = (async () => this.#client.query(`${onPrimary} SHOW role`))();
+      this.#renewing = response.then(() => onResponse(null), onResponse);
     };
     clearInterval(this.#keepAlives);
     // After a blocked event loop, timers run before I/O, so `renew` could take a response that has already arrived for missing.
