@@ -346,10 +346,10 @@ describe('when a consumer’s transaction is idle', () => {
     const own = new pg.Pool({ connectionString: service.url });
     const renewing = latch();
     own.on('connect', (client) => {
-      const query = client.query.bind(client);
-      client.query = (sql, ...rest) => {
-        if (String(sql).endsWith('SHOW role')) renewing.open();
-        return query(sql, ...rest);
+      const { query } = client;
+      client.query = (...args: unknown[]) => {
+        if (String(args[0]).endsWith('SHOW role')) renewing.open();
+        return Reflect.apply(query, client, args);
       };
     });
     const warned = vi.fn();

@@ -16,10 +16,16 @@ test.each([
     const transport = group.cluster.transport();
     await transport.connect();
     group.cluster.faults.injectError(protocolErrorCodes[name], { api, times: 1_000 });
-    const observer = { info: (line: string) => lines.push(line) };
+    const observer = { info: (line: string) => lines.push(line) } as never;
     // An error's text quotes the group's name, which must not be taken for the broker's error.
-    const skips = new Skips({ groupId: 'AUTHORIZATIONS', transport, runtime: group.runtime, observer });
-    const partitions = [{ topic: 'payments', partition: 0 }];
+    const skips = new Skips({
+      groupId: 'AUTHORIZATIONS',
+      transport,
+      runtime: group.runtime,
+      observer,
+      requestTimeoutMs: undefined,
+    });
+    const partitions = [{ topic: 'payments', partition: 0 }] as never;
     await skips.refresh(partitions);
     await skips.refresh(partitions);
     await transport.close();
