@@ -1,10 +1,10 @@
 import { afterAll, vi } from 'vitest';
 
-// pg 9 will refuse a query that waits behind others on its client. If the product has sent one, pg's warning fails the test file.
+// pg 9 will refuse a query that waits behind others on its client. Its warning fails the test file whoever caused it, since an ORM
+// hides the product from the warning's stack.
 const queuedQueries: Error[] = [];
 function noteQueuedQuery(warning: Error): void {
-  const isOfProduct = /packages[\\/][\w-]+[\\/]src[\\/]/.test(warning.stack ?? '');
-  if (isOfProduct && warning.message.includes('already executing a query')) queuedQueries.push(warning);
+  if (warning.message.includes('already executing a query')) queuedQueries.push(warning);
 }
 process.on('warning', noteQueuedQuery);
 afterAll(() => {

@@ -86,7 +86,9 @@ type Work = (
 const transactions: Record<string, (service: Awaited<ReturnType<typeof setUp>>, work: Work) => Promise<void>> = {
   ours: ({ sendonce }, work) =>
     sendonce.transaction(({ client, ...context }) => work({ ...context, run: (text) => client.query(text) })),
-  'an ORM’s': ({ sendonce, pool }, work) => drizzle(pool).transaction((tx) => work(through(sendonce, tx))),
+  // The work makes concurrent calls, which pg has deprecated outside pipeline mode.
+  'an ORM’s': ({ sendonce, connect }, work) =>
+    drizzle(connect({ pipeline: true })).transaction((tx) => work(through(sendonce, tx))),
   'an ORM’s in ours': ({ sendonce }, work) =>
     sendonce.transaction(({ client }) =>
       drizzle(transactionPool(client)).transaction((tx) => work(through(sendonce, tx))),
