@@ -1,4 +1,16 @@
-import { vi } from 'vitest';
+import { afterAll, vi } from 'vitest';
+
+// pg 9 will refuse a query that waits behind others on its client. Its warning fails the test file whoever caused it, since an ORM
+// hides the product from the warning's stack.
+const queuedQueries: Error[] = [];
+function noteQueuedQuery(warning: Error): void {
+  if (warning.message.includes('already executing a query')) queuedQueries.push(warning);
+}
+process.on('warning', noteQueuedQuery);
+afterAll(() => {
+  process.off('warning', noteQueuedQuery);
+  if (queuedQueries.length > 0) throw queuedQueries[0];
+});
 
 // These are mocks so that only the files that use a library load it.
 

@@ -9,6 +9,7 @@ export {
   TransportError,
   type TransportErrorKind,
 } from './errors/errors.ts';
+export { isKafkaOutage } from './errors/outage.ts';
 export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
 export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
 export { issuesText } from './formats/schema-issues.ts';
@@ -55,3 +56,4 @@ export { scheduleLastCall } from './time/last-call.ts';
 export { backoffMs, type RetryPolicyOptions } from './time/retry-policy.ts';
 export { within } from './time/within.ts';
 export { withoutPauses } from './time/without-pauses.ts';
+export { defaultRequestTimeoutMs, longestThrottleMs } from './wire/waits.ts';

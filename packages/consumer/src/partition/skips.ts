@@ -3,17 +3,15 @@
  * command commits to a second group that has no members, and lists the skipped messages in that commit's metadata. A consumer reads that
  * commit only for partitions with a failing message.
  */
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { Coordinator } from '../group/coordinator.ts';
+import { GroupLookupError } from '../group/group-errors.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import { isSkipOf, type Skip, skipsIn } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
 import { committedOffsets } from './start-offsets.ts';
-
-const defaultTimeoutMs = 30_000;
 
 export const skipGroupOf = (groupId: string): string => `${groupId}.sendonce-skips`;
 
@@ -35,7 +33,7 @@ export class Skips {
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
-    const timeoutMs = deps.requestTimeoutMs ?? defaultTimeoutMs;
+    const timeoutMs = deps.requestTimeoutMs ?? defaultRequestTimeoutMs;
     this.#coordinator = new Coordinator(deps.transport, skipGroupOf(deps.groupId), deps.runtime, timeoutMs, 'skips');
   }
 
@@ -69,8 +67,7 @@ export class Skips {
         partition.wake();
       }
     } catch (error) {
-      // Only the text names the broker's error: a missing ACL has the same `code` (NO_COORDINATOR or OFFSETS_UNKNOWN) as an outage.
-      if (this.#hasReported || !/AUTHORIZATION/.test(textOf(error))) return;
+      if (this.#hasReported || !(error instanceof GroupLookupError && error.isForbidden)) return;
       this.#hasReported = true;
       this.#deps.observer.info(
         `sendonce skip cannot reach this consumer, which may not describe the group "${groupId}".`,
