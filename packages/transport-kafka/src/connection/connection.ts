@@ -1,5 +1,11 @@
 import { apiVersions, findCoordinator, metadata } from '@sendonce/kafka-protocol';
-import { afterMicrotasks, type Runtime, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
+import {
+  afterMicrotasks,
+  longestThrottleMs,
+  type Runtime,
+  type TimerHandle,
+  TransportError,
+} from '@sendonce/kafka-protocol/common';
 import type { BrokerVersions } from '../protocol/api-versions.ts';
 import { FrameReader, maxFrameBytes } from '../protocol/frame-reader.ts';
 import type { Call, EncodeTarget } from './call.ts';
@@ -14,8 +20,6 @@ import { reset } from './reset.ts';
 const maxBufferedBytes = 2 * 1024 * 1024;
 /** Fewer bytes are no progress, so that a peer cannot keep a request open by sending one byte at a time. */
 const progressBytes = 1024;
-/** A longer throttle time is not waited out, so that an absurd one cannot stop a client for days. */
-const longestThrottleMs = 300_000;
 /** Requests that a broker never holds, whoever sends them. */
 const lookUps: ReadonlySet<number> = new Set([metadata.key, findCoordinator.key]);
 const correlationIdMask = 0x7fff_ffff;
