@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { publint } from 'publint';
 import { formatMessage } from 'publint/utils';
+import { shippedCitationProblems } from './docs/citations.ts';
 import { entryPointsOf, publishedWorkspaces, repositoryRoot, type Workspace } from './workspaces.ts';
 
 interface PackedPackage {
@@ -41,6 +42,11 @@ async function problemsOf({ folder, manifest }: Workspace, packFolder: string): 
   }
   const tests = paths.filter((path) => /\.(test|testkit)\.|tsbuildinfo$/.test(path));
   if (tests.length > 0) problems.push(`the tarball ships ${tests.join(', ')}; leave it out in package.json "files"`);
+  // The package `sendonce` copies these declarations, so this covers it too.
+  const declarations = paths
+    .filter((path) => path.endsWith('.d.ts'))
+    .map((path) => ({ path, text: readFileSync(join(repositoryRoot, folder, path), 'utf8') }));
+  problems.push(...shippedCitationProblems(declarations));
 
   const bytes = readFileSync(tarball);
   const archive = bytes.buffer.slice(bytes.byteOffset, bytes.byteOffset + bytes.byteLength);

@@ -34,7 +34,7 @@ import { isBlank, readSsl, type SslOption, type TlsProvider } from './tls-option
 
 /**
  * Options of {@link createKafkaTransport}. A kafkajs `KafkaConfig` can be passed unchanged: its option names are
- * accepted as aliases (`connectionTimeout` for `connectionTimeoutMs`, and so on).
+ * accepted as deprecated aliases (`connectionTimeout` for `connectionTimeoutMs`, and so on).
  */
 export interface KafkaTransportOptions {
   /**
@@ -124,41 +124,49 @@ export interface KafkaTransportOptions {
   /**
    * kafkajs alias of `connectionTimeoutMs`.
    * @defaultValue the value of `connectionTimeoutMs`
+   * @deprecated Use `connectionTimeoutMs`.
    */
   readonly connectionTimeout?: number | undefined;
   /**
    * kafkajs alias of `authenticationTimeoutMs`.
    * @defaultValue the value of `authenticationTimeoutMs`
+   * @deprecated Use `authenticationTimeoutMs`.
    */
   readonly authenticationTimeout?: number | undefined;
   /**
    * kafkajs alias of `reauthenticationThresholdMs`.
    * @defaultValue the value of `reauthenticationThresholdMs`
+   * @deprecated Use `reauthenticationThresholdMs`.
    */
   readonly reauthenticationThreshold?: number | undefined;
   /**
    * kafkajs alias of `requestTimeoutMs`.
    * @defaultValue the value of `requestTimeoutMs`
+   * @deprecated Use `requestTimeoutMs`.
    */
   readonly requestTimeout?: number | undefined;
   /**
    * Accepted for kafkajs compatibility. Timeouts are always enforced, so `false` throws a `ConfigError`.
    * @defaultValue `true`
+   * @deprecated Remove it. To allow more time, raise `requestTimeoutMs`.
    */
   readonly enforceRequestTimeout?: boolean | undefined;
   /**
    * Accepted for kafkajs compatibility and ignored: the producer retries, the transport never does.
    * @defaultValue none
+   * @deprecated Remove it. The producer's `retryBackoffMs`, `retryBackoffMaxMs` and `deliveryTimeoutMs` control retries.
    */
   readonly retry?: object | undefined;
   /**
    * Accepted for kafkajs compatibility and ignored: the transport reports through errors and producer events, not logs.
    * @defaultValue none
+   * @deprecated Remove it, and pass a `logger` to the client, producer or consumer.
    */
   readonly logLevel?: number | undefined;
   /**
    * Accepted for kafkajs compatibility and ignored, like `logLevel`.
    * @defaultValue none
+   * @deprecated Remove it, and pass a `logger` to the client, producer or consumer.
    */
   readonly logCreator?: unknown | undefined;
 }

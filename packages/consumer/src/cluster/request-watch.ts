@@ -1,5 +1,6 @@
+// See rule T4.
 /**
- * Tells a lost response from a slow one. A short timeout cannot: it closes the connection (T4), so with a slow broker every try fails, and
+ * Tells a lost response from a slow one. A short timeout cannot: it closes the connection, so with a slow broker every try fails, and
  * each must first connect again. A long timeout alone makes a lost response cost all of it. So a request gets the whole request timeout,
  * and its silence only starts a check:
  *

@@ -123,8 +123,9 @@ export class HandlingState {
     return this.#readTo;
   }
 
+  // See rule H2.
   /**
-   * The committable offset: every message before it has an outcome, such as handled, dead-lettered or skipped (rule H2). It is -1 while the
+   * The committable offset: every message before it has an outcome, such as handled, dead-lettered or skipped. It is -1 while the
    * position has to be read from the group's committed offset.
    */
   get handledTo(): number {

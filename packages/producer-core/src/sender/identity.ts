@@ -20,7 +20,8 @@ import type { IdentitySource } from './sender-ports.ts';
 /** Without idempotence, batches carry these. */
 const noIdentity: ProducerIdentity = { producerId: -1n, epoch: -1 };
 
-/** The producer ID: requested at start-up, and again when a partition has exhausted its epochs (C10) or the cluster is replaced. */
+// See rule C10.
+/** The producer ID: requested at start-up, and again when a partition has exhausted its epochs or the cluster is replaced. */
 export class Identity implements IdentitySource {
   current: ProducerIdentity = noIdentity;
   readonly #transport: Transport;

@@ -30,9 +30,10 @@ export interface LinkOptions extends SetupOptions {
 /** Renewal is postponed by this long while the connection is being probed. */
 const renewalPauseMs = 200;
 
+// See rules T3 and T4.
 /**
  * A link to one broker: at most one active connection, opened on the first call. Calls reach the broker in `submit`
- * order (T3). A request timeout drops the connection (T4) and fails every in-flight or queued call, so that callers
+ * order. A request timeout drops the connection and fails every in-flight or queued call, so that callers
  * control the order of retries.
  */
 export class BrokerLink {

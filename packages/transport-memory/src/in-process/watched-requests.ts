@@ -7,8 +7,9 @@ import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';
 /** How long the Kafka transport waits for its second connection before it turns to another broker. */
 const unresponsiveAfterMs = 2_000;
 
+// See rule T4.
 /**
- * Drops a silent connection when the Kafka transport would (T4). An instance watches the requests to one broker that the Kafka
+ * Drops a silent connection when the Kafka transport would. An instance watches the requests to one broker that the Kafka
  * transport sends on one connection: either Produce, or Metadata and InitProducerId. They share a connection here, but quick
  * Metadata responses must not shorten the wait for slow Produce responses.
  */
