@@ -37,3 +37,11 @@ export async function start(postgres: Pool, options: ClientOptions<Pool, undefin
   onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
   return { sendonce, warnings };
 }
+
+/** For a test that sends concurrent queries on one client on purpose. pg 8 queues them, with a deprecation warning that would fail the file. */
+export function allowQueuedQueries(): void {
+  process.noDeprecation = true;
+  onTestFinished(() => {
+    process.noDeprecation = false;
+  });
+}

@@ -4,7 +4,7 @@ import { drizzle, type NodePgDatabase } from 'drizzle-orm/node-postgres';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { type Client, createClient, defineTopic, type TransactionContext, transactionPool } from '../src/index.ts';
-import { newCluster, start, useDatabases } from './databases.testkit.ts';
+import { allowQueuedQueries, newCluster, start, useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
 const until = (check: () => unknown) => vi.waitFor(check, { timeout: 60_000, interval: 10 });
@@ -86,8 +86,11 @@ type Work = (
 const transactions: Record<string, (service: Awaited<ReturnType<typeof setUp>>, work: Work) => Promise<void>> = {
   ours: ({ sendonce }, work) =>
     sendonce.transaction(({ client, ...context }) => work({ ...context, run: (text) => client.query(text) })),
-  // The work makes concurrent calls, which pg has deprecated outside pipeline mode.
-  'an ORM’s': ({ sendonce, connect }, work) =>
+  'an ORM’s': ({ sendonce, pool }, work) => {
+    allowQueuedQueries();
+    return drizzle(pool).transaction((tx) => work(through(sendonce, tx)));
+  },
+  'an ORM’s in pipeline mode': ({ sendonce, connect }, work) =>
     drizzle(connect({ pipeline: true })).transaction((tx) => work(through(sendonce, tx))),
   'an ORM’s in ours': ({ sendonce }, work) =>
     sendonce.transaction(({ client }) =>

@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { z } from 'zod';
 import { ConfigError, createClient, defineTopic, SendonceError, transactionPool } from '../src/index.ts';
 import { billing, idsIn, order, start, tables } from '../src/testkit/service.testkit.ts';
+import { allowQueuedQueries } from './databases.testkit.ts';
 
 let postgres: PostgresService;
 let admin: pg.Pool;
@@ -248,20 +249,23 @@ it('O1: events beyond a megabyte are written early, in order, and a savepoint ta
   expect((await published()).map((value) => value.trim())).toEqual([...'123456']);
 });
 
-it('O1: in a transaction of the application, concurrent events are not written after their savepoint’s rollback', async () => {
-  // Outside pipeline mode, pg has deprecated concurrent queries on one client, and each `publish` sends its first statement at once.
-  const { sendonce, pool, published } = await setUp({ config: { pipeline: true } });
-  const transaction = await pool.connect();
-  const publish = (value) => sendonce.publish(event(value), { transaction });
-  await transaction.query("BEGIN; INSERT INTO orders VALUES ('a'); SAVEPOINT a");
-  const undone = [publish('undone'), publish('undone'), publish('undone')];
-  await Promise.all([...undone, transaction.query('SELECT 1/0')]).catch(() => transaction.query('ROLLBACK TO a'));
-  await publish('rejected');
-  await transaction.query('COMMIT');
-  transaction.release();
-  await expect(undone[2]).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
-  expect(await published()).toEqual(['rejected']);
-});
+it.each([false, true])(
+  'O1: in a transaction of the application, concurrent events are not written after their savepoint’s rollback (pipeline: %s)',
+  async (pipeline) => {
+    if (!pipeline) allowQueuedQueries();
+    const { sendonce, pool, published } = await setUp({ config: { pipeline } });
+    const transaction = await pool.connect();
+    const publish = (value) => sendonce.publish(event(value), { transaction });
+    await transaction.query("BEGIN; INSERT INTO orders VALUES ('a'); SAVEPOINT a");
+    const undone = [publish('undone'), publish('undone'), publish('undone')];
+    await Promise.all([...undone, transaction.query('SELECT 1/0')]).catch(() => transaction.query('ROLLBACK TO a'));
+    await publish('rejected');
+    await transaction.query('COMMIT');
+    transaction.release();
+    await expect(undone[2]).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
+    expect(await published()).toEqual(['rejected']);
+  },
+);
 
 it('O1: an event whose validation outlasts its savepoint is not published', async () => {
   const { sendonce, published } = await setUp();
