@@ -58,6 +58,37 @@ describe('call', () => {
     expect(await one(`SELECT count(*)::int FROM ${calls}`)).toBe(0);
   });
 
+  it('keeps plans that use the index, on a connection that has run no transaction of a handler', async () => {
+    const { sendonce, pool } = await setUp({ config: { max: 1 } });
+    const replaceConnection = async () => (await pool.connect()).release(true);
+    const readPlans = async () => {
+      const { rows } = await pool.query(`
+        SELECT name, cardinality(parameter_types) AS parameters, custom_plans::int FROM pg_prepared_statements
+        WHERE statement LIKE '%INSERT INTO%_calls%' AND generic_plans > 1`);
+      const plans = [];
+      for (const { name, parameters, custom_plans } of rows) {
+        // EXPLAIN shows the plan that Postgres has kept, which it made while the tables were empty.
+        const explained = await pool.query(`SET LOCAL search_path = pg_catalog, pg_temp;
+          SET LOCAL plan_cache_mode = force_generic_plan; EXPLAIN EXECUTE "${name}" (${Array(parameters).fill('NULL')})`);
+        plans.push({ custom_plans, text: explained.at(-1).rows.map(Object.values).join('\n') });
+      }
+      return plans;
+    };
+    const handled = Promise.withResolvers();
+    await sendonce.consume({
+      ...billing,
+      async handle(_, { call }) {
+        await call('first', replaceConnection);
+        await call('second', () => 2);
+        handled.resolve(await call('third', readPlans));
+      },
+    });
+    await sendonce.publish(order('a'));
+    expect(await handled.promise).toEqual([
+      { custom_plans: 0, text: expect.not.stringMatching(/Seq Scan on \w+_(calls|keys)/) },
+    ]);
+  });
+
   it('counts maxTransactionMs from the first statement', async () => {
     const { sendonce, admin } = await setUp({ maxTransactionMs: 500 });
     const work = vi.fn(() => admin.query('SELECT pg_sleep(0.6)').then(() => 'ch_1'));

@@ -1,4 +1,4 @@
-import { commit, onPrimary, type Query, type Row, resultsOf, type Statement } from '../model/statement.ts';
+import { commit, memoized, onPrimary, type Query, type Row, resultsOf, type Statement } from '../model/statement.ts';
 import type { SqlDatabase } from '../session/connection.ts';
 
 const ownTimeoutMs = 30_000;
@@ -37,6 +37,19 @@ export async function ownTransaction<T>(
 const beginOwn: Statement = { sql: 'BEGIN ISOLATION LEVEL READ COMMITTED', isFrequent: true };
 
 /**
+ * The statement that sets the transaction's idle timeout, and reads the backend's process ID. A connection prepares statements only after
+ * that ID has shown that there is no pooler. Under a backlog, the handlers keep their connections, so the other connections would never
+ * learn the ID from an application's transaction, and Postgres would plan every request on them again.
+ */
+const setUpFor = memoized(
+  (idleMs: number): Statement => ({
+    sql: `${onPrimary} SELECT pg_catalog.pg_backend_pid() AS pid,
+pg_catalog.set_config('idle_in_transaction_session_timeout', '${idleMs}', true)`,
+    isFrequent: true,
+  }),
+);
+
+/**
  * Runs the statements in a transaction of ours, as a single request where the driver allows. Resolves to the rows of the last statement.
  */
 export async function ownRequest(
@@ -44,12 +57,11 @@ export async function ownRequest(
   statements: readonly Statement[],
 ): Promise<readonly Row[]> {
   const connection = await database.connect(ownTimeoutMs, ownTimeoutMs);
-  const lease = `SET LOCAL idle_in_transaction_session_timeout = ${database.isRemote ? ownLeaseMs : 0}`;
-  const response = await connection.send(
-    [beginOwn, { sql: lease, isFrequent: true }, ...statements, commit],
-    ownTimeoutMs,
-  );
-  if (response.error === null) connection.release(false);
-  else await connection.rollback();
+  const setUp = setUpFor(database.isRemote ? ownLeaseMs : 0);
+  const response = await connection.send([beginOwn, setUp, ...statements, commit], ownTimeoutMs);
+  if (response.error === null) {
+    connection.noteBackend?.(response.results[1]?.[0]?.pid);
+    connection.release(false);
+  } else await connection.rollback();
   return resultsOf(response).at(-2)!;
 }
