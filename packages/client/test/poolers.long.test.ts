@@ -59,6 +59,24 @@ describe.each(['read committed', 'repeatable read'])('at %s, statements behave a
   });
 });
 
+it.each(['PgBouncer', 'Pgpool-II'])('behind %s, each call is made once, and its result is used', async (pooler) => {
+  const { server, invoices } = await newServer();
+  const pool = pooler === 'PgBouncer' ? poolAt(await server.startPgBouncer()) : await behindPgpool(server.url);
+  const { sendonce } = await start(pool, { kafka: createMemoryCluster({ topics: { orders: { partitions: 1 } } }) });
+  let calls = 0;
+  await sendonce.consume({
+    groupId: 'g',
+    topics: ['orders'],
+    handle: async (_, { call, client }) => insert(client, await call('charge', () => ++calls)),
+  });
+  await sendonce.publish([...'123'].map((value) => ({ topic: 'orders', key: 'k', value })));
+  await sendonce.idle();
+  expect([await invoices(), calls]).toEqual([[1, 2, 3], 3]);
+  // Pgpool-II gives each connection one lasting session, so statements may be prepared there.
+  if (pooler === 'PgBouncer')
+    expect((await pool.query("SELECT FROM pg_prepared_statements WHERE name LIKE 'sendonce%'")).rowCount).toBe(0);
+});
+
 it('behind Pgpool-II, an SQL error is no outage', async () => {
   const { server, direct, invoices } = await newServer();
   const { sendonce, deadLetters } = await startInvoicing(await behindPgpool(server.url));
