@@ -12,6 +12,7 @@ import { argumentsOr } from '../../tests/arguments.ts';
 import { DelayingProxy } from '../kafka/delaying-proxy.ts';
 import { quantile } from '../kafka/load.ts';
 import { TurnTaker } from '../side-by-side/turns.ts';
+import { dbosSubjects } from './dbos.ts';
 import type { TurnFigures } from './load.ts';
 import { printHead, printRow, whole } from './report.ts';
 import type { ChargeFigures } from './run-charges.ts';
@@ -21,7 +22,8 @@ import { subjects } from './subjects.ts';
 
 const usage = `usage: npm run bench:payments -- [--case path|charges] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
   path:    [--turns 5] [--warm-up 40] [--away-ms 0] [--keys 100000,…] [--per-second 200]
-  charges: [--turns 6] [--after 0,12,60] [--away-ms 1] [--rounds 2] [--events 200000]`;
+  charges: [--turns 6] [--after 0,12,60] [--away-ms 1] [--rounds 2] [--events 200000] [--drain]
+           DBOS=FOLDER in the environment adds DBOS: see bench/payments/dbos.ts`;
 const { values } = argumentsOr(usage, {
   options: {
     case: { type: 'string' },
@@ -36,9 +38,11 @@ const { values } = argumentsOr(usage, {
     'per-second': { type: 'string', default: '200' },
     rounds: { type: 'string', default: '2' },
     events: { type: 'string', default: '200000' },
+    drain: { type: 'boolean' },
   },
 });
 if (![undefined, 'path', 'charges'].includes(values.case)) throw new Error(usage);
+if (values.only?.includes('DBOS') && dbosSubjects.length === 0) throw new Error(usage);
 if (values.case === 'charges' && values['warm-up'] !== undefined) throw new Error(usage);
 const partitions = Number(values.partitions);
 const isWanted = (name: string): boolean => values.only?.split(';').includes(name) ?? true;
@@ -59,7 +63,7 @@ proxy.leadTo([Number(new URL(postgres.url).port)]);
 let databases = 0;
 
 /** The command that runs a service on a new database. */
-async function commandFor(program: string, name: string, topic: string): Promise<string[]> {
+async function commandFor(program: string, name: string, topic: string, backlog?: number): Promise<string[]> {
   const database = `service${databases++}`;
   const admin = new pg.Client(postgres.url);
   await admin.connect();
@@ -67,7 +71,15 @@ async function commandFor(program: string, name: string, topic: string): Promise
   await admin.end();
   const url = new URL(database, postgres.url);
   if (proxy.roundTripMs > 0) url.port = String(proxy.ports[0]);
-  const setup: Setup = { name, url: url.href, brokers: kafka.bootstrap, topic, partitions, sdk: values.package };
+  const setup: Setup = {
+    name,
+    url: url.href,
+    brokers: kafka.bootstrap,
+    topic,
+    partitions,
+    sdk: values.package,
+    backlog,
+  };
   const flags = process.execArgv.filter((flag) => !flag.startsWith('--conditions'));
   return [process.execPath, ...flags, join(import.meta.dirname, program), JSON.stringify(setup)];
 }
@@ -137,12 +149,30 @@ async function createBacklog(topic: string, events: number): Promise<void> {
 
 /** A consumer with a backlog never rests, so the services run one after the other, and each round starts them again. */
 async function measureCharges(): Promise<void> {
-  const turns = Number(values.turns ?? 6);
-  const starts = values.after.split(',').map(Number);
   const events = Number(values.events);
   proxy.roundTripMs = Number(values['away-ms'] ?? 1);
   await createBacklog('charges', events);
-  const names = ['by hand', 'sendonce'].filter(isWanted);
+  const names = ['by hand', 'sendonce', ...dbosSubjects].filter(isWanted);
+  await (values.drain ? measureDrains : measureWindows)(names, events);
+}
+
+/** Measures each service from its start to its last booking, which is fair to one that works ahead or books in waves. */
+async function measureDrains(names: readonly string[], events: number): Promise<void> {
+  const results = names.map((name) => ({ name, drains: [] as ChargeFigures[] }));
+  for (let round = 0; round < Number(values.rounds); round++) {
+    for (const { name, drains } of results) {
+      using service = await TurnTaker.start<ChargeFigures>(await commandFor('run-charges.ts', name, 'charges', events));
+      drains.push(await service.measure(0));
+    }
+  }
+  printHead(`Charges: a whole backlog of ${whole(events)}, Postgres ${proxy.roundTripMs} ms away`);
+  for (const { name, drains } of results) printRow(name, drains, results[0]!.drains);
+}
+
+/** Measures each service for a few seconds, at several times after its first booking. */
+async function measureWindows(names: readonly string[], events: number): Promise<void> {
+  const turns = Number(values.turns ?? 6);
+  const starts = values.after.split(',').map(Number);
   const results = names.map((name) => ({ name, byStart: starts.map((): ChargeFigures[] => []) }));
   for (let round = 0; round < Number(values.rounds); round++) {
     for (const { name, byStart } of results) {

@@ -18,15 +18,18 @@ export interface Costs {
   readonly rssMiB: number;
 }
 
-/** Only listens to the pool's connections: a wrapped `query` would make sendonce take a slower route. */
+/** Only listens to the pools' connections: a wrapped `query` would make sendonce take a slower route. */
 export class Meter {
   readonly #observer: pg.Client;
   #roundTrips = 0;
   #statements = 0;
 
-  constructor(pool: pg.Pool, observer: pg.Client) {
+  constructor(observer: pg.Client) {
     this.#observer = observer;
-    pool.on('connect', ({ connection }) => {
+  }
+
+  watch(pool: pg.Pool): pg.Pool {
+    return pool.on('connect', ({ connection }) => {
       const socket = connection.stream as Socket;
       let written = socket.bytesWritten;
       socket.prependListener('data', () => {

@@ -4,8 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { KafkaMessage } from 'kafkajs';
 import type pg from 'pg';
 import { serveTurns } from '../side-by-side/turns.ts';
+import { startDbos } from './dbos.ts';
 import type { Figures } from './report.ts';
-import { loadSdk, setUp } from './setup.ts';
+import { createPool, loadSdk, setUp } from './setup.ts';
 
 export interface ChargeFigures extends Figures {
   /** Since the process started. */
@@ -14,14 +15,15 @@ export interface ChargeFigures extends Figures {
 
 const providerMs = 50;
 const concurrency = 32;
+const maxStallMs = 120_000;
 
-const { name, sdk, brokers, topic, partitions, pool, observer, meter } = await setUp(
+const { name, url, sdk, brokers, topic, partitions, backlog, pool, observer, meter } = await setUp(
   'CREATE TABLE payments (id text PRIMARY KEY, charge text)',
 );
 const groupId = `charges-${randomUUID()}`;
 const provider = (key: string): Promise<string> => sleep(providerMs, `charge-${key}`);
 const decode = (value: unknown): { id: string } => JSON.parse(String(value));
-const book = (client: pg.ClientBase, id: string, charge: string): Promise<unknown> =>
+const book = (client: pg.ClientBase | pg.Pool, id: string, charge: string): Promise<unknown> =>
   client.query('INSERT INTO payments VALUES ($1, $2)', [id, charge]);
 
 /** It skips a known duplicate, but records no result: after a failed booking it calls again. */
@@ -67,16 +69,45 @@ async function startSendonce(): Promise<void> {
 const countBooked = async (): Promise<number> =>
   Number((await observer.query('SELECT count(*) FROM payments')).rows[0].count);
 
-await (name === 'by hand' ? startByHand() : startSendonce());
-while ((await countBooked()) === 0) {
-  if (process.uptime() > 120) throw new Error('No payment was booked.');
-  await sleep(20);
+async function untilBooked(wanted: number, pollMs: number): Promise<void> {
+  let [booked, progressMs] = [0, performance.now()];
+  while (booked < wanted) {
+    if (performance.now() - progressMs > maxStallMs) throw new Error(`"${name}" has stalled after ${booked} payments.`);
+    await sleep(pollMs);
+    const count = await countBooked();
+    if (count > booked) [booked, progressMs] = [count, performance.now()];
+  }
 }
-await serveTurns(async (ms: number): Promise<ChargeFigures> => {
+
+async function measure(wait: () => Promise<void>): Promise<ChargeFigures> {
   let [before, booked] = [0, 0];
   const costs = await meter.measure(async () => {
-    [before] = await Promise.all([countBooked(), sleep(ms)]);
+    [before] = await Promise.all([countBooked(), wait()]);
     booked = await countBooked();
   });
   return { ...costs, events: booked - before, booked };
-});
+}
+
+if (name === 'by hand') await startByHand();
+else if (name === 'sendonce') await startSendonce();
+else {
+  await startDbos({
+    name,
+    url,
+    systemPool: meter.watch(createPool(url)),
+    handlers: partitions * concurrency,
+    brokers,
+    topic,
+    groupId,
+    provider,
+    book: (value, charge) => book(pool, decode(value).id, charge),
+  });
+}
+
+if (backlog === undefined) {
+  await untilBooked(1, 20);
+  await serveTurns((ms: number) => measure(() => sleep(ms)));
+} else {
+  const figures = await measure(() => untilBooked(backlog, 100));
+  await serveTurns(async () => figures);
+}

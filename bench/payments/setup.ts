@@ -14,9 +14,14 @@ export interface Setup {
   readonly partitions: number;
   /** The folder of the built package `sendonce`. */
   readonly sdk: string;
+  /** For `--drain`, the number of events in the backlog. */
+  readonly backlog?: number | undefined;
 }
 
 export const loadSdk = (folder: string): typeof Sdk => createRequire(resolve(folder, 'package.json'))('sendonce');
+
+export const createPool = (url: string): pg.Pool =>
+  new pg.Pool({ connectionString: url, max: 20, idleTimeoutMillis: 0 });
 
 /** In a service's process: its setup, its metered pool, and a connection that is not counted. */
 export async function setUp(tables: string): Promise<Setup & { pool: pg.Pool; observer: pg.Client; meter: Meter }> {
@@ -24,6 +29,6 @@ export async function setUp(tables: string): Promise<Setup & { pool: pg.Pool; ob
   const observer = new pg.Client(setup.url);
   await observer.connect();
   await observer.query(tables);
-  const pool = new pg.Pool({ connectionString: setup.url, max: 20, idleTimeoutMillis: 0 });
-  return { ...setup, pool, observer, meter: new Meter(pool, observer) };
+  const meter = new Meter(observer);
+  return { ...setup, pool: meter.watch(createPool(setup.url)), observer, meter };
 }
