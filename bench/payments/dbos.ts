@@ -37,9 +37,9 @@ interface Parts {
  */
 export async function startDbos(parts: Parts): Promise<void> {
   const { name, url, systemPool, handlers, brokers, topic, groupId, provider, book } = parts;
-  const require = createRequire(resolve(folder!, 'package.json'));
-  const { DBOS } = require('@dbos-inc/dbos-sdk');
-  const { KafkaReceiver } = require('@dbos-inc/kafkajs-receive');
+  const fromFolder = createRequire(resolve(folder!, 'package.json'));
+  const { DBOS } = fromFolder('@dbos-inc/dbos-sdk');
+  const { KafkaReceiver } = fromFolder('@dbos-inc/kafkajs-receive');
   const pay = DBOS.registerWorkflow(
     async (_topic: string, _partition: number, { value }: KafkaMessage): Promise<void> => {
       const charge: string = await DBOS.runStep(() => provider(DBOS.workflowID), { name: 'charge' });
