@@ -5,7 +5,7 @@ import { Refusal } from '../ui/guard.ts';
 import type { Change, Preview, SkipSelector } from '../ui/routes.ts';
 import { callNotesOf, readPosition, resultText } from './skip.ts';
 
-/** The page's own timeout is shorter than a consumer needs to notice a skip and commit. */
+/** A `--timeout` that suits the page may be shorter than a consumer needs to notice a skip and commit. */
 const leastWaitMs = 30_000;
 
 function asConflict(error: unknown): never {

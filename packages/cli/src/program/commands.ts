@@ -33,6 +33,7 @@ const readCount =
   (flag: string, max: number) =>
   (given: string): number =>
     wholeNumber(undefined, { min: 1, max })(given, flag);
+const defaultTimeoutSeconds = 30;
 const readSeconds = readCount('--timeout', Math.floor(longestTimerMs / 1_000));
 /** Not trimmed: white space may be part of a key. */
 function readKey(given: string): string {
@@ -44,14 +45,19 @@ const readList = (given: string, earlier: readonly string[] = []): string[] => [
   ...listFromText(text(given, 'A name')),
 ];
 
-function withOutput(command: Command, json = 'print one JSON object', timeoutSeconds = 30): Command {
+function withOutput(command: Command, json = 'print one JSON object'): Command {
   return command
     .option('--json', json)
-    .option('--timeout <seconds>', 'the limit for each connection attempt and request', readSeconds, timeoutSeconds);
+    .option(
+      '--timeout <seconds>',
+      'the limit for each connection attempt and request',
+      readSeconds,
+      defaultTimeoutSeconds,
+    );
 }
 
-function withKafka(command: Command, json?: string, timeoutSeconds?: number): Command {
-  return withKafkaOptions(withOutput(command, json, timeoutSeconds));
+function withKafka(command: Command, json?: string): Command {
+  return withKafkaOptions(withOutput(command, json));
 }
 
 function withTables(command: Command): Command {
@@ -86,8 +92,8 @@ function withDatabases(command: Command): Command {
 }
 
 /** For the commands that read the whole path. */
-function withSources(command: Command, json?: string, timeoutSeconds?: number): Command {
-  return withDatabases(withKafka(command, json, timeoutSeconds)).option(
+function withSources(command: Command, json?: string): Command {
+  return withDatabases(withKafka(command, json)).option(
     '--dead-letter-topic <names>',
     'dead-letter topics that are not recognised by themselves',
     readList,
@@ -117,8 +123,7 @@ export function addRelay(program: Command, surroundings: Surroundings): void {
 
 /** Adds `ui`, which runs until it is interrupted. */
 export function addUi(program: Command, surroundings: Surroundings): void {
-  // A page should say soon that a server is down.
-  withKeys(withSources(program.command('ui'), 'print the URL as a JSON object', 5))
+  withKeys(withSources(program.command('ui'), 'print the URL as a JSON object'))
     .description('serve a local page with the status, a search, failed rows and dead letters')
     .option('--allow-changes', 'let the page retry, replay, discard and skip')
     .option('--port <number>', 'on 127.0.0.1; default: a free one', readCount('--port', 65_535))

@@ -1,0 +1,51 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { createProducer } from '@sendonce/producer-core';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { logger } from './command.testkit.ts';
+import { startUi } from './ui.testkit.ts';
+
+const slowMs = 10_000;
+
+let postgres: PostgresService;
+beforeAll(async () => {
+  postgres = await startPostgres();
+});
+afterAll(() => postgres?.close());
+
+async function startKafka() {
+  const cluster = createMemoryCluster({ profile: 'kafka-4', topics: { orders: {}, 'billing.dlq': {} } });
+  const address = await cluster.listen();
+  onTestFinished(() => address.close());
+  await using producer = await createProducer({ transport: cluster.transport(), logger });
+  const headers = { 'parked-topic': 'orders', 'parked-partition': '0', 'parked-offset': '0' };
+  await producer.send({ topic: 'billing.dlq', key: 'order-1', value: 'a', headers });
+  return { cluster, environment: { KAFKA_BROKERS: address.brokers.join() } };
+}
+
+/** A proxy that holds back each connection for `delayMs` before Postgres sees it. */
+async function delayedPostgres(delayMs: number) {
+  const url = new URL(postgres.url);
+  const target = { host: url.hostname, port: Number(url.port) };
+  const server = createServer((socket) => {
+    socket.on('error', () => {});
+    const timer = setTimeout(() => socket.pipe(connect(target).on('error', () => {})).pipe(socket), delayMs);
+    socket.on('close', () => clearTimeout(timer));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  url.port = String((server.address() as AddressInfo).port);
+  return { DATABASE_URL: url.href, connected: once(server, 'connection') };
+}
+
+test('the page says that it waits for slow servers, and then shows their status', async () => {
+  const { cluster, environment } = await startKafka();
+  const { DATABASE_URL } = await delayedPostgres(slowMs);
+  cluster.faults.delay({ api: 'metadata' }, { replyMs: slowMs });
+  await using ui = await startUi([], { ...environment, DATABASE_URL });
+  const lines = (await (await fetch(`${ui.url}api/status`)).text()).trim().split('\n');
+  expect(JSON.parse(lines[0]!)).toEqual({ progress: 'Waiting for the servers' });
+  expect(JSON.parse(lines.at(-1)!)).toMatchObject({ unknown: [], deadLetters: [{ count: 1 }] });
+});
