@@ -171,6 +171,19 @@ test.each(modes)(
   120_000,
 );
 
+test.each([
+  { apis: ['joinGroup', 'syncGroup', 'heartbeat'], when: 'it joins' },
+  { apis: ['heartbeat', 'txnOffsetCommit'], when: 'it commits' },
+] as const)('a run without a resolutions topic outlasts a coordinator that is slow when $when', async ({ apis }) => {
+  const group = createGroup('without the right to create topics');
+  await group.play(async () => {
+    await deadLetter(group, numbers(3));
+    for (const api of apis) group.cluster.faults.delay({ api, times: 1_000 }, { requestMs: 25_000 });
+    expect(await runOnce(group)).toMatchObject({ returned: 3 });
+    expect(valuesOf(await recordsIn(group))).toEqual(numbers(3));
+  }, 600_000);
+});
+
 test.each(modes)('an aborted run ends at once, and the next one continues (%s)', async (mode) => {
   const group = createGroup(mode);
   await group.play(async () => {

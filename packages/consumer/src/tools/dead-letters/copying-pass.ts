@@ -13,10 +13,9 @@ import { hasReached, runningHealth } from '../reading-to-end.ts';
 import type { Resolutions } from './resolutions.ts';
 import type { Run } from './run.ts';
 import { type Choice, isSelected } from './selector.ts';
+import { withShortFirstSession } from './short-session.ts';
 
 const checkEveryMs = 100;
-/** A run that follows a crash waits this long for the crashed member's session to expire. */
-const sessionTimeoutMs = 10_000;
 
 const endsOf = (ranges: readonly OffsetRange[]): Map<string, number> =>
   new Map(ranges.map((each) => [nameOf(each), each.to]));
@@ -54,10 +53,10 @@ export class CopyingPass {
     const run = this.#run;
     const { transport, topic, groupId, logger, runtime } = run.options;
     const options = resolveOptions({
-      transport,
+      transport: withShortFirstSession(transport),
       topics: [topic],
       groupId,
-      sessionTimeoutMs,
+      groupProtocol: 'classic',
       logger,
       runtime,
       hooks: {
