@@ -4,7 +4,7 @@ import { createProducer } from '@sendonce/producer-core';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { logger } from './command.testkit.ts';
+import { logger, sendonce } from './command.testkit.ts';
 import { startUi } from './ui.testkit.ts';
 
 const slowMs = 10_000;
@@ -48,4 +48,34 @@ test('the page says that it waits for slow servers, and then shows their status'
   const lines = (await (await fetch(`${ui.url}api/status`)).text()).trim().split('\n');
   expect(JSON.parse(lines[0]!)).toEqual({ progress: 'Waiting for the servers' });
   expect(JSON.parse(lines.at(-1)!)).toMatchObject({ unknown: [], deadLetters: [{ count: 1 }] });
+});
+
+test('dead-letters waits for a slow Postgres', async () => {
+  const { environment } = await startKafka();
+  const { DATABASE_URL } = await delayedPostgres(slowMs);
+  expect(await sendonce('dead-letters list billing.dlq', { ...environment, DATABASE_URL })).toMatchObject({
+    code: 0,
+    err: 'Listed 1 of 1 messages.\n',
+  });
+});
+
+test.each(['list billing.dlq', 'discard billing.dlq --force'])(
+  'dead-letters %s goes on without a Postgres that is silent for all of --timeout',
+  async (args) => {
+    const { environment } = await startKafka();
+    const { DATABASE_URL } = await delayedPostgres(600_000);
+    expect(await sendonce(`dead-letters ${args} --timeout 5`, { ...environment, DATABASE_URL })).toMatchObject({
+      code: 0,
+      err: expect.stringContaining('Recorded calls are unknown'),
+    });
+  },
+);
+
+test('an interrupted dead-letters does not wait for a silent Postgres', async () => {
+  const { environment } = await startKafka();
+  const { DATABASE_URL, connected } = await delayedPostgres(600_000);
+  const interrupt = new AbortController();
+  void connected.then(() => interrupt.abort());
+  const args = 'dead-letters list billing.dlq --timeout 3600';
+  expect(await sendonce(args, { ...environment, DATABASE_URL }, interrupt.signal)).toMatchObject({ code: 130 });
 });

@@ -218,13 +218,17 @@ export function addDeadLetters(
     'to show recorded calls; default: DATABASE_URL, or the PG* variables',
     (url) => [url],
   );
-  // Well within the command's own timeout.
-  const session = (): Session => ({ ...sessionOf(command, surroundings), timeoutMs: 5_000 });
+  const session = (): Session => ({
+    ...sessionOf(command, surroundings),
+    timeoutMs: 1_000 * readSeconds(command.opts().timeout ?? `${defaultTimeoutSeconds}`),
+  });
   let databases: Promise<InspectedDatabase[]> | undefined;
   const callsOf = callLookupOf(() => (databases ??= openDatabases(command.opts(), session())));
   const configuredKafka = () => session().config?.kafka;
   defineDeadLetters(command, 'sendonce dead-letters', { ...surroundings, callsOf, configuredKafka }, setExitCode);
   command.hook('postAction', async () => {
-    for (const { pool } of (await databases?.catch(() => [])) ?? []) await pool.end();
+    const ended = Promise.all(((await databases?.catch(() => [])) ?? []).map(({ pool }) => pool.end()));
+    // A pool ends only after its queries, and an interrupted command must not wait for a slow one.
+    if (!surroundings.interrupt.aborted) await ended;
   });
 }

@@ -152,7 +152,13 @@ function riskReporter({ report }: CommandContext): (risk: string) => void {
 }
 
 function callReporter({ callsOf, report }: CommandContext): (letters: readonly ConsumerMessage[]) => Promise<void> {
-  return async (letters) => {
+  // A lookup restarts the command's timeout, so the retries of a failing transaction must not repeat it.
+  const reported = new Set<string>();
+  const idOf = ({ partition, offset, timestamp }: ConsumerMessage): string => `${partition}:${offset}:${timestamp}`;
+  return async (selected) => {
+    const letters = selected.filter((letter) => !reported.has(idOf(letter)));
+    if (letters.length === 0) return;
+    for (const letter of letters) reported.add(idOf(letter));
     const calls = await callsOf(letters);
     for (const [index, { partition, offset }] of letters.entries())
       for (const { line } of calls[index] ?? []) report(`Discarding ${partition}:${offset} does not undo its ${line}.`);

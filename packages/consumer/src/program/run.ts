@@ -78,11 +78,14 @@ async function execute(
   const signal = AbortSignal.any([interrupt, stalled.signal]);
   signal.throwIfAborted();
   let isPrinting = false;
+  let lookups = 0;
   let isIncomplete = false;
   let expiries = 0;
   const timer = setTimeout(() => {
     // The timeout does not apply while output is blocked, as by a pager that is not reading, since the cluster is not at fault.
     if (isPrinting) return;
+    // A lookup of recorded calls has its own timeout, after which the command goes on without them.
+    if (lookups > 0) return;
     if (++expiries * args.timeoutMs <= roundTripsPerStep * slowestMs) return void timer.refresh();
     const advice =
       'Check the cluster and the connection settings, or raise --timeout. It is safe to run the command again.';
@@ -102,7 +105,13 @@ async function execute(
       return isRead;
     },
     report,
-    callsOf: (letters) => callsOf(letters, report),
+    callsOf: async (letters) => {
+      lookups++;
+      const calls = await callsOf(letters, report);
+      lookups--;
+      onProgress();
+      return calls;
+    },
     onProgress,
     onIncomplete: () => {
       isIncomplete = true;
