@@ -47,6 +47,7 @@ describe('options', () => {
       maxRequestSize: 1_048_576,
       bufferMemory: 33_554_432,
       maxBlockMs: 60_000,
+      minAttempts: 0,
       waitForBrokersMs: 0,
       requestTimeoutMs: 30_000,
       deliveryTimeoutMs: 120_000,

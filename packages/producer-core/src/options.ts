@@ -192,6 +192,11 @@ export interface ResolvedOptions extends Defaulted {
   readonly transactionTimeoutMs: number;
   /** No early retry on a silent connection: the user chose the timeout, or a retry could be a duplicate. */
   readonly mayBeThrottled: boolean;
+  /**
+   * How many attempts at a topic's metadata or a producer ID must fail before `maxBlockMs` ends the wait. Only the KafkaJS-compatible
+   * producer sets it: its short `maxBlockMs` is meant for attempts that fail, and not for a slow response.
+   */
+  readonly minAttempts: number;
 }
 
 type ReadOptions = Omit<ResolvedOptions, 'mayBeThrottled'>;
@@ -240,6 +245,7 @@ const readers: FieldReaders<ReadOptions> = {
   maxRequestSize: bytes(1_048_576, 512),
   bufferMemory: bytes(33_554_432, 4_096),
   maxBlockMs: timer(60_000, 0),
+  minAttempts: wholeNumber(0, { min: 0, max: 1_000 }),
   waitForBrokersMs: duration(0),
   requestTimeoutMs: timer(30_000, 1),
   deliveryTimeoutMs: timer(120_000, 1),

@@ -23,7 +23,7 @@ import { unknownOptionCheck } from '../unknown-options.ts';
 /** kafkajs's client and producer options, in sendonce's terms. */
 export interface Config {
   readonly transport: KafkaTransportOptions;
-  readonly producer: Omit<ProducerOptions, 'transport'>;
+  readonly producer: Omit<ProducerOptions, 'transport'> & { readonly minAttempts: number };
   readonly createPartitioner: ICustomPartitioner;
   /** The application's setting. It restricts `acks`, as in kafkajs; retries are idempotent either way. */
   readonly idempotent: boolean;
@@ -46,8 +46,10 @@ const checkRetry = unknownOptionCheck('The producer’s retry', [
 
 /** kafkajs has no size limit of its own, so this is far above what topics usually accept. */
 const bufferBytes = 64 * 1024 * 1024;
-/** Time for one metadata or producer ID request, on top of the pauses between retries. */
+/** Time for metadata or producer ID requests that fail, on top of the pauses between retries. */
 const firstAttemptMs = 5_000;
+/** However slow the broker is, this many of those requests are awaited: a new topic or a new coordinator may fail the first two. */
+const minAttempts = 3;
 const lingerMs = 5;
 
 /** @throws {KafkaJSNonRetriableError} naming an invalid or unsupported option. */
@@ -83,6 +85,7 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
       requestTimeoutMs: givenTimeoutMs,
       deliveryTimeoutMs,
       maxBlockMs: Math.min(deliveryTimeoutMs, retryTimeMs + firstAttemptMs),
+      minAttempts: Math.min(minAttempts, Math.floor(retries) + 1),
       waitForBrokersMs: clientRetry.retryTimeMs,
       ...backoff,
       lingerMs,

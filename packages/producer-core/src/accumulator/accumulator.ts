@@ -42,6 +42,9 @@ const stickySwitchBytesMin = 16_384;
 /** A run leaves this much of its batch for the headers that hooks add to its last record. */
 const hookBytes = 1_024;
 
+/** How often a record that has outlasted `maxBlockMs` checks whether `minAttempts` attempts have failed. */
+const attemptsCheckMs = 500;
+
 /** The IDs of this many dropped topics are kept, to detect that one was recreated meanwhile. */
 const formerTopicsMax = 1_000;
 
@@ -398,7 +401,11 @@ export class Accumulator {
 
   readonly #onWaitedTooLong = (waiting: WaitingRecord): void => {
     const { topic, record, waitsFor } = waiting;
-    const { maxBlockMs } = this.#options;
+    const { maxBlockMs, minAttempts, runtime } = this.#options;
+    if (topic.partitions.length === 0 && this.#ports.metadata.failuresOf(topic.name) < minAttempts) {
+      this.#ports.deadlines.set(waiting, runtime.monotonicMs() + attemptsCheckMs);
+      return;
+    }
     const error =
       waitsFor === 'memory'
         ? bufferFullError(this.#memory.limitBytes, `It stayed full for maxBlockMs (${maxBlockMs} ms).`)

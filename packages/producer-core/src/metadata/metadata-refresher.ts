@@ -82,6 +82,11 @@ export class MetadataRefresher {
     });
   }
 
+  /** How many attempts in a row have brought no usable metadata for the topic. */
+  failuresOf(topic: string): number {
+    return this.#failures + (this.#unusableResponses.get(topic) ?? 0);
+  }
+
   close(): void {
     this.#closed = true;
     this.#deadlines.remove(this.#next);

@@ -108,7 +108,7 @@ export class SessionProducer extends Producer {
     if (transactionalId === undefined) {
       const identity = new Identity(transport, runtime, this.#deadlines, options, this.#observer);
       this.#identity = identity;
-      this.#identify = (maxBlockMs, signal) => identity.first(maxBlockMs, signal);
+      this.#identify = (maxBlockMs, signal) => identity.first(maxBlockMs, signal, options.minAttempts);
       this.transactions = null;
     } else {
       const coordinators = new Coordinators(transport as ProtocolTransport, options, this.#deadlines);

@@ -73,26 +73,28 @@ export class Identity implements IdentitySource {
     return true;
   }
 
-  /** Obtains the first producer ID, retrying for up to `maxBlockMs`. */
-  async first(maxBlockMs: number, signal: AbortSignal): Promise<void> {
-    await this.#request('start', maxBlockMs, signal);
+  /** Obtains the first producer ID, retrying for up to `maxBlockMs`. The first `minAttempts` attempts are made however long they take. */
+  async first(maxBlockMs: number, signal: AbortSignal, minAttempts = 0): Promise<void> {
+    await this.#request('start', maxBlockMs, signal, minAttempts);
   }
 
   async #request(
     reason: ProducerIdRequest['reason'],
     timeoutMs: number,
     signal: AbortSignal,
+    minAttempts = 0,
   ): Promise<ProducerIdentity> {
     const untilMs = this.#runtime.monotonicMs() + timeoutMs;
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
       try {
-        this.current = await this.#within(untilMs, timeoutMs, signal, this.#requestOnce(reason));
+        const endMs = failures <= minAttempts ? Number.POSITIVE_INFINITY : untilMs;
+        this.current = await this.#within(endMs, timeoutMs, signal, this.#requestOnce(reason));
         return this.current;
       } catch (error) {
         signal.throwIfAborted();
         const pauseMs = backoffMs(this.#retries, failures, this.#runtime.random());
-        const isLate = this.#runtime.monotonicMs() + pauseMs > untilMs;
+        const isLate = failures >= minAttempts && this.#runtime.monotonicMs() + pauseMs > untilMs;
         if (!isTransient(error) || isLate) throw this.#failed(error, isLate);
         await this.#deadlines.pause(pauseMs, signal);
       }

@@ -145,7 +145,7 @@ export class CoordinatedSession {
   }
 
   async #learnVersion(untilMs: number, signal = this.#lifetime): Promise<void> {
-    const response = await this.request(apiVersionsRequest, untilMs, signal);
+    const response = await this.#coordinators.request(apiVersionsRequest, untilMs, signal, this.#options.minAttempts);
     // A broker too old to report features uses version 1.
     const isOld = response.action !== 'done' && response.error instanceof ProtocolError;
     if (response.action !== 'done' && !isOld) throw noIdentityError(this.transactionalId, this.#options, response);
@@ -166,10 +166,11 @@ export class CoordinatedSession {
     const { transactionalId } = this;
     const { runtime, transactionTimeoutMs } = this.#options;
     const request = this.#observer.producerIdRequested(reason, runtime.monotonicMs());
-    const response = await this.request(
+    const response = await this.#coordinators.request(
       initProducerIdRequest(transactionalId, transactionTimeoutMs, present),
       untilMs,
       signal,
+      this.#options.minAttempts,
     );
     const isDone = response.action === 'done';
     if (isDone) {

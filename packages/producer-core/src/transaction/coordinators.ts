@@ -48,16 +48,17 @@ export class Coordinators {
     this.#deadlines = deadlines;
   }
 
-  /** Rejects with the signal's reason, and for nothing else. */
+  /** Rejects with the signal's reason, and for nothing else. `untilMs` does not apply to the first `minAttempts` attempts. */
   async request<Q extends Fields, R extends Fields>(
     request: CoordinatorRequest<Q, R>,
     untilMs: number,
     signal: AbortSignal,
+    minAttempts = 0,
   ): Promise<CoordinatorResult<R>> {
     const { runtime } = this.#options;
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
-      const attempt = await this.#attempt(request, untilMs);
+      const attempt = await this.#attempt(request, failures <= minAttempts ? Number.POSITIVE_INFINITY : untilMs);
       switch (attempt.action) {
         case 'done':
         case 'abort':
@@ -68,7 +69,8 @@ export class Coordinators {
           if (request.to !== null) this.#brokerIds.delete(nameOf(request.to));
       }
       const pauseMs = attempt.action === 'soon' ? markersPauseMs : backoffMs(this.#options, failures, runtime.random());
-      if (runtime.monotonicMs() + pauseMs >= untilMs) return { action: 'late', error: attempt.error };
+      if (failures >= minAttempts && runtime.monotonicMs() + pauseMs >= untilMs)
+        return { action: 'late', error: attempt.error };
       await this.#deadlines.pause(pauseMs, signal);
     }
   }
