@@ -6,6 +6,8 @@ export interface ConflictingClient {
   readonly clusterId: string;
   /** That client's ID and the time of its last confirmation. The value therefore changes whenever it confirms its row. */
   readonly stamp: string;
+  /** Whether that client is running, but still waits for its cluster ID from Kafka. */
+  readonly isPostponed: boolean;
 }
 
 export interface Registration {
@@ -72,9 +74,23 @@ export class ClientTable {
       `DELETE FROM ${table} WHERE ${removed.join(' OR ')}`,
       `UPDATE ${table} SET is_asked = true WHERE cluster_id <> ${cluster} AND NOT is_asked`,
       `INSERT INTO ${table} (id, cluster_id) SELECT '${id}', ${cluster} WHERE NOT EXISTS (SELECT ${conflicting})`,
-      `SELECT cluster_id, ${stamp} AS stamp ${conflicting}`,
+      `SELECT cluster_id, ${stamp} AS stamp, (confirmed_at > clock_timestamp() + interval '1 min')::text AS is_postponed ${conflicting}`,
     );
-    return results.at(-1)!.map((row) => ({ clusterId: row.cluster_id!, stamp: row.stamp! }));
+    return results
+      .at(-1)!
+      .map((row) => ({ clusterId: row.cluster_id!, stamp: row.stamp!, isPostponed: row.is_postponed === 'true' }));
+  }
+
+  /**
+   * If the client `id` was asked to confirm its row, notes that its confirmation will come later, and resolves to true. The note is a time
+   * in the future, which clients of earlier releases take for a confirmation.
+   */
+  async postpone(id: string): Promise<boolean> {
+    const [rows] = await this.#run(
+      'clients',
+      `UPDATE ${this.#table} SET confirmed_at = now() + interval '3 min' WHERE id = '${id}' AND is_asked RETURNING id`,
+    );
+    return rows!.length > 0;
   }
 
   async remove(id: string): Promise<void> {

@@ -63,6 +63,37 @@ describe('O5: the cluster guard', () => {
     expect(first.guard.mayRelay).toBe(true);
   });
 
+  it('accepts a replaced cluster, although a running client takes 25 s to learn of it', async () => {
+    const { runtime, started } = await setUp();
+    const first = await started('a', async () => {
+      await new Promise<void>((resolve) => runtime.schedule(25_000, resolve));
+      first.clusterId = 'b';
+    });
+    const second = await started('b');
+    expect([first.guard.mayRelay, second.guard.mayRelay]).toEqual([true, true]);
+  });
+
+  it('has a running client refuse events at once while another postpones its confirmation', async () => {
+    const { pass, started } = await setUp();
+    await started('a', () => new Promise(() => {}));
+    const other = await started(undefined);
+    other.clusterId = 'b';
+    await pass(6_000);
+    expect(other.guard.refusal).toMatchObject({ code: 'CLUSTER_MISMATCH' });
+  });
+
+  it.each(['closes', 'crashes'])('replaces the cluster of a client that %s while it waits for Kafka', async (end) => {
+    const { runtime, pass, client, started } = await setUp();
+    const first = await started('a', () => new Promise(() => {}));
+    const { guard } = client('b');
+    const starting = guard.start();
+    await pass(10_000);
+    if (end === 'closes') await runtime.runUntilSettled(first.guard.close(), { untilMs: 11_000 });
+    else first.isCutOff = true;
+    await runtime.runUntilSettled(starting, { untilMs: end === 'closes' ? 12_000 : 140_000 });
+    expect(guard.mayRelay).toBe(true);
+  });
+
   it('keeps refusing through a rolling deploy of the others, and a long outage of the database', async () => {
     const { runtime, clients, pass, started } = await setUp();
     const old = await started('a');

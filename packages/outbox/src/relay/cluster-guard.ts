@@ -21,12 +21,17 @@ export interface GuardSettings {
 
 const pollMs = 1_000;
 const uncheckedPollMs = 60_000;
-const refreshTimeoutMs = 2_000;
+/** A client that is asked to confirm its row reports after this time that it still waits for Kafka, so that it does not look crashed. */
+const postponeAfterMs = 2_000;
+/** The refresh may have to connect first, so it gets the time of three requests. */
+const refreshTimeoutMs = 90_000;
 /**
  * A client of another cluster that has not confirmed its row for this many consecutive polls is taken to have crashed. Polls are counted
  * rather than time, so that a database outage does not make a live client look crashed.
  */
 const maxSilentPolls = 6;
+/** The same limit for a client that has postponed its confirmation. It outlasts `refreshTimeoutMs`. */
+const maxPostponedPolls = 120;
 
 // See rule O5.
 /**
@@ -52,11 +57,13 @@ export class ClusterGuard {
   readonly #label: string;
   readonly #settings: GuardSettings;
   readonly #loop: Loop;
+  readonly #closing = Promise.withResolvers<void>();
   #started: PromiseWithResolvers<void> | null = Promise.withResolvers();
   #conflicting: readonly ConflictingClient[] = [];
   #silentPolls = 0;
   #hasRegistered = false;
   #isUnchecked = false;
+  #isClosing = false;
 
   constructor(table: ClientTable, label: string, settings: GuardSettings) {
     this.#table = table;
@@ -82,6 +89,8 @@ export class ClusterGuard {
 
   /** Stops checking, and deletes this client's row. Never rejects: a row that is left behind is cleaned up as after a crash. */
   async close(): Promise<void> {
+    this.#isClosing = true;
+    this.#closing.resolve();
     await this.#loop.stop();
     if (this.#hasRegistered) await this.#table.remove(this.#id).catch(() => {});
   }
@@ -105,32 +114,39 @@ export class ClusterGuard {
   }
 
   async #check(): Promise<void> {
-    const { cluster, runtime } = this.#settings;
+    const { cluster } = this.#settings;
     const known = cluster.id();
     if (known === undefined) return;
     if (known === null) return this.#admit();
     const own = this.#hasRegistered ? await this.#table.read(this.#id) : null;
     if (own?.state === 'confirmed' && own.clusterId === known) return this.#admit();
-    if (this.#hasRegistered) {
-      // If Kafka does not respond in time, the client confirms the cluster ID that it last saw.
-      await within(
-        refreshTimeoutMs,
-        cluster.refresh().catch(() => {}),
-        runtime,
-      );
-    }
+    if (this.#hasRegistered) await this.#refresh();
+    // A closing client must not confirm a cluster ID that may be out of date.
+    if (this.#isClosing) return;
     await this.#register(cluster.id() ?? known);
+  }
+
+  /** Requests the cluster ID again. If Kafka does not respond, the client goes on with the cluster ID that it last saw. */
+  async #refresh(): Promise<void> {
+    const { cluster, runtime } = this.#settings;
+    const refreshing = cluster.refresh().catch(() => {});
+    if (await within(postponeAfterMs, refreshing, runtime)) return;
+    if (await this.#table.postpone(this.#id))
+      await within(refreshTimeoutMs, Promise.race([refreshing, this.#closing.promise]), runtime);
   }
 
   async #register(clusterId: string): Promise<void> {
     const asked = this.#conflicting;
-    const silent = this.#silentPolls >= maxSilentPolls ? asked : [];
+    const maxPolls = asked.some(({ isPostponed }) => isPostponed) ? maxPostponedPolls : maxSilentPolls;
+    const silent = this.#silentPolls >= maxPolls ? asked : [];
     const conflicting = await this.#table.register(this.#id, clusterId, { silent, abandoned: !this.#hasRegistered });
     this.#hasRegistered = true;
     if (conflicting.length === 0) return this.#admit();
     this.mayRelay = false;
     this.#conflicting = conflicting;
-    const live = asked.length > 0 && conflicting.find(({ stamp }) => !asked.some((each) => each.stamp === stamp));
+    // Only a starting client waits for a postponed confirmation. A running one would accept events meanwhile, which the other might send.
+    const responded = conflicting.filter(({ isPostponed }) => !isPostponed || this.#started === null);
+    const live = asked.length > 0 && responded.find(({ stamp }) => !asked.some((each) => each.stamp === stamp));
     this.#silentPolls = live ? 0 : this.#silentPolls + 1;
     if (!live || this.refusal !== null) return;
     const err = clusterMismatchError(this.#label, clusterId, live.clusterId);
