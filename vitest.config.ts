@@ -19,6 +19,18 @@ const guarantee = [
 ];
 const docsWithServices = 'scripts/docs/services.test.ts';
 
+/** The tests that need no servers. */
+export const unit = {
+  name: 'unit',
+  include: ['{packages,apps,tests}/*/{src,examples}/**/*.test.ts', '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts'],
+  exclude: ['**/node_modules/**', '{bench,tests/*}/test/**', docsWithServices, long],
+  // A process per file would cost more than most files' tests.
+  isolate: false,
+  setupFiles: ['tests/setup/shared-worker.ts'],
+  testTimeout: 90_000,
+  hookTimeout: 90_000,
+};
+
 /** Brokers and databases are slow, especially to start. */
 const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
 /**
@@ -80,22 +92,7 @@ export default defineConfig({
     // A test's name is a sentence, in tables, too.
     taskTitleValueFormatTruncate: 0,
     projects: [
-      {
-        extends: true,
-        test: {
-          name: 'unit',
-          include: [
-            '{packages,apps,tests}/*/{src,examples}/**/*.test.ts',
-            '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts',
-          ],
-          exclude: ['**/node_modules/**', '{bench,tests/*}/test/**', docsWithServices, long],
-          // A process per file would cost more than most files' tests.
-          isolate: false,
-          setupFiles: ['tests/setup/shared-worker.ts'],
-          testTimeout: 90_000,
-          hookTimeout: 90_000,
-        },
-      },
+      { extends: true, test: unit },
       {
         extends: true,
         test: {
