@@ -170,3 +170,11 @@ export function isTestCode(path: string): boolean {
 export function mayReachInside(path: string): boolean {
   return path.startsWith('tests/fuzz/') || path === 'scripts/reference/evaluated.ts';
 }
+
+/**
+ * The test broker's `test/` folder uses the Kafka transport, whose own tests use the broker. Turbo refuses that cycle in the manifests, so
+ * the broker's turbo.json names the dependency instead.
+ */
+export function mayImportUnlisted(path: string, name: string): boolean {
+  return path.startsWith('packages/transport-memory/test/') && name === '@sendonce/transport-kafka';
+}

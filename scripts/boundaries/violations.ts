@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 import type { Workspace } from '../workspaces.ts';
 import { firstCycle } from './cycles.ts';
 import { importsOf } from './imports.ts';
-import { isTestCode, mayReachInside, type PackageRule } from './rules.ts';
+import { isTestCode, mayImportUnlisted, mayReachInside, type PackageRule } from './rules.ts';
 
 export interface SourceFile {
   /** Path from the repository's root. */
@@ -112,7 +112,7 @@ export function boundaryViolations({ rules, workspaces, files, rootDependencies 
       const { dependencies, devDependencies, peerDependencies, optionalDependencies } = workspace.manifest;
       const listed = { ...dependencies, ...devDependencies, ...peerDependencies, ...optionalDependencies };
       if (isTestCode(inWorkspace)) {
-        if (!(name in listed) && !rootDependencies.includes(name)) {
+        if (!(name in listed) && !rootDependencies.includes(name) && !mayImportUnlisted(path, name)) {
           report(`a test imports ${name}, which is not in the package's dependencies or devDependencies; add it there`);
         }
       } else if (!allows(rule, specifier)) {
