@@ -16,6 +16,10 @@ const slow = [
   'packages/nestjs/**',
   'scripts/{docs/examples,test-counts}.test.ts',
   '**/process-lifetime.test.ts',
+  // These compute many cases.
+  '**/*-vectors.test.ts',
+  'packages/kafka-protocol/src/messages/round-trip.test.ts',
+  'packages/otel/src/producer/balance.test.ts',
 ];
 
 export default defineConfig({
