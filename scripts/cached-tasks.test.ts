@@ -37,6 +37,7 @@ describe.each(listWorkspaces())('$folder', ({ folder, manifest }) => {
     expect(manifest.scripts).toMatchObject({
       typecheck: expect.stringContaining('tsc -p .'),
       unit: 'node ../../scripts/run-package-tests.ts',
+      ...(manifest.private !== true && { 'publish-check': 'node ../../scripts/check-publish.ts' }),
     });
   });
 

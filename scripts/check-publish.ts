@@ -73,9 +73,11 @@ async function problemsOf({ folder, manifest }: Workspace, packFolder: string): 
   return problems;
 }
 
+// Turbo runs this script in each package's folder, to cache the results apart. Anywhere else it checks all packages.
+const own = publishedWorkspaces().filter(({ folder }) => join(repositoryRoot, folder) === process.cwd());
 const packFolder = mkdtempSync(join(tmpdir(), 'sendonce-pack-'));
 try {
-  for (const workspace of publishedWorkspaces()) {
+  for (const workspace of own.length > 0 ? own : publishedWorkspaces()) {
     const problems = await problemsOf(workspace, packFolder);
     for (const problem of problems) console.error(`${workspace.folder}: ${problem}`);
     if (problems.length > 0) process.exitCode = 1;
