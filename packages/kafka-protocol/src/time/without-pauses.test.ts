@@ -54,3 +54,16 @@ test('a timer may be cancelled twice, and the last one leaves nothing that keeps
   clock.cancel(second);
   expect(timers.size).toBe(0);
 });
+
+test('a timer that is cancelled too late to stop its callback does not end the watch for pauses', () => {
+  const { clock, run, pause, timers } = start();
+  const cancelled = clock.schedule(5_000, () => {});
+  const [due] = timers;
+  clock.cancel(cancelled);
+  due!.callback();
+  run();
+  const startedMs = clock.monotonicMs();
+  clock.schedule(5_000, () => {});
+  pause(60_000);
+  expect(clock.monotonicMs() - startedMs).toBe(500);
+});

@@ -42,6 +42,8 @@ class RuntimeWithoutPauses implements Runtime {
   schedule(delayMs: number, callback: () => void): TimerHandle {
     const dueAtMs = this.monotonicMs() + delayMs;
     const check = (): void => {
+      // A runtime may still run a timer that was due when it was cancelled. Setting it again would make it end twice.
+      if (timer.handle === null) return;
       const leftMs = dueAtMs - this.monotonicMs();
       if (leftMs > toleranceMs) timer.handle = this.#runtime.schedule(leftMs, check);
       else if (this.#end(timer)) callback();
