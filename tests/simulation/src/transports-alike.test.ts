@@ -97,6 +97,12 @@ describe.each([
     expect(await secondsToSend('refunds')).toBe(3);
   });
 
+  test('retries a Metadata response of 25 s only once', async () => {
+    const { cluster, secondsToSend } = await start();
+    cluster.faults.delay({ api: 'metadata', times: 3 }, { replyMs: 25_000 });
+    expect(await secondsToSend('refunds')).toBe(3 + 25);
+  });
+
   test('notices a lost response although other requests get theirs', async () => {
     const { runtime, cluster, producer, secondsToSend } = await start();
     await secondsToSend('refunds');

@@ -4,8 +4,8 @@ import { scheduleLastCall } from '../time/last-call.ts';
 
 // A lost response leaves a connection open and silent for the whole request timeout (T4). After three seconds of silence the
 // transport opens a second connection, and drops the first only if the second responds before it, or is refused. A broker that
-// acknowledges slowly looks the same, so the retry gets 15 s, a second retry gets its whole timeout, and their response sets
-// a longer threshold.
+// responds slowly looks the same, so the retry gets its whole timeout, and its response sets a longer threshold. Only a produce
+// request's first retry gets less, since records wait behind it.
 //
 // With `requestTimeoutMs` set or idempotence off, a produce request always gets its whole timeout, since the broker may be
 // throttling. Calls to `request()` are not watched, because fetches and joins wait by design.
@@ -15,7 +15,7 @@ import { scheduleLastCall } from '../time/last-call.ts';
 
 const pollIntervalMs = 500;
 /** Half the default request timeout. More would prolong the wait after two lost responses, and less would retry slow brokers twice. */
-const shortestRetryMs = 15_000;
+const produceRetryMs = 15_000;
 /** The speed that is assumed of a link until it has shown more: 256 kbit/s. */
 const lowestBytesPerMs = 32;
 
@@ -91,8 +91,8 @@ export class SilenceWatch<Connection extends WatchedConnection> {
   }
 
   /** Notes that the connection is dropped for its silence. The retry starts the watch again, so that it sees a quick response. */
-  retried(): void {
-    this.#timeout.backOff(shortestRetryMs);
+  retried(isProduce: boolean): void {
+    this.#timeout.backOff(isProduce ? produceRetryMs : Number.POSITIVE_INFINITY);
     this.stop();
   }
 

@@ -1,4 +1,4 @@
-import { apiVersions, findCoordinator, metadata } from '@sendonce/kafka-protocol';
+import { apiVersions, findCoordinator, metadata, produce } from '@sendonce/kafka-protocol';
 import {
   afterMicrotasks,
   longestThrottleMs,
@@ -142,6 +142,11 @@ export class Connection {
   get isResponseDue(): boolean {
     const next = this.#inFlight.find(({ mayWait, api }) => !mayWait || !lookUps.has(api.key));
     return next !== undefined && !next.mayWait;
+  }
+
+  /** Whether the next response is that of a produce request. */
+  get awaitsProduce(): boolean {
+    return this.#inFlight[0]?.api.key === produce.key;
   }
 
   /** Whether the broker may be withholding the next response to enforce a quota. */

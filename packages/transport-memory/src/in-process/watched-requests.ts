@@ -80,7 +80,7 @@ export class WatchedRequests implements WatchedConnection {
       this.#watch.backOff();
       return;
     }
-    this.#watch.retried();
+    this.#watch.retried(request.api === 'produce');
     const why = `the connection was dropped: broker ${this.#broker.brokerId} sent no response on it for ${Math.round(silenceMs)} ms`;
     this.#connection?.giveUp(request, why, this.#broker.isRunning ? 'REQUEST_TIMEOUT' : 'CONNECTION_LOST');
   }
