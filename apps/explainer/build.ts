@@ -3,7 +3,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { brotliCompressSync, constants } from 'node:zlib';
 import { transform } from 'lightningcss';
-import { rolldown } from 'rolldown';
+import { type Plugin, rolldown } from 'rolldown';
 
 // `npm run build:page`: everything in one file, so that it works from any web server, from a disk, and in an iframe.
 
@@ -11,6 +11,15 @@ const pageFolder = join(import.meta.dirname, 'src/page');
 const font = createRequire(import.meta.url).resolve(
   '@fontsource-variable/figtree/files/figtree-latin-wght-normal.woff2',
 );
+
+/** A browser has no sockets for the broker to serve. A bundler cannot drop that code by itself, because a method of the cluster names it. */
+const withoutSockets: Plugin = {
+  name: 'without-sockets',
+  load: {
+    filter: { id: /transport-memory.src.wire.wire-connection\.ts$/ },
+    handler: () => `export class WireConnection { constructor() { throw new Error('A browser has no sockets.'); } }`,
+  },
+};
 
 /** A script for browsers, with producer and broker in it. What `input` exports is called `explainer` there. */
 export async function bundle(input: string): Promise<string> {
@@ -21,6 +30,7 @@ export async function bundle(input: string): Promise<string> {
     transform: { inject: { Buffer: [join(pageFolder, 'buffer.ts'), 'Buffer'] } },
     // Only the conformance suite needs it, and nothing here needs that.
     external: ['node:assert/strict'],
+    plugins: [withoutSockets],
     treeshake: { moduleSideEffects: false },
     onLog: (_level, { code, message }) => {
       if (code !== 'UNRESOLVED_IMPORT') throw new Error(message);
