@@ -88,6 +88,8 @@ async function respond(request: IncomingMessage): Promise<unknown> {
   if (request.url === '/payments') return accept((await json(request)) as PaymentRequest);
   if (request.url === '/idle') return sendonce.idle().then(() => true);
   if (request.url === '/ready') return sendonce.health().consumers.every(({ partitions }) => partitions.length > 0);
+  // V8 frees dead buffers in the background, and counts them as external memory until its next collection.
+  globalThis.gc!();
   globalThis.gc!();
   const { heapUsed, external } = process.memoryUsage();
   return { heapBytes: heapUsed + external, handles: process.getActiveResourcesInfo().length };
