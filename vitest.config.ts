@@ -50,7 +50,7 @@ const longSettings = {
  * wait run beside ones that compute. Simulations that use every core come last, so that no run ends with idle cores.
  */
 const startOrder = [
-  ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'path.long'],
+  ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'path.long', 'holding.long'],
   ...['simulation.test', 'path.test', 'conformance', 'three-brokers', 'crash-matrix', 'docs/', 'payments-demo/'],
   '',
   ...['src/seeds.long', 'broken-'],
