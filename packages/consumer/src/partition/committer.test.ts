@@ -322,16 +322,24 @@ describe('a plain commit', () => {
   });
 
   test.each([{ state: 'joining' }, { generation: 2 }])(
-    'that is refused during a rebalance does not lose the partitions (%o)',
+    'that is refused during a rebalance neither loses the partitions nor counts as an error (%o)',
     async (change) => {
-      const { member, broker, start, advance } = setUp();
+      const { member, broker, errors, start, advance } = setUp();
       broker.response = [[0, 'ILLEGAL_GENERATION']];
       const action = start();
       Object.assign(member, change);
       await advance(20);
       expect(await action).toBe('rejoin');
+      expect(errors.size).toBe(0);
     },
   );
+
+  test('that is refused for its generation outside a rebalance counts as an error', async () => {
+    const { broker, errors, commit } = setUp();
+    broker.response = [[0, 'ILLEGAL_GENERATION']];
+    expect(await commit()).toBe('lost');
+    expect([...errors.keys()]).toEqual(['committing']);
+  });
 
   test('that succeeds during a rebalance does not ask for a rejoin', async () => {
     const { member, commit } = setUp();

@@ -219,6 +219,9 @@ export class Committer {
         { groupId, memberId, groupInstanceId, generationIdOrMemberEpoch: generation, topics },
         { versions: { min: 2, max: namesById.has(undefined) ? firstWithTopicIds - 1 : firstWithTopicIds } },
       );
+      // While the member rejoins, the group may be a generation ahead, so a rejected commit does not prove that the member was removed.
+      // Only the join response shows that.
+      const isRebalancing = membership.current.state !== 'stable' || membership.current.generation !== generation;
       for (const { name, topicId, partitions: members } of body.topics) {
         const topic = version < firstWithTopicIds ? name : (namesById.get(topicId) ?? '');
         for (const { partitionIndex, errorCode } of members) {
@@ -233,6 +236,8 @@ export class Committer {
             continue;
           }
           worst = action;
+          // A rebalance that takes long is reported as the wait for an assignment.
+          if (isRebalancing && errorCode === protocolErrorCodes.ILLEGAL_GENERATION) continue;
           if (errorCode === protocolErrorCodes.OFFSET_METADATA_TOO_LARGE)
             this.#noteTooLong(committed.entry.committedMetadata.length);
           const error = new SendonceError(groupErrorText(errorCode), { code: 'COMMIT', retriable: true });
@@ -241,9 +246,6 @@ export class Committer {
       }
       if (worst === 'none') errors.ended(source);
       if (worst === 'none' && this.#unacknowledgedIn !== generation) this.#unacknowledgedIn = null;
-      // While the member rejoins, the group may be a generation ahead, so a rejected commit does not prove that the member was removed.
-      // Only the join response shows that.
-      const isRebalancing = membership.current.state !== 'stable' || membership.current.generation !== generation;
       return worst === 'lost' && isRebalancing ? 'rejoin' : worst;
     } catch (error) {
       this.#unacknowledgedIn = generation;
