@@ -132,6 +132,7 @@ export class Member implements RunningMember {
       logger: {
         ...quiet,
         warn: (line: string) => {
+          if (line.includes('Cannot leave the group')) this.#world.leaveFailedAtMs.push(runtime.monotonicMs());
           if (line.includes('internal error'))
             ledger.report('the consumer has no internal error', `${this.name}: ${line}`);
         },

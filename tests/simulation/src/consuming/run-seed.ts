@@ -78,6 +78,7 @@ export async function runConsumingSeed(
     trace,
     database: new SimulatedDatabase(runtime.fork('database')),
     members: new Set(),
+    leaveFailedAtMs: [],
     turnover: { hasNewcomer: false },
     disturbances: { ongoing: 0, endedAtMs: Number.NEGATIVE_INFINITY },
   };

@@ -34,13 +34,14 @@ export async function runSlowness(world: ConsumingWorld, network: SlowNetwork, s
 
 /**
  * Checks that the group keeps committing while it is slow. A partition's committed offset may stand still for a few round trips while its
- * owner is handling it, and for those of a rebalance otherwise.
+ * owner is handling it, and for those of a rebalance otherwise. Each member that could not leave may prolong that rebalance by a session,
+ * which guarantees.md states as a limit.
  */
 export function watchCommitProgress(
   world: ConsumingWorld,
   { latencyMaxMs, pauseMaxMs, consumerByteRate }: SlownessPlan,
 ): { end(): void } {
-  const { plan, runtime, cluster, ledger, members } = world;
+  const { plan, runtime, cluster, ledger, members, leaveFailedAtMs } = world;
   // Members share the quota, and one may take all of it until it has caught up.
   const throttledMs = (1_000 * plan.messagesMax * plan.valueBytes) / (consumerByteRate ?? Number.POSITIVE_INFINITY);
   const slackMs = 30_000 + 2 * pauseMaxMs + throttledMs;
@@ -54,9 +55,10 @@ export function watchCommitProgress(
         seen.set(each, { committed, movedAtMs: nowMs, steadyAtMs: nowMs });
       const state = seen.get(each)!;
       if (![...members].some((member) => member.started.has(each) && member.isAssigned(each))) state.steadyAtMs = nowMs;
+      const sessions = leaveFailedAtMs.filter((atMs) => atMs + plan.sessionTimeoutMs > state.movedAtMs).length;
       if (
         nowMs - state.steadyAtMs > slackMs + 8 * latencyMaxMs ||
-        nowMs - state.movedAtMs > slackMs + 30 * latencyMaxMs
+        nowMs - state.movedAtMs > slackMs + 30 * latencyMaxMs + sessions * plan.sessionTimeoutMs
       )
         ledger.report(
           'H2 a slow group keeps committing',

@@ -32,6 +32,8 @@ export interface ConsumingWorld {
   readonly members: Set<RunningMember>;
   /** Whether a dynamic member has started since the last one was closed or killed. */
   readonly turnover: { hasNewcomer: boolean };
+  /** When a closing member gave up on its LeaveGroup request. The group then waits for that member's session to expire. */
+  readonly leaveFailedAtMs: number[];
   /** Faults of brokers, requests and the database. */
   readonly disturbances: { ongoing: number; endedAtMs: number };
 }
