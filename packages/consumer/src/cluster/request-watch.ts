@@ -6,7 +6,8 @@
  *
  * 1. When the request has been silent for `checkAfterMs`, the broker is sent ApiVersions on another connection. That is the *probe*.
  * 2. If the probe is slow or fails, the broker or the link is slow too, and the request keeps waiting. The check is repeated later.
- * 3. If the probe is quick and the request is still silent, its connection is given up. Its requests reject, and their retries get a new one.
+ * 3. If the probe is quick and the request is still silent, its connection is given up. Its requests reject, and their retries take
+ *    over the probe's connection: opening another one could take the rest of the session, if the broker turns slow again.
  * 4. A connection that was given up stays open until its requests time out. If a response arrives after all, the broker is slow at this
  *    kind of request, and such requests get twice that time before their check.
  *
@@ -56,6 +57,8 @@ interface Broker {
   readonly connections: Map<string, Connection[]>;
   /** By API key: how long a request waits for its check after a slow response, and until when that applies. */
   readonly slowness: Map<number, { readonly waitMs: number; readonly untilMs: number }>;
+  /** The name of the connection for probes. Watches share their transport, so it is derived from a connection that this one watches. */
+  probeName: string | null;
   probing: Promise<boolean> | null;
 }
 
@@ -94,7 +97,7 @@ export class RequestWatch {
       heardAtMs + Math.max(checkAfterMs, this.#learnedWaitMs(broker, api.key)) - runtime.monotonicMs();
     const check = async (): Promise<void> => {
       const isDue = isWatched() && leftMs() < 1;
-      const isQuick = isDue && (await this.#probe(fallbackId));
+      const isQuick = isDue && (await this.#probe(fallbackId, options.connection));
       wasProbed ||= isDue;
       if (!isWatched()) return;
       if (isQuick && leftMs() < 1) giveUp(broker, options.connection, new LostResponseError(brokerId, api.name));
@@ -141,11 +144,12 @@ export class RequestWatch {
   }
 
   /** Resolves with whether the broker responds quickly. The probe's timeout also closes a probe connection that has itself gone dead. */
-  #probe(brokerId: number): Promise<boolean> {
+  #probe(brokerId: number, watchedName: string): Promise<boolean> {
     const broker = this.#brokerOf(brokerId);
+    broker.probeName ??= `${watchedName}-probe`;
     const sentAtMs = this.#runtime.monotonicMs();
     // Later versions need the client's name.
-    const options = { timeoutMs: probeTimeoutMs, connection: 'probe', versions: { min: 0, max: 2 } };
+    const options = { timeoutMs: probeTimeoutMs, connection: broker.probeName, versions: { min: 0, max: 2 } };
     broker.probing ??= this.#transport
       .request(brokerId, apiVersions, {}, options)
       .then(
@@ -160,7 +164,7 @@ export class RequestWatch {
 
   #brokerOf(brokerId: number): Broker {
     if (!this.#brokers.has(brokerId))
-      this.#brokers.set(brokerId, { connections: new Map(), slowness: new Map(), probing: null });
+      this.#brokers.set(brokerId, { connections: new Map(), slowness: new Map(), probeName: null, probing: null });
     return this.#brokers.get(brokerId)!;
   }
 }
@@ -171,12 +175,14 @@ function connectionOf({ connections }: Broker, name: string): Connection {
 }
 
 /**
- * Replaces a connection by one that has no pending request. All of its requests reject, as if it had been closed, so that no caller sees
- * an old response after a newer one.
+ * Replaces a connection by the probe's, and gives later probes one that has no pending request. All of the old connection's requests reject,
+ * as if it had been closed, so that no caller sees an old response after a newer one.
  */
-function giveUp({ connections }: Broker, name: string, error: TransportError): void {
-  const all = connections.get(name)!;
+function giveUp(broker: Broker, name: string, error: TransportError): void {
+  const all = broker.connections.get(name)!;
   const free = all.find(({ pending }) => pending.length === 0) ?? { name: `${name}-${all.length}`, pending: [] };
-  connections.set(name, [free, ...all.filter((each) => each !== free)]);
+  const next = { name: broker.probeName ?? `${name}-probe`, pending: [] };
+  broker.connections.set(name, [next, ...all.filter((each) => each !== free)]);
+  broker.probeName = free.name;
   for (const reject of all[0]!.pending) reject(error);
 }
