@@ -1,5 +1,5 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { RequestWatch } from '../cluster/request-watch.ts';
+import { LostResponseError, RequestWatch } from '../cluster/request-watch.ts';
 import { sourceOf, startSource } from '../observe/error-sources.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import { crashesIn } from '../partition/commit-metadata.ts';
@@ -57,7 +57,9 @@ export class StartFinder {
         const timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
         const error = await findStarts({ ...this.#deps, timeoutMs }, starting);
         if (error === null) errors.ended(startSource);
-        else if (!supervisor.isClosed) errors.failed(startSource, error, graceMs);
+        // A response that seemed lost may only be slow. If no lookup ever succeeds, the partitions report their standstill.
+        else if (!supervisor.isClosed && !(error instanceof LostResponseError))
+          errors.failed(startSource, error, graceMs);
         this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
         failures = this.#failing.size > 0 ? failures + 1 : 0;
         if (failures > 0 && !this.#isAnyNew) await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, runtime));

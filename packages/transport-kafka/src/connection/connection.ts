@@ -149,9 +149,9 @@ export class Connection {
     return this.#inFlight[0]?.api.key === produce.key;
   }
 
-  /** Whether the broker may be withholding the next response to enforce a quota. */
+  /** Whether any call in flight must get its whole timeout, as when the broker may be withholding its response to enforce a quota. */
   get mayBeThrottled(): boolean {
-    return this.#inFlight[0]?.mayBeThrottled ?? false;
+    return this.#inFlight.some(({ mayBeThrottled }) => mayBeThrottled);
   }
 
   get isThrottled(): boolean {
