@@ -48,6 +48,9 @@ import { tlsLimits } from './tls-options.ts';
 //
 // A frozen broker and an overloaded one look alike to their client, but the cluster stops listing the frozen one. So while a
 // broker is unresponsive, the transport asks for that list, and otherwise lets each request wait for its timeout.
+//
+// A silent metadata or producer ID request is retried at the next broker, whose threshold for silence may be short again. If all
+// brokers are slow at such requests, none would get enough time. So every fourth attempt in a row gets its whole timeout.
 
 /**
  * Creates a transport to a Kafka cluster (2.8 to 4.x, or a protocol-compatible broker). It connects on first use.
@@ -59,6 +62,8 @@ export function createKafkaTransport(options: KafkaTransportOptions): ProtocolTr
 
 /** Produce requests use a dedicated connection, so that other requests cannot block them. */
 const produceConnection = '';
+/** The three attempts before it take at most 21 s, which leaves this one its 30 s within the producer's default `maxBlockMs`. */
+const patientAttempt = 4;
 
 export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
@@ -73,6 +78,7 @@ export class KafkaTransport implements ProtocolTransport {
   /** The links on which a request for the list of brokers is in flight. */
   readonly #listing = new Set<BrokerLink>();
   #droppedForClusterId: string | undefined;
+  #timeoutsInARow = 0;
   #isClosed = false;
 
   constructor(options: ResolvedOptions) {
@@ -132,10 +138,10 @@ export class KafkaTransport implements ProtocolTransport {
     return this.#metadata(topics, allowAutoTopicCreation && this.#options.allowAutoTopicCreation, false);
   }
 
-  async #metadata(topics: readonly string[], mayCreate: boolean, mayBeThrottled: boolean): Promise<ClusterMetadata> {
+  async #metadata(topics: readonly string[], mayCreate: boolean, isLastAttempt: boolean): Promise<ClusterMetadata> {
     const request = async (): Promise<ClusterMetadata> => {
       try {
-        return await this.#sendToAnyBroker({ ...metadataRequest(topics, mayCreate), mayBeThrottled });
+        return await this.#sendWatched(metadataRequest(topics, mayCreate), isLastAttempt);
       } catch (error) {
         if (requiresRebootstrap(error)) this.#rebootstrap();
         throw error;
@@ -149,7 +155,7 @@ export class KafkaTransport implements ProtocolTransport {
   }
 
   initProducerId(): Promise<ProducerIdentity> {
-    return this.#sendToAnyBroker(initProducerIdRequest);
+    return this.#sendWatched(initProducerIdRequest);
   }
 
   produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
@@ -222,6 +228,24 @@ export class KafkaTransport implements ProtocolTransport {
     this.#droppedForClusterId = clusterId;
     const why = 'The connection was closed: a broker belongs to another cluster.';
     this.#controlLinks.forgetAll(new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' }));
+  }
+
+  /** Sends a request to any broker, and lets its silence end it early unless it is the last attempt or a patient one. */
+  async #sendWatched<Q extends Fields, R extends Fields, T>(
+    spec: RequestSpec<Q, R, T>,
+    isLastAttempt = false,
+  ): Promise<T> {
+    const attempt = this.#timeoutsInARow + 1;
+    const mayBeThrottled = isLastAttempt || attempt % patientAttempt === 0;
+    try {
+      const response = await this.#sendToAnyBroker({ ...spec, mayBeThrottled });
+      this.#timeoutsInARow = 0;
+      return response;
+    } catch (error) {
+      // Requests that time out together count once.
+      if (error instanceof TransportError && error.code === 'REQUEST_TIMEOUT') this.#timeoutsInARow = attempt;
+      throw error;
+    }
   }
 
   async #sendToAnyBroker<Q extends Fields, R extends Fields, T>(

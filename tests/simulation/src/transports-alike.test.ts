@@ -53,7 +53,9 @@ test('T4: the Kafka transport notices a lost response while it replaces a connec
 describe.each([
   ['Kafka', kafkaTransport],
   ['in-memory', (cluster: MemoryCluster): Transport => cluster.transport()],
-])('T4: the %s transport', (_, transportTo) => {
+])('T4: the %s transport', (name, transportTo) => {
+  const isKafka = name === 'Kafka';
+
   async function start(options: Partial<ProducerOptions> = {}, brokers = 1) {
     const runtime = createSimulatedRuntime({ seed: 1 });
     const cluster = createMemoryCluster({
@@ -97,10 +99,25 @@ describe.each([
     expect(await secondsToSend('refunds')).toBe(3);
   });
 
-  test('retries a Metadata response of 25 s only once', async () => {
-    const { cluster, secondsToSend } = await start();
-    cluster.faults.delay({ api: 'metadata', times: 3 }, { replyMs: 25_000 });
-    expect(await secondsToSend('refunds')).toBe(3 + 25);
+  test.each([
+    { brokers: 1, beforeLastAttempt: isKafka ? 22 : 3 },
+    { brokers: 3, beforeLastAttempt: isKafka ? 10 : 9 },
+  ])('gets a Metadata response of 29 s from $brokers brokers', async ({ brokers, beforeLastAttempt }) => {
+    const { cluster, secondsToSend } = await start({}, brokers);
+    cluster.faults.delay({ api: 'metadata', times: 20 }, { replyMs: 29_000 });
+    expect(await secondsToSend('refunds')).toBe(beforeLastAttempt + 29);
+  });
+
+  test.each([
+    { brokers: 1, times: 2, seconds: 9 },
+    { brokers: 1, times: 3, seconds: 22 },
+    { brokers: 1, times: 4, seconds: isKafka ? 52 : 46 },
+    { brokers: 3, times: 3, seconds: 9 },
+    { brokers: 3, times: 6, seconds: isKafka ? 54 : 29 },
+  ])('recovers from $times lost Metadata responses of $brokers brokers', async ({ brokers, times, seconds }) => {
+    const { cluster, secondsToSend } = await start({}, brokers);
+    cluster.faults.loseReply({ api: 'metadata', times });
+    expect(await secondsToSend('refunds')).toBeLessThanOrEqual(seconds + 1);
   });
 
   test('notices a lost response although other requests get theirs', async () => {
@@ -114,12 +131,30 @@ describe.each([
   });
 
   test.each([
-    { times: 2, totals: [18, 19] },
-    { times: 3, totals: [48, 49, 50] },
+    { times: 2, totals: isKafka ? [18, 19] : [9, 10] },
+    { times: 3, totals: isKafka ? [48, 49, 50] : [21, 22] },
   ])('recovers from $times lost responses in a row within $totals s', async ({ times, totals }) => {
     const { cluster, secondsToSend } = await start();
     cluster.faults.loseReply({ topic: 'payments', times });
     expect(await secondsToSend()).toBeOneOf(totals);
+    expect(cluster.records('payments')).toHaveLength(2);
+  });
+
+  test('recovers from three lost responses within a delivery timeout of 31 s', async () => {
+    const { cluster, secondsToSend } = await start({ deliveryTimeoutMs: 31_000 });
+    cluster.faults.loseReply({ topic: 'payments', times: 3 });
+    expect(await secondsToSend()).toBeOneOf([21, 22]);
+  });
+
+  test('recovers from two lost responses within a transaction timeout of 12 s', async () => {
+    const { runtime, cluster, wholeSecondsOf } = await start();
+    const options = { transactionalId: 'payer', transactionTimeoutMs: 12_000, runtime, logger: () => {} };
+    const payer = await runtime.runUntilSettled(
+      createProducer({ transport: transportTo(cluster, runtime), ...options }),
+    );
+    cluster.faults.loseReply({ api: 'produce', times: 2 });
+    const paid = payer.transaction((transaction) => transaction.send({ topic: 'payments', value: '5.00 EUR' }));
+    expect(await wholeSecondsOf(paid)).toBeLessThan(12);
     expect(cluster.records('payments')).toHaveLength(2);
   });
 

@@ -4,8 +4,8 @@ import { scheduleLastCall } from '../time/last-call.ts';
 
 // A lost response leaves a connection open and silent for the whole request timeout (T4). After three seconds of silence the
 // transport opens a second connection, and drops the first only if the second responds before it, or is refused. A broker that
-// responds slowly looks the same, so the retry gets its whole timeout, and its response sets a longer threshold. Only a produce
-// request's first retry gets less, since records wait behind it.
+// responds slowly looks the same, so the threshold doubles with each retry, and a slow response sets a longer one. A produce
+// request can ask for more time for its retry (`retryWaitMs`), since each retry sends its records to an overloaded broker again.
 //
 // With `requestTimeoutMs` set or idempotence off, a produce request always gets its whole timeout, since the broker may be
 // throttling. Calls to `request()` are not watched, because fetches and joins wait by design.
@@ -14,8 +14,6 @@ import { scheduleLastCall } from '../time/last-call.ts';
 // request therefore gets time for its size, at the speed that the link has shown.
 
 const pollIntervalMs = 500;
-/** Half the default request timeout. More would prolong the wait after two lost responses, and less would retry slow brokers twice. */
-const produceRetryMs = 15_000;
 /** The speed that is assumed of a link until it has shown more: 256 kbit/s. */
 const lowestBytesPerMs = 32;
 
@@ -90,9 +88,12 @@ export class SilenceWatch<Connection extends WatchedConnection> {
     return this.#silenceMs;
   }
 
-  /** Notes that the connection is dropped for its silence. The retry starts the watch again, so that it sees a quick response. */
-  retried(isProduce: boolean): void {
-    this.#timeout.backOff(isProduce ? produceRetryMs : Number.POSITIVE_INFINITY);
+  /**
+   * Notes that the connection is dropped for its silence, and gives the retry at least `retryWaitMs`. The retry starts the watch again,
+   * so that it sees a quick response.
+   */
+  retried(retryWaitMs = 0): void {
+    this.#timeout.backOff(retryWaitMs);
     this.stop();
   }
 

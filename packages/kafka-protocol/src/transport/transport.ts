@@ -48,6 +48,8 @@ export interface ProduceRequest {
    * a dead connection, although the broker may only be throttling.
    */
   readonly mayBeThrottled?: boolean | undefined;
+  /** If a transport takes this request's silence for a dead connection, it waits at least this long before it does so with the retry. */
+  readonly retryWaitMs?: number | undefined;
   readonly partitions: readonly ProducePartition[];
   /**
    * The cluster that issued the batches' producer ID. If the broker is in another one, which may have issued the same ID to

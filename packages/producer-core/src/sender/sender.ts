@@ -22,6 +22,7 @@ import {
   overtakenError,
   uncertainError,
 } from './failures.ts';
+import { retryWaitMs } from './retry-wait.ts';
 import type { SenderPorts } from './sender-ports.ts';
 import { Settlement } from './settlement.ts';
 
@@ -379,6 +380,7 @@ export class Sender implements PartitionTimes {
         acks,
         timeoutMs: requestTimeoutMs,
         mayBeThrottled,
+        retryWaitMs: retryWaitMs(options),
         clusterId: this.clusterId,
         partitions: request.map(({ partition: { topic, index }, attempt }) => ({
           topic: topic.name,

@@ -10,6 +10,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   readonly expectsResponse: boolean;
   readonly mayWait: boolean;
   readonly mayBeThrottled: boolean | undefined;
+  readonly retryWaitMs: number | undefined;
   readonly clusterId: string | undefined;
   readonly maxResponseBytes: number;
   version = 0;
@@ -28,6 +29,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
     this.expectsResponse = spec.withoutResponse === undefined;
     this.mayWait = spec.mayWait ?? false;
     this.mayBeThrottled = spec.mayBeThrottled;
+    this.retryWaitMs = spec.retryWaitMs;
     this.clusterId = spec.clusterId;
     this.maxResponseBytes = spec.maxResponseBytes ?? maxFrameBytes;
     this.borrowsBytes = spec.borrowsBytes;

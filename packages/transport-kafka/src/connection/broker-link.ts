@@ -360,7 +360,7 @@ export class BrokerLink {
 
   #dropSilent(connection: Connection, how: string): void {
     if (connection.mayBeThrottled) return;
-    this.#silence.retried(connection.awaitsProduce);
+    this.#silence.retried(connection.retryWaitMs);
     connection.close(this.#silentError('REQUEST_TIMEOUT', how));
   }
 
@@ -384,7 +384,7 @@ export class BrokerLink {
       this.#silence.backOff();
       this.#use(suspect);
     } else {
-      this.#silence.retried(suspect.awaitsProduce);
+      this.#silence.retried(suspect.retryWaitMs);
       this.#scheduleRenewal(fresh);
       this.#go({ name: 'ready', connection: fresh });
       const error = this.#silentError('REQUEST_TIMEOUT', 'but responded on another connection');

@@ -1,4 +1,4 @@
-import { apiVersions, findCoordinator, metadata, produce } from '@sendonce/kafka-protocol';
+import { apiVersions, findCoordinator, metadata } from '@sendonce/kafka-protocol';
 import {
   afterMicrotasks,
   longestThrottleMs,
@@ -144,9 +144,9 @@ export class Connection {
     return next !== undefined && !next.mayWait;
   }
 
-  /** Whether the next response is that of a produce request. */
-  get awaitsProduce(): boolean {
-    return this.#inFlight[0]?.api.key === produce.key;
+  /** What the call whose response is next asks for its retry. */
+  get retryWaitMs(): number | undefined {
+    return this.#inFlight[0]?.retryWaitMs;
   }
 
   /** Whether any call in flight must get its whole timeout, as when the broker may be withholding its response to enforce a quota. */

@@ -3,7 +3,7 @@ import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { ApiName } from '../config/api-names.ts';
 import { DelayLine, type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import type { EventLog } from '../config/events.ts';
-import type { FaultPlan } from '../config/fault-plan.ts';
+import { type FaultPlan, withholdsResponse } from '../config/fault-plan.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import type { Broker } from './broker.ts';
 import type { BrokerSocket, Envelope, SocketClient } from './broker-socket.ts';
@@ -38,6 +38,8 @@ interface Pending {
   readonly resolve: (reply: ClusterReply) => void;
   readonly reject: (error: TransportError) => void;
   isWritten: boolean;
+  /** Whether a fault keeps the response from arriving by itself. */
+  isLost: boolean;
 }
 
 type State = 'opening' | 'open' | 'closed';
@@ -93,6 +95,12 @@ export class ClientConnection implements SocketClient {
     return oldest?.isWritten ? oldest.request : null;
   }
 
+  /** Whether a fault has lost or holds the next response, which is therefore not merely slow. */
+  get awaitsLostResponse(): boolean {
+    const [oldest] = this.#pending.values();
+    return oldest?.isLost === true;
+  }
+
   /** Resolves once the connection is open. */
   opened(): Promise<void> {
     if (this.#state === 'open') return Promise.resolve();
@@ -109,7 +117,7 @@ export class ClientConnection implements SocketClient {
   ): void {
     const deadlineMs = this.#options.runtime.monotonicMs() + timeoutMs;
     const correlationId = this.#nextCorrelationId++;
-    const pending: Pending = { correlationId, request, deadlineMs, resolve, reject, isWritten: false };
+    const pending: Pending = { correlationId, request, deadlineMs, resolve, reject, isWritten: false, isLost: false };
     this.#pending.set(correlationId, pending);
     this.#outbox.push(pending);
     this.#armDeadline(deadlineMs);
@@ -159,6 +167,7 @@ export class ClientConnection implements SocketClient {
     else events.count('request-sent');
     const plan = planFaults(this.brokerId, described);
     pending.isWritten = true;
+    pending.isLost = plan !== null && withholdsResponse(plan);
     if (silentEnds === 'when-written') this.#settleSilent(correlationId, request);
     const delayMs = drawDelayMs(latency, runtime);
     if (plan !== null) this.#writeWithFaults(pending, plan, delayMs);

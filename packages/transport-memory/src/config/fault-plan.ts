@@ -38,6 +38,11 @@ export interface FaultPlan {
   wasRefused: boolean;
 }
 
+/** Whether the response does not arrive, however long the client waits. */
+export function withholdsResponse({ loseRequest, loseReply, holder, afterCloseMs }: FaultPlan): boolean {
+  return loseRequest || loseReply || holder !== null || afterCloseMs !== null;
+}
+
 export function emptyPlan(): FaultPlan {
   return {
     loseRequest: false,

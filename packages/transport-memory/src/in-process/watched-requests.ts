@@ -12,6 +12,9 @@ const unresponsiveAfterMs = 2_000;
  * Drops a silent connection when the Kafka transport would. An instance watches the requests to one broker that the Kafka
  * transport sends on one connection: either Produce, or Metadata and InitProducerId. They share a connection here, but quick
  * Metadata responses must not shorten the wait for slow Produce responses.
+ *
+ * One thing differs: this transport knows a lost response from a slow one, and gives only the latter's retry extra time. Tests that lose
+ * several responses in a row have time limits of their own, which the extra time would exceed.
  */
 export class WatchedRequests implements WatchedConnection {
   /** A response that overtakes a lost one is not counted, so that it cannot hide the loss. */
@@ -80,7 +83,9 @@ export class WatchedRequests implements WatchedConnection {
       this.#watch.backOff();
       return;
     }
-    this.#watch.retried(request.api === 'produce');
+    const isSlow = this.#broker.isRunning && this.#connection?.awaitsLostResponse === false;
+    const retryWaitMs = request.api === 'produce' ? request.produce.retryWaitMs : Number.POSITIVE_INFINITY;
+    this.#watch.retried(isSlow ? retryWaitMs : 0);
     const why = `the connection was dropped: broker ${this.#broker.brokerId} sent no response on it for ${Math.round(silenceMs)} ms`;
     this.#connection?.giveUp(request, why, this.#broker.isRunning ? 'REQUEST_TIMEOUT' : 'CONNECTION_LOST');
   }
