@@ -156,7 +156,7 @@ export class Coordinator {
   }
 
   #lookUp(): Promise<number> {
-    this.#lookingUp ??= this.#lookUpWithSecondTry().finally(() => {
+    this.#lookingUp ??= this.#lookUpWithFurtherTries().finally(() => {
       this.#lookingUp = null;
     });
     return this.#lookingUp;
@@ -164,18 +164,19 @@ export class Coordinator {
 
   /**
    * A short timeout would close the metadata connection of a broker that is only slow. So a late lookup is followed by a metadata request,
-   * for which the transport leaves a silent broker. If that request ends first, a second lookup races the first.
+   * for which the transport leaves a silent broker. If that request ends first, another lookup races the earlier ones.
    */
-  async #lookUpWithSecondTry(): Promise<number> {
-    const first = this.#askAnyBroker();
-    if (await within(lookUpLateMs, first, this.#runtime)) return first;
-    const isOvertaken = this.#transport.metadata([]).then(
-      () => true,
-      () => true,
-    );
-    return (await Promise.race([first.then(() => false), isOvertaken]))
-      ? Promise.race([first, this.#askAnyBroker()])
-      : first;
+  async #lookUpWithFurtherTries(): Promise<number> {
+    let found = this.#askAnyBroker();
+    for (let lateMs = lookUpLateMs; !(await within(lateMs, found, this.#runtime)); lateMs *= 2) {
+      const isOvertaken = this.#transport.metadata([]).then(
+        () => true,
+        () => true,
+      );
+      if (!(await Promise.race([found.then(() => false), isOvertaken]))) break;
+      found = Promise.race([found, this.#askAnyBroker()]);
+    }
+    return found;
   }
 
   async #askAnyBroker(): Promise<number> {

@@ -80,3 +80,13 @@ test('H1: KIP-848 sends an assignment once, and no lost response leaves a partit
     });
   }
 });
+
+test.each([1, 2, 3])('H1: %i lost FindCoordinator responses in a row cost at most 3 s each', async (times) => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    group.cluster.faults.loseReply({ api: 'findCoordinator', times });
+    const consumer = await group.consume({ handle: () => {} });
+    await consumer.ready();
+    expect(group.runtime.monotonicMs()).toBeLessThan(3_000 * times);
+  });
+});
