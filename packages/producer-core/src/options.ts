@@ -193,7 +193,7 @@ export interface ResolvedOptions extends Defaulted {
   /** No early retry on a silent connection: the user chose the timeout, or a retry could be a duplicate. */
   readonly mayBeThrottled: boolean;
   /**
-   * How many attempts at a topic's metadata or a producer ID must fail before `maxBlockMs` ends the wait. Only the KafkaJS-compatible
+   * How many attempts in a row must fail before `maxBlockMs` ends a wait for metadata, memory or a producer ID. Only the KafkaJS-compatible
    * producer sets it: its short `maxBlockMs` is meant for attempts that fail, and not for a slow response.
    */
   readonly minAttempts: number;

@@ -46,7 +46,7 @@ const checkRetry = unknownOptionCheck('The producer’s retry', [
 
 /** kafkajs has no size limit of its own, so this is far above what topics usually accept. */
 const bufferBytes = 64 * 1024 * 1024;
-/** Time for metadata or producer ID requests that fail, on top of the pauses between retries. */
+/** Time for requests that fail while a send waits for metadata, memory or a producer ID, on top of the pauses between retries. */
 const firstAttemptMs = 5_000;
 /** However slow the broker is, this many of those requests are awaited: a new topic or a new coordinator may fail the first two. */
 const minAttempts = 3;

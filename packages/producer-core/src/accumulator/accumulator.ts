@@ -13,7 +13,7 @@ import { notifyFailure, type RejectOrIndex, type Settler } from '../partition/se
 import { StickyPartition } from '../partitioner/sticky-partition.ts';
 import { abortReason, type ProducerRecord } from '../record/record.ts';
 import type { Sender } from '../sender/sender.ts';
-import { CallbackDeadline } from '../time/deadline.ts';
+import { CallbackDeadline, type Deadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { choosePartition } from './choose-partition.ts';
 import { Fifo } from './fifo.ts';
@@ -42,7 +42,7 @@ const stickySwitchBytesMin = 16_384;
 /** A run leaves this much of its batch for the headers that hooks add to its last record. */
 const hookBytes = 1_024;
 
-/** How often a record that has outlasted `maxBlockMs` checks whether `minAttempts` attempts have failed. */
+/** How often a wait that has outlasted `maxBlockMs` checks whether `minAttempts` attempts have failed. */
 const attemptsCheckMs = 500;
 
 /** The IDs of this many dropped topics are kept, to detect that one was recreated meanwhile. */
@@ -195,9 +195,10 @@ export class Accumulator {
     if (topic.partitions.length > 0) return Promise.resolve();
     return new Promise((resolve, reject) => {
       const arrival: TopicArrival = {
-        deadline: new CallbackDeadline(() =>
-          this.#arrive(topic, arrival, metadataTimeoutError(topic, -1, this.#options.maxBlockMs)),
-        ),
+        deadline: new CallbackDeadline(() => {
+          if (this.#extendWait(arrival.deadline, topic, -1)) return;
+          this.#arrive(topic, arrival, metadataTimeoutError(topic, -1, this.#options.maxBlockMs));
+        }),
         resolve,
         reject,
       };
@@ -399,13 +400,22 @@ export class Accumulator {
     return waiting;
   }
 
+  /**
+   * Extends a wait that has outlasted `maxBlockMs`, unless `minAttempts` attempts in a row have failed: for the topic's metadata, or to write
+   * to `partition`, which is -1 if none has been chosen. Returns whether the wait goes on.
+   */
+  #extendWait(deadline: Deadline, topic: TopicState, partition: number): boolean {
+    const { minAttempts, runtime } = this.#options;
+    const failures = Math.max(this.#ports.metadata.failuresOf(topic.name), topic.partitions[partition]?.failures ?? 0);
+    if (failures >= minAttempts) return false;
+    this.#ports.deadlines.set(deadline, runtime.monotonicMs() + attemptsCheckMs);
+    return true;
+  }
+
   readonly #onWaitedTooLong = (waiting: WaitingRecord): void => {
     const { topic, record, waitsFor } = waiting;
-    const { maxBlockMs, minAttempts, runtime } = this.#options;
-    if (topic.partitions.length === 0 && this.#ports.metadata.failuresOf(topic.name) < minAttempts) {
-      this.#ports.deadlines.set(waiting, runtime.monotonicMs() + attemptsCheckMs);
-      return;
-    }
+    const { maxBlockMs } = this.#options;
+    if (this.#extendWait(waiting, topic, waiting.partition)) return;
     const error =
       waitsFor === 'memory'
         ? bufferFullError(this.#memory.limitBytes, `It stayed full for maxBlockMs (${maxBlockMs} ms).`)
