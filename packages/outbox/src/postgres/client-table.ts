@@ -6,8 +6,8 @@ export interface ConflictingClient {
   readonly clusterId: string;
   /** That client's ID and the time of its last confirmation. The value therefore changes whenever it confirms its row. */
   readonly stamp: string;
-  /** Whether that client is running, but still waits for its cluster ID from Kafka. */
-  readonly isPostponed: boolean;
+  /** Whether this row is that client's slow mark, and has not expired. A mark shows that the client runs, but confirms no cluster. */
+  readonly isSlowMark: boolean;
 }
 
 export interface Registration {
@@ -31,18 +31,24 @@ export interface Removals {
 }
 
 const stamp = "id || ' ' || extract(epoch FROM confirmed_at)";
+/** A running client rewrites its rows after a minute. The other two minutes are for its statements, which may take 30 s each. */
+const isAbandoned = "confirmed_at < now() - interval '3 min'";
+const markSuffix = ' slow';
+const rowsOf = (id: string): string => `id IN ('${id}', '${id}${markSuffix}')`;
 
 /**
  * The table with one row for each running sendonce client that uses an outbox. All rows name the same Kafka cluster; see
- * `relay/cluster-guard.ts`.
+ * `relay/cluster-guard.ts`. A slow client has a second row, its slow mark, which earlier releases take for one more client.
  */
 export class ClientTable {
   readonly #run: RunStatements;
   readonly #table: string;
+  readonly #lock: string;
 
   constructor(database: RunStatements, { clients }: TableNames) {
     this.#run = database;
     this.#table = clients;
+    this.#lock = `SELECT pg_advisory_xact_lock(hashtextextended('${clients}', 0))`;
   }
 
   async read(id: string): Promise<Registration | null> {
@@ -57,43 +63,51 @@ export class ClientTable {
 
   /**
    * Writes or confirms the row of the client `id`, unless clients of another Kafka cluster are registered. In that case it deletes the row
-   * of `id`, asks the other clients to confirm their rows, and resolves to those clients.
+   * of `id`, asks the other clients to confirm their rows, and resolves to those clients. `isSlow` says whether the client has a slow mark
+   * afterwards.
    */
-  async register(id: string, clusterId: string, { silent, abandoned }: Removals): Promise<ConflictingClient[]> {
+  async register(
+    id: string,
+    clusterId: string,
+    { silent, abandoned }: Removals,
+    isSlow = false,
+  ): Promise<ConflictingClient[]> {
     const table = this.#table;
     const cluster = textLiteral(clusterId);
     const removed = [
-      `id = '${id}'`,
+      rowsOf(id),
       ...silent.map((other) => `${stamp} = ${textLiteral(other.stamp)}`),
-      ...(abandoned ? ["confirmed_at < now() - interval '3 min'"] : []),
+      ...(abandoned ? [isAbandoned] : []),
     ];
     const conflicting = `FROM ${table} WHERE cluster_id <> ${cluster}`;
     const results = await this.#run(
       'clients',
-      `SELECT pg_advisory_xact_lock(hashtextextended('${table}', 0))`,
+      this.#lock,
       `DELETE FROM ${table} WHERE ${removed.join(' OR ')}`,
       `UPDATE ${table} SET is_asked = true WHERE cluster_id <> ${cluster} AND NOT is_asked`,
       `INSERT INTO ${table} (id, cluster_id) SELECT '${id}', ${cluster} WHERE NOT EXISTS (SELECT ${conflicting})`,
-      `SELECT cluster_id, ${stamp} AS stamp, (confirmed_at > clock_timestamp() + interval '1 min')::text AS is_postponed ${conflicting}`,
+      this.#mark(id, String(isSlow)),
+      `SELECT cluster_id, ${stamp} AS stamp, (id LIKE '%${markSuffix}' AND NOT ${isAbandoned})::text AS is_slow_mark ${conflicting}`,
     );
     return results
       .at(-1)!
-      .map((row) => ({ clusterId: row.cluster_id!, stamp: row.stamp!, isPostponed: row.is_postponed === 'true' }));
+      .map((row) => ({ clusterId: row.cluster_id!, stamp: row.stamp!, isSlowMark: row.is_slow_mark === 'true' }));
   }
 
-  /**
-   * If the client `id` was asked to confirm its row, notes that its confirmation will come later, and resolves to true. The note is a time
-   * in the future, which clients of earlier releases take for a confirmation.
-   */
+  /** If the client `id` was asked to confirm its row, writes or renews its slow mark, and resolves to true. */
   async postpone(id: string): Promise<boolean> {
-    const [rows] = await this.#run(
-      'clients',
-      `UPDATE ${this.#table} SET confirmed_at = now() + interval '3 min' WHERE id = '${id}' AND is_asked RETURNING id`,
-    );
-    return rows!.length > 0;
+    const results = await this.#run('clients', this.#lock, this.#mark(id, 'is_asked'));
+    return results.at(-1)!.length > 0;
   }
 
   async remove(id: string): Promise<void> {
-    await this.#run('clients', `DELETE FROM ${this.#table} WHERE id = '${id}'`);
+    // Without the lock, deleting two rows could deadlock with a client that flags them.
+    await this.#run('clients', this.#lock, `DELETE FROM ${this.#table} WHERE ${rowsOf(id)}`);
+  }
+
+  /** The mark is copied from the client's row, so a client whose row was deleted gets none. */
+  #mark(id: string, condition: string): string {
+    return `INSERT INTO ${this.#table} (id, cluster_id) SELECT id || '${markSuffix}', cluster_id FROM ${this.#table} WHERE id = '${id}' AND ${condition}
+      ON CONFLICT (id) DO UPDATE SET confirmed_at = excluded.confirmed_at RETURNING id`;
   }
 }

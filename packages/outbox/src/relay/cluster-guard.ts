@@ -23,15 +23,15 @@ const pollMs = 1_000;
 const uncheckedPollMs = 60_000;
 /** A client that is asked to confirm its row reports after this time that it still waits for Kafka, so that it does not look crashed. */
 const postponeAfterMs = 2_000;
-/** The refresh may have to connect first, so it gets the time of three requests. */
-const refreshTimeoutMs = 90_000;
+/** A client whose statements take longer than this may not respond within `maxSilentPolls`. */
+const slowStatementMs = 1_000;
 /**
  * A client of another cluster that has not confirmed its row for this many consecutive polls is taken to have crashed. Polls are counted
  * rather than time, so that a database outage does not make a live client look crashed.
  */
 const maxSilentPolls = 6;
-/** The same limit for a client that has postponed its confirmation. It outlasts `refreshTimeoutMs`. */
-const maxPostponedPolls = 120;
+
+const hasSlowMark = (rows: readonly ConflictingClient[]): boolean => rows.some(({ isSlowMark }) => isSlowMark);
 
 // See rule O5.
 /**
@@ -44,6 +44,10 @@ const maxPostponedPolls = 120;
  *    its row.
  * 4. If one of them confirms the other cluster, the new client refuses to publish. If none responds, they have crashed, and the new client
  *    deletes their rows.
+ *
+ * A client whose Postgres or Kafka is slow cannot confirm in time, so it leaves a slow mark in the table. Nobody is taken to have crashed
+ * while a mark is there. The mark ends when its client confirms without being slow, or stops renewing it. For Postgres, the client writes the
+ * mark before it is asked: a statement that is still on its way leaves no trace on the server, and a pooler hides whose connection is open.
  *
  * With heartbeats, nobody would have to ask, but every client would write to the database all day.
  */
@@ -62,6 +66,7 @@ export class ClusterGuard {
   #conflicting: readonly ConflictingClient[] = [];
   #silentPolls = 0;
   #hasRegistered = false;
+  #isMarkedSlow = false;
   #isUnchecked = false;
   #isClosing = false;
 
@@ -114,40 +119,50 @@ export class ClusterGuard {
   }
 
   async #check(): Promise<void> {
-    const { cluster } = this.#settings;
+    const { cluster, runtime } = this.#settings;
     const known = cluster.id();
     if (known === undefined) return;
     if (known === null) return this.#admit();
-    const own = this.#hasRegistered ? await this.#table.read(this.#id) : null;
-    if (own?.state === 'confirmed' && own.clusterId === known) return this.#admit();
+    const readAtMs = runtime.monotonicMs();
+    const own = await this.#table.read(this.#id);
+    const isSlow = runtime.monotonicMs() - readAtMs > slowStatementMs;
+    if (own?.state === 'confirmed' && own.clusterId === known && (this.#isMarkedSlow || !isSlow)) return this.#admit();
     if (this.#hasRegistered) await this.#refresh();
     // A closing client must not confirm a cluster ID that may be out of date.
     if (this.#isClosing) return;
-    await this.#register(cluster.id() ?? known);
+    await this.#register(cluster.id() ?? known, isSlow);
   }
 
-  /** Requests the cluster ID again. If Kafka does not respond, the client goes on with the cluster ID that it last saw. */
+  /**
+   * Requests the cluster ID again. A client that was asked waits until that request ends, which the transport's timeouts ensure. Without a
+   * response, the client goes on with the cluster ID that it last saw.
+   */
   async #refresh(): Promise<void> {
     const { cluster, runtime } = this.#settings;
     const refreshing = cluster.refresh().catch(() => {});
-    if (await within(postponeAfterMs, refreshing, runtime)) return;
-    if (await this.#table.postpone(this.#id))
-      await within(refreshTimeoutMs, Promise.race([refreshing, this.#closing.promise]), runtime);
+    let hasEnded = await within(postponeAfterMs, refreshing, runtime);
+    while (!hasEnded && (await this.#table.postpone(this.#id)))
+      hasEnded = await within(postponeAfterMs, Promise.race([refreshing, this.#closing.promise]), runtime);
   }
 
-  async #register(clusterId: string): Promise<void> {
+  async #register(clusterId: string, isSlow: boolean): Promise<void> {
     const asked = this.#conflicting;
-    const maxPolls = asked.some(({ isPostponed }) => isPostponed) ? maxPostponedPolls : maxSilentPolls;
-    const silent = this.#silentPolls >= maxPolls ? asked : [];
-    const conflicting = await this.#table.register(this.#id, clusterId, { silent, abandoned: !this.#hasRegistered });
+    const silent = this.#silentPolls >= maxSilentPolls ? asked : [];
+    const removals = { silent, abandoned: !this.#hasRegistered };
+    const conflicting = await this.#table.register(this.#id, clusterId, removals, isSlow);
     this.#hasRegistered = true;
+    this.#isMarkedSlow = isSlow;
     if (conflicting.length === 0) return this.#admit();
     this.mayRelay = false;
     this.#conflicting = conflicting;
     // Only a starting client waits for a postponed confirmation. A running one would accept events meanwhile, which the other might send.
-    const responded = conflicting.filter(({ isPostponed }) => !isPostponed || this.#started === null);
+    const responded = conflicting.filter(({ isSlowMark }) => !isSlowMark || this.#started === null);
     const live = asked.length > 0 && responded.find(({ stamp }) => !asked.some((each) => each.stamp === stamp));
-    this.#silentPolls = live ? 0 : this.#silentPolls + 1;
+    if (hasSlowMark(conflicting) && !hasSlowMark(asked))
+      this.#settings.log(
+        `This client waits for a slow client of the outbox ${this.#label} to confirm its Kafka cluster.`,
+      );
+    this.#silentPolls = live || hasSlowMark(conflicting) ? 0 : this.#silentPolls + 1;
     if (!live || this.refusal !== null) return;
     const err = clusterMismatchError(this.#label, clusterId, live.clusterId);
     this.refusal = err;
