@@ -7,7 +7,7 @@ import {
   type Surroundings,
   withKafkaOptions,
 } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, defaultRequestTimeoutMs } from '@sendonce/kafka-protocol/common';
 import { listFromText, longestTimerMs, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import { type Command, Option } from 'commander';
 import { doctor } from '../commands/doctor.ts';
@@ -33,7 +33,7 @@ const readCount =
   (flag: string, max: number) =>
   (given: string): number =>
     wholeNumber(undefined, { min: 1, max })(given, flag);
-const defaultTimeoutSeconds = 30;
+const defaultTimeoutSeconds = defaultRequestTimeoutMs / 1_000;
 const readSeconds = readCount('--timeout', Math.floor(longestTimerMs / 1_000));
 /** Not trimmed: white space may be part of a key. */
 function readKey(given: string): string {

@@ -1,13 +1,13 @@
 import { messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
+import { isForbidden } from '../cluster/forbidden.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { DeadLetterTopic } from '../tools/dead-letters/dead-letter-topic.ts';
 import type { Resolutions } from '../tools/dead-letters/resolutions.ts';
 import { Review } from '../tools/dead-letters/review.ts';
 import { retryReporter } from '../tools/dead-letters/run.ts';
 import { countsWith, isSelected, noCounts, Selector } from '../tools/dead-letters/selector.ts';
-import { isForbidden } from '../tools/forbidden.ts';
 import { type ReturnedCounts, resolveDeadLetters } from '../tools/replay-dead-letters.ts';
 import type { Arguments } from './arguments.ts';
 import { audienceReporter } from './audience.ts';

@@ -1,5 +1,6 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { ClusterView } from '../cluster/cluster-view.ts';
+import { isForbidden } from '../cluster/forbidden.ts';
 import { matchingTopics } from '../cluster/matching-topics.ts';
 import type { Consumer } from '../consumer.ts';
 import type { ConsumerHealth } from '../health.ts';
@@ -8,7 +9,6 @@ import type { ResolvedOptions } from '../options.ts';
 import { offsetsAt } from '../partition/start-offsets.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
-import { isForbidden } from './forbidden.ts';
 
 type Source = Pick<ResolvedOptions, 'transport' | 'topics' | 'patterns' | 'isolation' | 'runtime'>;
 

@@ -1,12 +1,12 @@
 import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
+import { isForbidden } from '../cluster/forbidden.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { type LogLookup, offsetsAt } from '../partition/start-offsets.ts';
 import { Condition } from '../time/condition.ts';
 import { fetchPage, notRead, type OffsetRange, type Page, type PageRequest } from './fetch-page.ts';
-import { isForbidden } from './forbidden.ts';
 
 /** How a tool reaches Kafka. */
 export interface KafkaAccess {

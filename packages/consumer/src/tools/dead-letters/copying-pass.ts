@@ -1,4 +1,5 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { isForbidden } from '../../cluster/forbidden.ts';
 import { Consumer } from '../../consumer.ts';
 import { recordAgain, recordBack } from '../../failure/dead-letter-record.ts';
 import type { GroupMetadata } from '../../model/handler.ts';
@@ -8,7 +9,6 @@ import { nameOf } from '../../model/topic-partition.ts';
 import { resolveOptions } from '../../options.ts';
 import { Condition } from '../../time/condition.ts';
 import type { OffsetRange } from '../fetch-page.ts';
-import { isForbidden } from '../forbidden.ts';
 import { hasReached, runningHealth } from '../reading-to-end.ts';
 import type { Resolutions } from './resolutions.ts';
 import type { Run } from './run.ts';

@@ -1,4 +1,5 @@
 import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { isForbidden } from '../../cluster/forbidden.ts';
 import { Coordinator } from '../../group/coordinator.ts';
 import type { GroupMetadata } from '../../model/handler.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
@@ -7,7 +8,6 @@ import { encodeMetadata } from '../../partition/commit-metadata.ts';
 import { committedOffsets } from '../../partition/start-offsets.ts';
 import { Condition } from '../../time/condition.ts';
 import { notRead } from '../fetch-page.ts';
-import { isForbidden } from '../forbidden.ts';
 import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
 import { Resolutions, resolutionsTopicOf } from './resolutions.ts';
 

@@ -1,11 +1,11 @@
 import { messageOf } from '@sendonce/kafka-protocol/common';
+import { isForbidden } from '../../cluster/forbidden.ts';
 import { failedGroupOf, firstPositionOf, type ReplayRoute } from '../../failure/dead-letter-record.ts';
 import { firstPositionIn } from '../../failure/earlier-positions.ts';
 import type { LogPosition } from '../../model/deduplicator.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
 import { nameOf, type TopicPartition } from '../../model/topic-partition.ts';
 import type { OffsetRange } from '../fetch-page.ts';
-import { isForbidden } from '../forbidden.ts';
 import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
 import type { DeadLetterTopic } from './dead-letter-topic.ts';
 import type { Resolutions } from './resolutions.ts';

@@ -1,9 +1,9 @@
 import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { isForbidden } from '../../cluster/forbidden.ts';
 import { recordBack } from '../../failure/dead-letter-record.ts';
 import { type ConsumerMessage, MessageHeaders } from '../../model/message.ts';
 import { backoffMs } from '../../time/backoff.ts';
 import { Condition } from '../../time/condition.ts';
-import { isForbidden } from '../forbidden.ts';
 import type { Destination, PartitionProgress, Resolutions } from './resolutions.ts';
 import { createResolutionsTopic, NotRecordable, settingOf } from './resolutions-topic.ts';
 import type { Run } from './run.ts';

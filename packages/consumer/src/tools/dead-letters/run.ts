@@ -1,6 +1,7 @@
 import { fieldOf, guarded, SendonceError } from '@sendonce/kafka-protocol/common';
 import { TransactionError } from '@sendonce/producer-core';
 import { forwarded } from '@sendonce/producer-core/transport';
+import { isForbidden } from '../../cluster/forbidden.ts';
 import { isTooLarge } from '../../failure/move.ts';
 import type { GroupMetadata } from '../../model/handler.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
@@ -9,7 +10,6 @@ import { nameOf } from '../../model/topic-partition.ts';
 import { textOf } from '../../observe/error-text.ts';
 import { Observer } from '../../observe/observer.ts';
 import type { ConsumerOptions } from '../../options.ts';
-import { isForbidden } from '../forbidden.ts';
 import type { KafkaAccess } from '../topic-reader.ts';
 import { DeadLetterTopic } from './dead-letter-topic.ts';
 import type { Resolutions } from './resolutions.ts';

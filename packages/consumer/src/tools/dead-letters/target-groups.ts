@@ -1,7 +1,7 @@
 import { messageOf } from '@sendonce/kafka-protocol/common';
+import { isForbidden } from '../../cluster/forbidden.ts';
 import { nameOf, type TopicPartition } from '../../model/topic-partition.ts';
 import type { GroupOffset } from '../../partition/start-offsets.ts';
-import { isForbidden } from '../forbidden.ts';
 import { type Members, membersOf, offsetsOfGroup } from '../topic-groups.ts';
 import type { KafkaAccess, TopicReader } from '../topic-reader.ts';
 
