@@ -12,6 +12,7 @@ import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-mem
 import { expect, onTestFinished, test } from 'vitest';
 import { createConsumer } from '../src/index.ts';
 import { run } from '../src/program/run.ts';
+import { slowDown } from '../src/testkit/slow-cluster.testkit.ts';
 
 const logger = { info: () => {}, warn: () => {} };
 
@@ -299,6 +300,27 @@ test.for(['list', 'replay'])('%s fails for a missing topic, and after --timeout 
   const silent = await command(`${name} dlq --timeout 1`, (await startSilentBroker()).environment);
   expect(silent).toMatchObject({ code: 1, err: expect.stringContaining('No progress for 1 s') });
 });
+
+const login = '--sasl-mechanism scram-sha-256 --sasl-username ops --sasl-password secret';
+
+test('--timeout leaves a first replay time for its round trips, logins and retries', async () => {
+  const { cluster, environment } = await start([letter(0)], { users: { ops: 'secret' } });
+  slowDown(cluster, 200);
+  cluster.faults.injectError(protocolErrorCodes.TRANSACTION_ABORTABLE, { api: 'txnOffsetCommit', times: 2 });
+  const replayed = await command(`replay dlq --timeout 2 ${login}`, environment);
+  cluster.faults.clear();
+  expect(replayed, replayed.err).toMatchObject({ code: 0, out: expect.stringContaining('Replayed 1 of 1') });
+}, 120_000);
+
+test('the default --timeout does not end a login whose every step is within the request timeout', async () => {
+  const { cluster, environment } = await start([letter(0)], { users: { ops: 'secret' } });
+  slowDown(cluster, 16_000, ['saslHandshake', 'saslAuthenticate']);
+  // The brokers turn fast while the second of these responses is on its way.
+  const timer = setTimeout(() => cluster.faults.clear(), 25_000);
+  onTestFinished(() => clearTimeout(timer));
+  const listed = await command(`list dlq ${login}`, environment);
+  expect(listed).toMatchObject({ code: 0, err: 'Listed 1 of 1 messages.\n' });
+}, 120_000);
 
 test('the program ends quietly when its output is closed', async () => {
   const { environment } = await start(Array.from({ length: 2_000 }, (_, offset) => letter(offset)));

@@ -1,4 +1,4 @@
-import { messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
 import { isForbidden } from '../cluster/forbidden.ts';
@@ -17,6 +17,8 @@ import type { CallLookup } from './surroundings.ts';
 /** The connections, output and signals that `list` and `resolve` use. */
 export interface CommandContext {
   createTransport(): ProtocolTransport;
+  /** Opens the command's first connection to Kafka. */
+  connect(transport: ProtocolTransport): Promise<void>;
   /** Writes results to stdout, and resolves once its reader has room for more. Resolves to false if the reader has closed the pipe. */
   print(lines: readonly string[]): Promise<boolean>;
   /** Writes a line for the operator to stderr, where it does not mix with the results. */
@@ -31,6 +33,8 @@ export interface CommandContext {
 
 /** The producer's size limit is set high, so that the destination topic's own limit decides which records fit. */
 const maxRequestSize = 104_857_600;
+/** One send may need metadata, two new connections and several requests. With slow brokers, that exceeds the producer's default limits. */
+const producerWaitMs = 10 * defaultRequestTimeoutMs;
 const reportEveryMs = 1_000;
 
 /**
@@ -46,7 +50,7 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
   const selector = new Selector(access, args);
   let counts = noCounts;
   try {
-    await transport.connect(signal);
+    await context.connect(transport);
     const resolutions = await topic.resolutions({ isStable: !isAll }).catch((error: unknown) => {
       if (!isAll || !isForbidden(error, 'group')) throw error;
       report(messageOf(error));
@@ -85,7 +89,7 @@ export async function resolve(args: Arguments, context: CommandContext): Promise
   const { signal } = context;
   const transport = context.createTransport();
   // The transport is connected here because `createProducer` takes no signal, and so could not be interrupted while it connects.
-  await transport.connect(signal).catch(async (error: unknown) => {
+  await context.connect(transport).catch(async (error: unknown) => {
     await transport.close();
     throw error;
   });
@@ -95,6 +99,8 @@ export async function resolve(args: Arguments, context: CommandContext): Promise
     compression,
     maxRequestSize,
     bufferMemory: 2 * maxRequestSize,
+    maxBlockMs: producerWaitMs,
+    deliveryTimeoutMs: producerWaitMs,
     // The producer's warning that it was fenced is dropped, since the replay or discard reports that itself. The warning also advises
     // another transactional ID, but here that ID is the name of the group that tracks the progress, which must stay the same.
     logger: { ...logger, warn: (line: string) => void (line.includes('has fenced') || context.report(line)) },

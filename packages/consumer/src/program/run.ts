@@ -1,6 +1,13 @@
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
-import { ConfigError, fieldOf, messageOf, platformRuntime, within } from '@sendonce/kafka-protocol/common';
+import {
+  ConfigError,
+  defaultRequestTimeoutMs,
+  fieldOf,
+  messageOf,
+  platformRuntime,
+  within,
+} from '@sendonce/kafka-protocol/common';
 import type { RequestEvent } from '@sendonce/transport-kafka';
 import { Command } from 'commander';
 import { type Arguments, declareArguments } from './arguments.ts';
@@ -9,8 +16,11 @@ import { connectionOf } from './connection.ts';
 import { printable, runProgram } from './parser.ts';
 import type { Surroundings } from './surroundings.ts';
 
-/** Progress may take this many requests, one after the other. With slow brokers, `--timeout` is extended by their time. */
-const roundTripsPerStep = 50;
+/**
+ * Progress may take this many round trips, one after the other. With slow brokers, `--timeout` is extended by their time. The longest step
+ * is a first replay's first transaction, which takes about 60, and more with TLS, SASL or a retry.
+ */
+const roundTripsPerStep = 150;
 /** A broker holds these requests on purpose, so they do not show how slow it is. */
 const heldRequests: readonly string[] = ['Fetch', 'JoinGroup', 'SyncGroup'];
 const exitCodes = { done: 0, failed: 1, invalid: 2, incomplete: 3, interrupted: 130 };
@@ -78,14 +88,13 @@ async function execute(
   const signal = AbortSignal.any([interrupt, stalled.signal]);
   signal.throwIfAborted();
   let isPrinting = false;
-  let lookups = 0;
+  let selfTimed = 0;
   let isIncomplete = false;
   let expiries = 0;
   const timer = setTimeout(() => {
     // The timeout does not apply while output is blocked, as by a pager that is not reading, since the cluster is not at fault.
     if (isPrinting) return;
-    // A lookup of recorded calls has its own timeout, after which the command goes on without them.
-    if (lookups > 0) return;
+    if (selfTimed > 0) return;
     if (++expiries * args.timeoutMs <= roundTripsPerStep * slowestMs) return void timer.refresh();
     const advice =
       'Check the cluster and the connection settings, or raise --timeout. It is safe to run the command again.';
@@ -95,8 +104,22 @@ async function execute(
     expiries = 0;
     timer.refresh();
   };
+  /** Suspends `--timeout` during work that has a timeout of its own. */
+  const withOwnTimeout = async <T>(work: Promise<T>): Promise<T> => {
+    selfTimed++;
+    try {
+      return await work;
+    } finally {
+      selfTimed--;
+      onProgress();
+    }
+  };
   const context: CommandContext = {
     createTransport: () => createTransport({ onRequest }),
+    // Connecting takes several round trips before one shows how slow the brokers are, and the transport limits each. Only a shorter
+    // `--timeout` applies to all of them together.
+    connect: (transport) =>
+      args.timeoutMs < defaultRequestTimeoutMs ? transport.connect(signal) : withOwnTimeout(transport.connect(signal)),
     print: async (lines) => {
       isPrinting = true;
       const isRead = await print(stdout, lines);
@@ -105,13 +128,8 @@ async function execute(
       return isRead;
     },
     report,
-    callsOf: async (letters) => {
-      lookups++;
-      const calls = await callsOf(letters, report);
-      lookups--;
-      onProgress();
-      return calls;
-    },
+    // After the lookup's own timeout, the command goes on without the recorded calls.
+    callsOf: (letters) => withOwnTimeout(callsOf(letters, report)),
     onProgress,
     onIncomplete: () => {
       isIncomplete = true;
