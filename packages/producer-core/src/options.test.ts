@@ -62,6 +62,7 @@ describe('options', () => {
       logger: undefined,
       transactionalId: undefined,
       transactionTimeoutMs: 60_000,
+      extendsTransactionTimeout: true,
     });
   });
 

@@ -169,7 +169,7 @@ export interface TransactionalProducerOptions extends ProducerOptions {
   readonly transactionalId: string;
   /**
    * How long a transaction may stay open before it is aborted. Brokers cap it at `transaction.max.timeout.ms` (900,000 unless
-   * configured).
+   * configured). If you omit it, the producer extends the default while the brokers respond slowly.
    * @defaultValue `60000`
    */
   readonly transactionTimeoutMs?: number | undefined;
@@ -190,6 +190,8 @@ export interface ResolvedOptions extends Defaulted {
   readonly logger: AnyLogger | undefined;
   readonly transactionalId: string | undefined;
   readonly transactionTimeoutMs: number;
+  /** Whether slow brokers extend `transactionTimeoutMs`. They never extend a timeout that the user chose. */
+  readonly extendsTransactionTimeout: boolean;
   /** No early retry on a silent connection: the user chose the timeout, or a retry could be a duplicate. */
   readonly mayBeThrottled: boolean;
   /**
@@ -199,7 +201,7 @@ export interface ResolvedOptions extends Defaulted {
   readonly minAttempts: number;
 }
 
-type ReadOptions = Omit<ResolvedOptions, 'mayBeThrottled'>;
+type ReadOptions = Omit<ResolvedOptions, 'mayBeThrottled' | 'extendsTransactionTimeout'>;
 
 const bytes = (byDefault: number, min: number) => wholeNumber(byDefault, { min, max: 1_073_741_824 });
 const timer = (byDefault: number, minMs: number) => duration(byDefault, { minMs, maxMs: longestTimerMs });
@@ -347,12 +349,11 @@ function checkTogether(options: ResolvedOptions): void {
 export function resolveOptions(options: ProducerOptions | TransactionalProducerOptions): ResolvedOptions {
   const read = readOptions<ReadOptions>('createProducer', options, readers);
   const batchSize = options.batchSize === undefined ? Math.min(read.batchSize, read.maxRequestSize) : read.batchSize;
-  const resolved = { ...read, batchSize, mayBeThrottled: options.requestTimeoutMs !== undefined || !read.idempotence };
+  const mayBeThrottled = options.requestTimeoutMs !== undefined || !read.idempotence;
+  const hasTransactionTimeout = (options as Partial<TransactionalProducerOptions>).transactionTimeoutMs !== undefined;
+  const resolved = { ...read, batchSize, mayBeThrottled, extendsTransactionTimeout: !hasTransactionTimeout };
   checkTogether(resolved);
-  if (
-    read.transactionalId === undefined &&
-    (options as Partial<TransactionalProducerOptions>).transactionTimeoutMs !== undefined
-  ) {
+  if (read.transactionalId === undefined && hasTransactionTimeout) {
     throw new ConfigError(
       'transactionTimeoutMs has no effect without transactionalId. Set that, too, or leave both out.',
       ['transactionTimeoutMs', 'transactionalId'],

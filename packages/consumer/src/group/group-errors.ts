@@ -100,10 +100,6 @@ export class GroupLookupError extends SendonceError {
     super(`${what}: ${groupErrorText(errorCode)}`, { code, retriable: true });
     this.errorCode = errorCode;
   }
-
-  get isForbidden(): boolean {
-    return protocolErrorName(this.errorCode).endsWith('_AUTHORIZATION_FAILED');
-  }
 }
 
 /** An error code from the group coordinator, with the action that it calls for. */

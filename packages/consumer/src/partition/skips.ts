@@ -5,8 +5,8 @@
  */
 import { defaultRequestTimeoutMs, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { isForbidden } from '../cluster/forbidden.ts';
 import { Coordinator } from '../group/coordinator.ts';
-import { GroupLookupError } from '../group/group-errors.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Observer } from '../observe/observer.ts';
 import { isSkipOf, type Skip, skipsIn } from './commit-metadata.ts';
@@ -67,7 +67,7 @@ export class Skips {
         partition.wake();
       }
     } catch (error) {
-      if (this.#hasReported || !(error instanceof GroupLookupError && error.isForbidden)) return;
+      if (this.#hasReported || !isForbidden(error)) return;
       this.#hasReported = true;
       this.#deps.observer.info(
         `sendonce skip cannot reach this consumer, which may not describe the group "${groupId}".`,

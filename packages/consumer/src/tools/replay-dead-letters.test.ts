@@ -1,6 +1,6 @@
 import { deleteRecords, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer, type ProducerOptions, type TransactionalProducer } from '@sendonce/producer-core';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import {
   type ConsumerMessage,
   type ReplayDeadLettersOptions,
@@ -11,6 +11,7 @@ import {
 import { forbidNewTopics, recordsIn } from '../testkit/dead-letters.testkit.ts';
 import { KillableProcess } from '../testkit/killable-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+import { slowDown } from '../testkit/slow-cluster.testkit.ts';
 
 const topic = 'payments.failed';
 const logger = { info: () => {}, warn: () => {} };
@@ -19,9 +20,9 @@ const modes = ['recording', 'without the right to create topics'] as const;
 const resolutionsTopic = `__sendonce-resolutions.${topic}`;
 const offsetsRetentionMs = 600_000;
 
-function createGroup(mode: (typeof modes)[number] = 'recording'): SimulatedGroup {
+function createGroup(mode: (typeof modes)[number] = 'recording', transactionVersion: 1 | 2 = 2): SimulatedGroup {
   const topics = { payments: { partitions: 3 }, [topic]: { partitions: 2 } };
-  const group = new SimulatedGroup(3, { topics, offsetsRetentionMs });
+  const group = new SimulatedGroup(3, { topics, offsetsRetentionMs, transactionVersion });
   if (mode !== 'recording') forbidNewTopics(group);
   return group;
 }
@@ -182,6 +183,24 @@ test.each([
     expect(await runOnce(group)).toMatchObject({ returned: 3 });
     expect(valuesOf(await recordsIn(group))).toEqual(numbers(3));
   }, 600_000);
+});
+
+describe.each([1, 2] as const)('with transaction version %i', (version) => {
+  test.each([
+    { mode: 'recording', apis: undefined, slow: 'every response' },
+    { mode: 'recording', apis: ['produce'], slow: 'every acknowledgement' },
+    { mode: 'without the right to create topics', apis: undefined, slow: 'every response' },
+  ] as const)('H3: each dead letter is replayed once while $slow takes 29 s ($mode)', async ({ mode, apis }) => {
+    const group = createGroup(mode, version);
+    await group.play(async () => {
+      await deadLetter(group, numbers(3));
+      slowDown(group.cluster, 29_000, apis);
+      expect(await runOnce(group)).toMatchObject({ returned: 3 });
+      group.cluster.faults.clear();
+      expect(await runOnce(group)).toMatchObject({ returned: 0 });
+      expect(valuesOf(await recordsIn(group))).toEqual(numbers(3));
+    }, 7_200_000);
+  });
 });
 
 test.each(modes)('an aborted run ends at once, and the next one continues (%s)', async (mode) => {

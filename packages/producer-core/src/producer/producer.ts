@@ -35,6 +35,7 @@ import { DeadlineQueue } from '../time/deadline-queue.ts';
 import { CoordinatedSession } from '../transaction/coordinated-session.ts';
 import { Coordinators } from '../transaction/coordinators.ts';
 import { TransactionManager, type TransactionRecords } from '../transaction/transaction-manager.ts';
+import { TransactionTimeout } from '../transaction/transaction-timeout.ts';
 import type { ChurnWatch } from './churn.ts';
 
 const transitions: Readonly<Record<ProducerState, readonly ProducerState[]>> = {
@@ -111,7 +112,8 @@ export class SessionProducer extends Producer {
       this.#identify = (maxBlockMs, signal) => identity.first(maxBlockMs, signal, options.minAttempts);
       this.transactions = null;
     } else {
-      const coordinators = new Coordinators(transport as ProtocolTransport, options, this.#deadlines);
+      const timeout = new TransactionTimeout(options);
+      const coordinators = new Coordinators(transport as ProtocolTransport, options, this.#deadlines, timeout);
       const lifetime = this.#lifetime.signal;
       const session = new CoordinatedSession(transactionalId, options, coordinators, this.#observer, lifetime);
       this.#identity = session.identity;

@@ -393,6 +393,7 @@ export class Sender implements PartitionTimes {
     } catch (error) {
       reply = Promise.reject(error);
     }
+    transaction?.requestSent(reply);
     reply.then(
       (results) => this.#onReply(lane, request, results),
       (reason: unknown) => this.#onLost(lane, request, reason),

@@ -13,7 +13,7 @@ import {
   initProducerIdRequest,
   transactionVersionIn,
 } from './requests.ts';
-import { fencedError, isFence, isNothingOpen, noIdentityError } from './transaction-failures.ts';
+import { fencedError, isFence, isNothingOpen, isTimeoutRefused, noIdentityError } from './transaction-failures.ts';
 import { TransactionalIdentity } from './transactional-identity.ts';
 
 /**
@@ -46,6 +46,8 @@ export class CoordinatedSession {
   readonly identity = new TransactionalIdentity();
   readonly transactionalId: string;
   requestFields: ProduceTransaction;
+  /** The transaction timeout that the coordinator granted with the current epoch. */
+  timeoutMs: number;
   readonly #options: ResolvedOptions;
   readonly #coordinators: Coordinators;
   readonly #observer: Observer;
@@ -63,6 +65,7 @@ export class CoordinatedSession {
   ) {
     this.transactionalId = transactionalId;
     this.requestFields = { transactionalId, version: 1 };
+    this.timeoutMs = options.transactionTimeoutMs;
     this.#options = options;
     this.#coordinators = coordinators;
     this.#observer = observer;
@@ -90,7 +93,14 @@ export class CoordinatedSession {
   /** What a transaction needs before it begins. Sends nothing, mostly. */
   async prepare(untilMs: number): Promise<void> {
     if (this.#now() - this.#versionCheckedAtMs >= this.#options.metadataMaxAgeMs) await this.#learnVersion(untilMs);
+    // Only InitProducerId can change the transaction timeout.
+    if (this.#coordinators.timeout.wantedMs !== this.timeoutMs) this.identity.epochBumpRequired = true;
     if (this.identity.epochBumpRequired || this.#now() - this.#usedAtMs >= surelyKnownForMs) await this.renew(untilMs);
+  }
+
+  /** Measures a produce request, whose response time counts towards the transaction timeout. */
+  measure(response: Promise<unknown>): void {
+    this.#coordinators.timeout.measure(response);
   }
 
   /** The cluster was replaced, perhaps by one with another protocol version. */
@@ -162,19 +172,24 @@ export class CoordinatedSession {
     present: ProducerIdentity | null,
     untilMs: number,
     signal = this.#lifetime,
+    changesTimeout = this.#coordinators.timeout.wantedMs !== this.timeoutMs,
   ): Promise<void> {
     const { transactionalId } = this;
-    const { runtime, transactionTimeoutMs } = this.#options;
+    const { runtime, minAttempts } = this.#options;
+    const { timeout } = this.#coordinators;
+    const timeoutMs = timeout.wantedMs;
     const request = this.#observer.producerIdRequested(reason, runtime.monotonicMs());
     const response = await this.#coordinators.request(
-      initProducerIdRequest(transactionalId, transactionTimeoutMs, present),
+      initProducerIdRequest(transactionalId, timeoutMs, present),
       untilMs,
       signal,
-      this.#options.minAttempts,
+      // The time that it takes to change the timeout must not make a transaction fail that could have begun without the change.
+      Math.max(minAttempts, changesTimeout ? 1 : 0),
     );
     const isDone = response.action === 'done';
     if (isDone) {
       this.#usedAtMs = this.#now();
+      this.timeoutMs = timeoutMs;
       this.#take(response.body);
     }
     this.#observer.producerIdResponded(request, {
@@ -183,6 +198,8 @@ export class CoordinatedSession {
       error: isDone ? null : response.error,
     });
     if (isDone) return;
+    if (isTimeoutRefused(response.error) && timeout.refused(timeoutMs))
+      return this.#takeEpoch(reason, present, untilMs, signal, true);
     if (present !== null && isFence(response.error)) throw fencedError(transactionalId, present, response.error);
     throw noIdentityError(transactionalId, this.#options, response);
   }

@@ -15,6 +15,7 @@ import { describeErrorCode, markersPauseMs } from '../protocol/reply-table.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { actionFor, decidingCode, type ErrorAction, type Operation } from './error-actions.ts';
 import type { CoordinatorRequest } from './requests.ts';
+import type { TransactionTimeout } from './transaction-timeout.ts';
 
 const { UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
@@ -37,12 +38,19 @@ export interface CoordinatorOptions extends RetryPolicyOptions {
 export class Coordinators {
   /** Operations that were sent without a conclusive response, and may still take effect at any time. */
   readonly undecided = new Set<Operation>();
+  readonly timeout: TransactionTimeout;
   readonly #transport: ProtocolTransport;
   readonly #options: CoordinatorOptions;
   readonly #deadlines: DeadlineQueue;
   readonly #brokerIds = new Map<string, number>();
 
-  constructor(transport: ProtocolTransport, options: CoordinatorOptions, deadlines: DeadlineQueue) {
+  constructor(
+    transport: ProtocolTransport,
+    options: CoordinatorOptions,
+    deadlines: DeadlineQueue,
+    timeout: TransactionTimeout,
+  ) {
+    this.timeout = timeout;
     this.#transport = transport;
     this.#options = options;
     this.#deadlines = deadlines;
@@ -134,6 +142,7 @@ export class Coordinators {
     options: { readonly timeoutMs: number; readonly versions: VersionRange },
   ): Promise<ValueOf<R>> {
     const response = outsideCallers(() => this.#transport.request(brokerId, api, body, { ...options, connection }));
+    this.timeout.measure(response);
     return (await response).body;
   }
 }

@@ -21,6 +21,9 @@ export const isFence = (error: Error): boolean => hasCode(error, code.PRODUCER_F
 /** No transaction is open, and it was not already committed either: that would have returned success. */
 export const isNothingOpen = (error: Error): boolean => hasCode(error, code.INVALID_TXN_STATE);
 
+/** The transaction timeout is above the brokers' `transaction.max.timeout.ms`. */
+export const isTimeoutRefused = (error: Error): boolean => hasCode(error, code.INVALID_TRANSACTION_TIMEOUT);
+
 /** The coordinator does not know the producer ID. For a rejected record, the broker's error is the cause. */
 const isForgotten = (error: Error): boolean =>
   hasCode(error, code.INVALID_PRODUCER_ID_MAPPING) ||
@@ -32,7 +35,7 @@ export function noIdentityError(
   { maxBlockMs, transactionTimeoutMs }: Limits,
   { action, error: cause }: { readonly action: string; readonly error: Error },
 ): SendonceError {
-  if (hasCode(cause, code.INVALID_TRANSACTION_TIMEOUT)) {
+  if (isTimeoutRefused(cause)) {
     return new ConfigError(
       `transactionTimeoutMs: ${transactionTimeoutMs} is more than the brokers allow. Lower it, or raise their transaction.max.timeout.ms.`,
       ['transactionTimeoutMs'],

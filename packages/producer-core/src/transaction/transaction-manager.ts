@@ -56,9 +56,7 @@ export class TransactionManager implements TransactionRules {
   readonly #options: ResolvedOptions;
   readonly #deadlines: DeadlineQueue;
   readonly #observer: Observer;
-  readonly #limit = new CallbackDeadline(() =>
-    this.#cutOff(overdueError(this.#id, this.#options.transactionTimeoutMs)),
-  );
+  readonly #limit = new CallbackDeadline(() => this.#cutOff(overdueError(this.#id, this.#session.timeoutMs)));
   #state: TransactionState = 'idle';
   #open: OpenTransaction | null = null;
   /** The commit or abort that is under way, or was the last. */
@@ -91,6 +89,10 @@ export class TransactionManager implements TransactionRules {
 
   admits(partition: Partition): boolean {
     return this.#is('open', 'settling') && this.#open!.admits(partition);
+  }
+
+  requestSent(response: Promise<unknown>): void {
+    this.#session.measure(response);
   }
 
   requireNewEpoch(): void {
@@ -135,7 +137,7 @@ export class TransactionManager implements TransactionRules {
    * unless the producer has stopped.
    */
   async begin(): Promise<OpenTransaction> {
-    const { maxBlockMs, runtime, transactionTimeoutMs } = this.#options;
+    const { maxBlockMs, runtime } = this.#options;
     if (this.#stoppedBy !== null) throw stoppedError(this.#id, this.#stoppedBy);
     if (!this.#is('idle', 'unclear')) throw alreadyOpenError(this.#id);
     this.#moveTo('beginning');
@@ -152,7 +154,7 @@ export class TransactionManager implements TransactionRules {
     if (this.#is('stopped')) throw stoppedError(this.#id, this.#stoppedBy!);
     this.#moveTo('open');
     const nowMs = runtime.monotonicMs();
-    const untilMs = nowMs + transactionTimeoutMs;
+    const untilMs = nowMs + this.#session.timeoutMs;
     this.#overdueAtMs = null;
     this.#deadlines.set(this.#limit, untilMs);
     const view = this.#observer.transactionStarted(this.#id, nowMs);
@@ -224,9 +226,7 @@ export class TransactionManager implements TransactionRules {
     if (isUnsure) return unknownOutcomeError(this.#id, fence ?? error);
     if (fence !== null) return fence;
     const wasTooOld = isFence(error) || isNothingOpen(error);
-    return wasTooOld
-      ? overdueError(this.#id, this.#options.transactionTimeoutMs, error)
-      : abortOnlyError(this.#id, error);
+    return wasTooOld ? overdueError(this.#id, this.#session.timeoutMs, error) : abortOnlyError(this.#id, error);
   }
 
   async #abort(open: OpenTransaction, reason: Error): Promise<void> {
@@ -275,11 +275,11 @@ export class TransactionManager implements TransactionRules {
 
   /** Before Kafka 4.0, a producer whose transaction timed out gets no new epoch, which looks like being fenced. */
   async #fenced(error: TransactionError): Promise<TransactionError> {
-    const { requestTimeoutMs, runtime, transactionTimeoutMs } = this.#options;
+    const { requestTimeoutMs, runtime } = this.#options;
     const nowMs = runtime.monotonicMs();
     const isOverdue = this.#overdueAtMs !== null && nowMs >= this.#overdueAtMs;
     const isByAge = isOverdue && (await this.#session.isVacant(nowMs + requestTimeoutMs));
-    const reason = isByAge ? finishedByAgeError(this.#id, transactionTimeoutMs, error) : error;
+    const reason = isByAge ? finishedByAgeError(this.#id, this.#session.timeoutMs, error) : error;
     this.#records.fatal(reason);
     return reason;
   }
