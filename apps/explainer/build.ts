@@ -21,6 +21,15 @@ const withoutSockets: Plugin = {
   },
 };
 
+/** No client on the page sends admin requests, but the broker's table of requests names their codecs. */
+const withoutAdminRequests: Plugin = {
+  name: 'without-admin-requests',
+  load: {
+    filter: { id: /transport-memory.src.wire.served.admin\.ts$/ },
+    handler: () => 'export const servedAdminApis = [];',
+  },
+};
+
 /** A script for browsers, with producer and broker in it. What `input` exports is called `explainer` there. */
 export async function bundle(input: string): Promise<string> {
   const built = await rolldown({
@@ -30,7 +39,7 @@ export async function bundle(input: string): Promise<string> {
     transform: { inject: { Buffer: [join(pageFolder, 'buffer.ts'), 'Buffer'] } },
     // Only the conformance suite needs it, and nothing here needs that.
     external: ['node:assert/strict'],
-    plugins: [withoutSockets],
+    plugins: [withoutSockets, withoutAdminRequests],
     treeshake: { moduleSideEffects: false },
     onLog: (_level, { code, message }) => {
       if (code !== 'UNRESOLVED_IMPORT') throw new Error(message);
