@@ -1,6 +1,6 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, fieldOf } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from './cluster/cluster-view.ts';
-import { defaultRequestTimeoutMs, LostResponseError } from './cluster/request-watch.ts';
+import { LostResponseError } from './cluster/request-watch.ts';
 import { GroupError } from './group/group-errors.ts';
 import type { Membership } from './group/membership.ts';
 import { nameOf } from './model/topic-partition.ts';

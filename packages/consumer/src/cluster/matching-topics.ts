@@ -1,7 +1,6 @@
 import { metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { defaultRequestTimeoutMs } from './request-watch.ts';
 
 /**
  * Returns the sorted names of the topics that match any pattern. Internal topics never match, nor do those that the user may not

@@ -22,8 +22,6 @@ import {
 } from '@sendonce/kafka-protocol/common';
 import type { ProtocolRequestOptions, ProtocolResponse, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
-export { defaultRequestTimeoutMs };
-
 const probeTimeoutMs = 2_000;
 /** How long a slow response postpones the checks of later requests. */
 const slownessLastsMs = 60_000;
@@ -146,10 +144,10 @@ export class RequestWatch {
   /** Resolves with whether the broker responds quickly. The probe's timeout also closes a probe connection that has itself gone dead. */
   #probe(brokerId: number, watchedName: string): Promise<boolean> {
     const broker = this.#brokerOf(brokerId);
-    broker.probeName ??= `${watchedName}-probe`;
+    const connection = probeNameOf(broker, watchedName);
     const sentAtMs = this.#runtime.monotonicMs();
     // Later versions need the client's name.
-    const options = { timeoutMs: probeTimeoutMs, connection: broker.probeName, versions: { min: 0, max: 2 } };
+    const options = { timeoutMs: probeTimeoutMs, connection, versions: { min: 0, max: 2 } };
     broker.probing ??= this.#transport
       .request(brokerId, apiVersions, {}, options)
       .then(
@@ -174,6 +172,11 @@ function connectionOf({ connections }: Broker, name: string): Connection {
   return connections.get(name)![0]!;
 }
 
+function probeNameOf(broker: Broker, watchedName: string): string {
+  broker.probeName ??= `${watchedName}-probe`;
+  return broker.probeName;
+}
+
 /**
  * Replaces a connection by the probe's, and gives later probes one that has no pending request. All of the old connection's requests reject,
  * as if it had been closed, so that no caller sees an old response after a newer one.
@@ -181,7 +184,7 @@ function connectionOf({ connections }: Broker, name: string): Connection {
 function giveUp(broker: Broker, name: string, error: TransportError): void {
   const all = broker.connections.get(name)!;
   const free = all.find(({ pending }) => pending.length === 0) ?? { name: `${name}-${all.length}`, pending: [] };
-  const next = { name: broker.probeName ?? `${name}-probe`, pending: [] };
+  const next = { name: probeNameOf(broker, name), pending: [] };
   broker.connections.set(name, [next, ...all.filter((each) => each !== free)]);
   broker.probeName = free.name;
   for (const reject of all[0]!.pending) reject(error);

@@ -1,7 +1,7 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { fieldOf, type Runtime } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, fieldOf, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { defaultRequestTimeoutMs, RequestWatch } from '../cluster/request-watch.ts';
+import { RequestWatch } from '../cluster/request-watch.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import type { Partition } from '../partition/partition.ts';

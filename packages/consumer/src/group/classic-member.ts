@@ -6,9 +6,9 @@ import {
   protocolErrorCodes,
   syncGroup,
 } from '@sendonce/kafka-protocol';
-import { within } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, within } from '@sendonce/kafka-protocol/common';
 import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
-import { defaultRequestTimeoutMs, type WatchedOptions } from '../cluster/request-watch.ts';
+import type { WatchedOptions } from '../cluster/request-watch.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, keepOwners, protocolNames } from './assignment.ts';
 import { GroupError, groupActionFor } from './group-errors.ts';

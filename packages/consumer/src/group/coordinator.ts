@@ -1,18 +1,19 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type Runtime, SendonceError, TransportError, within } from '@sendonce/kafka-protocol/common';
+import {
+  defaultRequestTimeoutMs,
+  type Runtime,
+  SendonceError,
+  TransportError,
+  within,
+} from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
   type ProtocolResponse,
   type ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
-import {
-  defaultRequestTimeoutMs,
-  LostResponseError,
-  RequestWatch,
-  type WatchedOptions,
-} from '../cluster/request-watch.ts';
+import { LostResponseError, RequestWatch, type WatchedOptions } from '../cluster/request-watch.ts';
 import { unlessMoved } from '../cluster/unless-moved.ts';
 import { Condition } from '../time/condition.ts';
 import { type GroupAction, GroupError, GroupLookupError, groupActionFor } from './group-errors.ts';

@@ -1,5 +1,5 @@
 import { consumerGroupDescribe, describeGroups, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs } from '../cluster/request-watch.ts';
+import { defaultRequestTimeoutMs } from '@sendonce/kafka-protocol/common';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';

@@ -1,8 +1,8 @@
 import { listOffsets, offsetFetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { defaultRequestTimeoutMs, type Requests, type WatchedOptions } from '../cluster/request-watch.ts';
+import type { Requests, WatchedOptions } from '../cluster/request-watch.ts';
 import { areIncarnationsOfOneTopic, haveOneTopicId } from '../cluster/topic-tag.ts';
 import { unlessMoved } from '../cluster/unless-moved.ts';
 import type { Coordinator } from '../group/coordinator.ts';

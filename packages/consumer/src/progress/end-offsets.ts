@@ -1,8 +1,8 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { defaultRequestTimeoutMs, RequestWatch } from '../cluster/request-watch.ts';
+import { RequestWatch } from '../cluster/request-watch.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { Supervisor } from '../observe/supervisor.ts';
 import { listOffsetsAt } from '../partition/start-offsets.ts';
