@@ -54,7 +54,10 @@ export interface SeekTarget extends TopicPartition {
   readonly to: bigint | StartPosition;
 }
 
-/** A silent coordinator must not hold up a shutdown. Without the leave, the group only waits for this member's session to expire. */
+/**
+ * A silent coordinator must not hold up a shutdown. Slow responses do not raise this limit, because a coordinator that was slow may have
+ * frozen since. Without the leave, the group only waits for this member's session to expire.
+ */
 const leaveMaxMs = 4_000;
 /** How long `ready` and `close` wait for a commit that is only a precaution against a crash. */
 const commitMaxMs = 2_000;
