@@ -7,7 +7,8 @@
  * 1. When the request has been silent for `checkAfterMs`, the broker is sent ApiVersions on another connection. That is the *probe*.
  * 2. If the probe is slow or fails, the broker or the link is slow too, and the request keeps waiting. The check is repeated later.
  * 3. If the probe is quick and the request is still silent, its connection is given up. Its requests reject, and their retries take
- *    over the probe's connection: opening another one could take the rest of the session, if the broker turns slow again.
+ *    over the probe's connection: opening another one could take the rest of the session, if the broker turns slow again. A request
+ *    that still waits for the old connection to open is never sent, because it would arrive after its retry and undo what followed that.
  * 4. A connection that was given up stays open until its requests time out. If a response arrives after all, the broker is slow at this
  *    kind of request, and such requests get twice that time before their check.
  *
@@ -48,6 +49,8 @@ interface Connection {
   readonly name: string;
   /** The functions that reject its requests. A request stays here until the transport has settled it. */
   readonly pending: ((error: TransportError) => void)[];
+  /** Aborted when the connection is given up. */
+  readonly abort: AbortController;
 }
 
 interface Broker {
@@ -105,7 +108,7 @@ export class RequestWatch {
       hear();
       options.onProgress?.();
     };
-    const given = { ...options, connection: connection.name, onProgress };
+    const given = { ...options, connection: connection.name, onProgress, signal: connection.abort.signal };
     const response = this.#transport.request(brokerId, api, body, given);
     let timer: TimerHandle | null = checkAfterMs < options.timeoutMs ? runtime.schedule(checkAfterMs, check) : null;
     const end = (): void => {
@@ -167,8 +170,12 @@ export class RequestWatch {
   }
 }
 
+function newConnection(name: string): Connection {
+  return { name, pending: [], abort: new AbortController() };
+}
+
 function connectionOf({ connections }: Broker, name: string): Connection {
-  if (!connections.has(name)) connections.set(name, [{ name, pending: [] }]);
+  if (!connections.has(name)) connections.set(name, [newConnection(name)]);
   return connections.get(name)![0]!;
 }
 
@@ -183,9 +190,10 @@ function probeNameOf(broker: Broker, watchedName: string): string {
  */
 function giveUp(broker: Broker, name: string, error: TransportError): void {
   const all = broker.connections.get(name)!;
-  const free = all.find(({ pending }) => pending.length === 0) ?? { name: `${name}-${all.length}`, pending: [] };
-  const next = { name: probeNameOf(broker, name), pending: [] };
+  const free = all.find(({ pending }) => pending.length === 0) ?? newConnection(`${name}-${all.length}`);
+  const next = newConnection(probeNameOf(broker, name));
   broker.connections.set(name, [next, ...all.filter((each) => each !== free)]);
   broker.probeName = free.name;
+  all[0]!.abort.abort(error);
   for (const reject of all[0]!.pending) reject(error);
 }
