@@ -334,10 +334,25 @@ describe('a plain commit', () => {
     },
   );
 
-  test('that is refused for its generation outside a rebalance counts as an error', async () => {
+  test.each([
+    ['STALE_MEMBER_EPOCH', { generation: 2 }, 'retry'],
+    ['REBALANCE_IN_PROGRESS', { state: 'syncing' }, 'rejoin'],
+  ] as const)('that a rebalance has overtaken does not count as an error (%s)', async (error, change, expected) => {
+    const { member, broker, errors, start, advance } = setUp();
+    broker.response = [[0, error]];
+    const action = start();
+    Object.assign(member, change);
+    await advance(20);
+    expect([await action, errors.size]).toEqual([expected, 0]);
+  });
+
+  test.each([
+    ['ILLEGAL_GENERATION', 'lost'],
+    ['STALE_MEMBER_EPOCH', 'retry'],
+  ] as const)('that is refused with %s outside a rebalance counts as an error', async (error, expected) => {
     const { broker, errors, commit } = setUp();
-    broker.response = [[0, 'ILLEGAL_GENERATION']];
-    expect(await commit()).toBe('lost');
+    broker.response = [[0, error]];
+    expect(await commit()).toBe(expected);
     expect([...errors.keys()]).toEqual(['committing']);
   });
 

@@ -50,6 +50,12 @@ const retryMs = 100;
 const renewEveryMs = 20_000;
 /** The first OffsetCommit version with topic IDs (Kafka 4.2). With it, the coordinator itself rejects the offset of a deleted topic. */
 const firstWithTopicIds = 10;
+/** The error codes of a commit that a rebalance has overtaken. */
+const overtakenCodes: readonly number[] = [
+  protocolErrorCodes.ILLEGAL_GENERATION,
+  protocolErrorCodes.REBALANCE_IN_PROGRESS,
+  protocolErrorCodes.STALE_MEMBER_EPOCH,
+];
 /** The error codes of a producer that will never begin another transaction. */
 const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
@@ -237,7 +243,7 @@ export class Committer {
           }
           worst = action;
           // A rebalance that takes long is reported as the wait for an assignment.
-          if (isRebalancing && errorCode === protocolErrorCodes.ILLEGAL_GENERATION) continue;
+          if (isRebalancing && overtakenCodes.includes(errorCode)) continue;
           if (errorCode === protocolErrorCodes.OFFSET_METADATA_TOO_LARGE)
             this.#noteTooLong(committed.entry.committedMetadata.length);
           const error = new SendonceError(groupErrorText(errorCode), { code: 'COMMIT', retriable: true });
