@@ -209,6 +209,11 @@ export interface ProtocolRequestOptions {
    * arrived, and starts `timeoutMs` again.
    */
   readonly onProgress?: (() => void) | undefined;
+  /**
+   * Withdraws a request that is still waiting for its connection. If the signal is aborted when the request's turn comes, a transport that
+   * supports this sends nothing, and rejects with the signal's reason. A request that was already sent is not affected.
+   */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /** A decoded response. */

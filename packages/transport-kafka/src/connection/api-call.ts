@@ -40,7 +40,8 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   }
 
   encode({ pieces, clientId, brokerVersions }: EncodeTarget, correlationId: number): void {
-    const { api, versions, body } = this.#spec;
+    const { api, versions, body, signal } = this.#spec;
+    signal?.throwIfAborted();
     this.version = agreedVersion(api, versions, brokerVersions.get(api.key));
     for (const piece of api.encodeRequest(this.version, { correlationId, clientId }, body)) pieces.push(piece);
   }

@@ -32,6 +32,8 @@ export interface RequestSpec<Q extends Fields, R extends Fields, T> {
   readonly maxResponseBytes?: number;
   /** Called when a part of the response has arrived, which also starts the timeout again. */
   readonly onProgress?: (() => void) | undefined;
+  /** The request is not sent once this is aborted. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 /**

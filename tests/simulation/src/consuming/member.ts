@@ -17,7 +17,6 @@ import type { DatabaseClient } from './database.ts';
 import type { PartitionLedger } from './partition-ledger.ts';
 import type { RunningMember } from './running-member.ts';
 import { watchCommits } from './watch-commits.ts';
-import { watchJoins } from './watch-joins.ts';
 import { type ConsumingWorld, groupId, quiet, resultsTopic } from './world.ts';
 
 /** How a member is deployed. */
@@ -62,7 +61,6 @@ export class Member implements RunningMember {
   readonly #controlRng: Rng;
   #isPaused = false;
   #wasFrozen = false;
-  #hasRepeatedJoin = false;
   /** `null` until it has started. */
   #consumer: Consumer | null = null;
   #producer: TransactionalProducer | undefined;
@@ -238,10 +236,7 @@ export class Member implements RunningMember {
       network?.transport(this.#process, { requestTimeoutMs: 5_000 }, report) ??
       cluster.transport({ connectTimeoutMs: 2_000, requestTimeoutMs: 5_000 });
     this.#transports.push(transport);
-    const watched = watchCommits(this.#process.wrapProtocol(transport), ledger, this.name);
-    return watchJoins(watched, () => {
-      this.#hasRepeatedJoin = true;
-    });
+    return watchCommits(this.#process.wrapProtocol(transport), ledger, this.name);
   }
 
   /** All of the messages or none, as a transaction does it. */
@@ -283,10 +278,7 @@ export class Member implements RunningMember {
     trace.note(this.name, () => `${type} ${JSON.stringify(details, showBigInt)}`);
     if (event.type === 'trouble-ended') this.recoveredAtMs.set(event.source!, this.#world.runtime.monotonicMs());
     if (event.type === 'trouble' && event.reason.includes('FENCED_INSTANCE_ID')) this.isFenced = true;
-    if (this.#hasRepeatedJoin && event.type === 'partitions-lost' && event.reason.includes('FENCED_MEMBER_EPOCH')) {
-      this.#hasRepeatedJoin = false;
-      this.#world.fencedByOwnJoin.add(this.name);
-    } else if (this.#world.plan.mode === 'slow' && isFailure(event))
+    if (this.#world.plan.mode === 'slow' && isFailure(event))
       ledger.report('slowness is not reported as a failure', `${this.name}: ${JSON.stringify(event, showBigInt)}`);
     if ('partitions' in event) {
       const partitions = event.partitions.map((each) => ledger.partition(each));

@@ -79,7 +79,6 @@ export async function runConsumingSeed(
     database: new SimulatedDatabase(runtime.fork('database')),
     members: new Set(),
     leaveFailedAtMs: [],
-    fencedByOwnJoin: new Set(),
     turnover: { hasNewcomer: false },
     disturbances: { ongoing: 0, endedAtMs: Number.NEGATIVE_INFINITY },
   };
@@ -144,7 +143,7 @@ async function live(world: ConsumingWorld): Promise<void> {
   watching.end();
   standstills.end();
   await Promise.all(members.map((member) => member.close()));
-  if (plan.handlesOnce && !(plan.mode === 'slow' && world.fencedByOwnJoin.size > 0)) ledger.checkHandledOnce();
+  if (plan.handlesOnce) ledger.checkHandledOnce();
   ledger.checkEffectsOnce(effectsOf(world));
 }
 

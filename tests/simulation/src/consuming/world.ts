@@ -34,8 +34,6 @@ export interface ConsumingWorld {
   readonly turnover: { hasNewcomer: boolean };
   /** When a closing member gave up on its LeaveGroup request. The group then waits for that member's session to expire. */
   readonly leaveFailedAtMs: number[];
-  /** The members that lost their partitions because their first join arrived after its retry. Their messages may be handled twice. */
-  readonly fencedByOwnJoin: Set<string>;
   /** Faults of brokers, requests and the database. */
   readonly disturbances: { ongoing: number; endedAtMs: number };
 }
