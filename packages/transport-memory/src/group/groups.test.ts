@@ -138,6 +138,21 @@ describe('time', () => {
     expect(await play('heartbeat', ['M', { epoch: 2 }])).toEqual({ error: 25 });
   });
 
+  it('each of two revocations in a row gets the whole rebalance timeout, and no more', async () => {
+    await play('heartbeat', ['M', { ...join, timeoutMs: 10_000 }]);
+    await play('heartbeat', ['N', join]);
+    await play('heartbeat', ['M', { epoch: 1, owned: { t: [0, 1, 2, 3] } }]);
+    await play('heartbeat', ['O', join]);
+    await play('heartbeat', ['P', join]);
+    await runtime.advance(8_000);
+    const second = await play('heartbeat', ['M', { epoch: 1, owned: { t: [0, 1] } }]);
+    expect(second).toEqual({ error: 0, epoch: 2, assignment: { t: [expect.any(Number)] } });
+    await runtime.advance(8_000);
+    expect(await play('heartbeat', ['M', { epoch: 2 }])).toEqual({ error: 0, epoch: 2 });
+    await runtime.advance(3_000);
+    expect(await play('heartbeat', ['M', { epoch: 2 }])).toEqual({ error: 25 });
+  });
+
   it('an in-process consumer notices by itself that another member has died', async () => {
     await play('heartbeat', ['M', join]);
     const consumer = cluster.consumer({ groupId: 'g', topics: ['t'] });

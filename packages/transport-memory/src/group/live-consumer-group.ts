@@ -112,6 +112,8 @@ export class LiveConsumerGroup {
       done(refusal(decided));
       return;
     }
+    // Each revocation gets the whole rebalance timeout, even if it begins with the heartbeat that acknowledges the previous one.
+    if (decided.response.memberEpoch !== this.#group.members.get(memberId)?.epoch) this.#limitsMs.delete(memberId);
     this.#context.write(decided.group, (errorCode) => done(errorCode === NONE ? decided.response : refusal(errorCode)));
     this.#alive(memberId);
     if (decided.mustResolve) this.#context.write(resolveRegexes(this.#group, topics, runtime.wallClockMs()), () => {});
