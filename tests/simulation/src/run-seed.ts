@@ -168,10 +168,10 @@ async function heal(world: World, injector: FaultInjector, workloads: readonly W
   injector.stop();
   world.network?.stopFaults();
   const frozenMs = Math.max(0, ...workloads.map(({ frozenUntilMs }) => frozenUntilMs)) - world.runtime.monotonicMs();
-  await pause(
-    world,
-    Math.max(frozenMs, replyDelayMaxMs, ...world.plan.workloads.map(({ producer }) => producer.requestTimeoutMs)),
-  );
+  const timeoutsMs = world.plan.workloads.map(({ producer }) => producer.requestTimeoutMs);
+  // The Kafka transport's timeouts leave out the time that its process is frozen, so they run only after the freeze.
+  const uncountedMs = world.network ? Math.max(0, frozenMs) : 0;
+  await pause(world, Math.max(frozenMs, uncountedMs + Math.max(replyDelayMaxMs, ...timeoutsMs)));
   injector.mend();
 }
 

@@ -24,6 +24,10 @@ test.each(kinds)(
   1_200_000,
 );
 
+test('the checker waits for a response that was lost just before a long freeze', async () => {
+  await expectNoFailure('wire', 175_616_649, 1, runRangeInThreads);
+});
+
 test('with telemetry on every guarantee holds too, and every span that starts ends', async () => {
   const spans = new SpanBalance();
   const withTelemetry = watched(() => spans.watch());
