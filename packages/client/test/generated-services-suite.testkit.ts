@@ -32,10 +32,11 @@ export function usePrisma(orm) {
 }
 
 /** Starts a service on a database of its own, and returns functions that run a program outside and inside its handler. */
-export async function startServices(newDatabase, name, PrismaClient, { createClient, joined, Attempt } = today) {
+export async function startServices(newDatabase, name, PrismaClient, release = today) {
+  const { createClient, joined, Attempt, poolOptions } = release;
   const { name: database, url, pool: admin, connect } = await newDatabase();
   await admin.query(`${tables}; ALTER DATABASE ${database} SET deadlock_timeout = 30`);
-  const pool = connect({ max: 20 });
+  const pool = connect({ max: 20, ...poolOptions });
   const kafka = createMemoryCluster({ brokers: 1, topics: { programs: {}, events: {}, failed: {} } });
   const sendonce = await createClient({ postgres: pool, kafka, store: { maxAttempts: 50 }, logger: () => {} });
   onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
@@ -55,9 +56,7 @@ export async function startServices(newDatabase, name, PrismaClient, { createCli
     },
   });
   async function observe(work) {
-    // After a failure, release b19a2fe1 leaves a program's advisory lock on a pooled connection.
-    await admin.query(`${reset}; SELECT pg_terminate_backend(pid, 5000) FROM pg_locks JOIN pg_database d ON d.oid = database
-      WHERE locktype = 'advisory' AND objid = 8 AND datname = current_database()`);
+    await admin.query(reset);
     const [events, failures] = [kafka.records('events').length, kafka.records('failed').length];
     await work();
     await sendonce.idle({ timeoutMs: 60_000 });

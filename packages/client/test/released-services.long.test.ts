@@ -24,6 +24,9 @@ beforeAll(async () => {
     const load = (name) => import(join(checkouts.at(-1).tree, `packages/${name}/src/index.ts`));
     releases[commit] = { ...(await load('client')), Attempt: (await load('postgres')).Attempt };
   }
+  // After a failed attempt, b19a2fe1 leaves a program's advisory lock on a pooled connection, and an attempt on another connection then
+  // waits for ever. A pool that closes each connection after one use frees the lock.
+  releases.b19a2fe1.poolOptions = { maxUses: 1 };
 });
 afterAll(() => checkouts.map(({ remove }) => remove()));
 
