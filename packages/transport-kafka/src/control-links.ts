@@ -138,6 +138,13 @@ export class ControlLinks {
     this.forgetAll(closedError());
   }
 
+  /** Closes one link. Its requests fail with `error`. */
+  forget(link: BrokerLink, error: TransportError): void {
+    this.avoid(link);
+    if (this.#links.get(link.address) === link) this.#links.delete(link.address);
+    link.close(error);
+  }
+
   /** Closes every link. Its requests fail with `error`. */
   forgetAll(error: TransportError): void {
     this.#preferred = null;

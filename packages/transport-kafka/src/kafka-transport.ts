@@ -37,6 +37,7 @@ import { initProducerIdRequest } from './protocol/init-producer-id.ts';
 import { metadataRequest } from './protocol/metadata.ts';
 import { type ProduceContext, produceRequest } from './protocol/produce.ts';
 import type { RequestSpec } from './protocol/request-spec.ts';
+import { raceResponses } from './response-race.ts';
 import { showsCredentials } from './sasl/mechanisms.ts';
 import { setupTimeouts } from './setup-timeouts.ts';
 import { socketOpener } from './socket-opener.ts';
@@ -62,8 +63,6 @@ export function createKafkaTransport(options: KafkaTransportOptions): ProtocolTr
 
 /** Produce requests use a dedicated connection, so that other requests cannot block them. */
 const produceConnection = '';
-/** The three attempts before it take at most 21 s, which leaves this one its 30 s within the producer's default `maxBlockMs`. */
-const patientAttempt = 4;
 
 export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
@@ -78,7 +77,8 @@ export class KafkaTransport implements ProtocolTransport {
   /** The links on which a request for the list of brokers is in flight. */
   readonly #listing = new Set<BrokerLink>();
   #droppedForClusterId: string | undefined;
-  #timeoutsInARow = 0;
+  /** Whether a Metadata or InitProducerId request has timed out since the last response to one. */
+  #hasTimedOut = false;
   #isClosed = false;
 
   constructor(options: ResolvedOptions) {
@@ -230,22 +230,42 @@ export class KafkaTransport implements ProtocolTransport {
     this.#controlLinks.forgetAll(new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' }));
   }
 
-  /** Sends a request to any broker, and lets its silence end it early unless it is the last attempt or a patient one. */
+  /** Sends a request that is safe to repeat to any broker. Its silence ends it early, unless it is a retry or the last attempt. */
   async #sendWatched<Q extends Fields, R extends Fields, T>(
     spec: RequestSpec<Q, R, T>,
     isLastAttempt = false,
   ): Promise<T> {
-    const attempt = this.#timeoutsInARow + 1;
-    const mayBeThrottled = isLastAttempt || attempt % patientAttempt === 0;
     try {
-      const response = await this.#sendToAnyBroker({ ...spec, mayBeThrottled });
-      this.#timeoutsInARow = 0;
+      const response = await (this.#hasTimedOut
+        ? this.#sendWithCopies(spec)
+        : this.#sendToAnyBroker({ ...spec, mayBeThrottled: isLastAttempt }));
+      this.#hasTimedOut = false;
       return response;
     } catch (error) {
-      // Requests that time out together count once.
-      if (error instanceof TransportError && error.code === 'REQUEST_TIMEOUT') this.#timeoutsInARow = attempt;
+      if (error instanceof TransportError && error.code === 'REQUEST_TIMEOUT') this.#hasTimedOut = true;
       throw error;
     }
+  }
+
+  async #sendWithCopies<Q extends Fields, R extends Fields, T>(spec: RequestSpec<Q, R, T>): Promise<T> {
+    this.#assertOpen();
+    const first = await this.#controlLinks.connected();
+    const original = this.#sendToAnyBroker({ ...spec, mayBeThrottled: true }, undefined, first);
+    let latest = first;
+    const { response, isFromCopy } = await raceResponses(this.#clock, original, async (signal) => {
+      this.#controlLinks.avoid(latest);
+      latest = await this.#controlLinks.connected(signal);
+      signal.throwIfAborted();
+      const link = this.#createLink(latest.brokerAddress);
+      signal.addEventListener('abort', () => link.close());
+      return await this.#sendToAnyBroker({ ...spec, mayWait: true }, undefined, link);
+    });
+    if (isFromCopy) {
+      // Later requests would wait behind the original.
+      const why = `The connection to ${first.address} was dropped: another connection responded to the same request first.`;
+      this.#controlLinks.forget(first, new TransportError(why, { sent: 'no', code: 'REQUEST_TIMEOUT' }));
+    }
+    return response;
   }
 
   async #sendToAnyBroker<Q extends Fields, R extends Fields, T>(

@@ -50,6 +50,24 @@ test('T4: the Kafka transport notices a lost response while it replaces a connec
   await transport.close();
 });
 
+test('T4: the Kafka transport outlasts ten lost Metadata responses, and leaves nothing behind when it is closed meanwhile', async () => {
+  const runtime = createSimulatedRuntime({ seed: 1 });
+  const cluster = createMemoryCluster({ brokers: 1, runtime });
+  const transport = kafkaTransport(cluster, runtime);
+  const untilResponse = (): Promise<unknown> =>
+    transport.metadata([]).catch((error) => (error.code === 'REQUEST_TIMEOUT' ? untilResponse() : error.code));
+  cluster.faults.loseReply({ api: 'metadata', times: 10 });
+  expect(await runtime.runUntilSettled(untilResponse())).toMatchObject({ topics: [] });
+  expect(runtime.monotonicMs()).toBeLessThan(32_000);
+  cluster.faults.loseReply({ api: 'metadata', times: 10 });
+  const closed = untilResponse();
+  await runtime.advance(10_000);
+  await transport.close();
+  expect(await closed).toBe('TRANSPORT_CLOSED');
+  await runtime.advance(1_000);
+  expect(runtime.pendingTasks).toBe(0);
+});
+
 describe.each([
   ['Kafka', kafkaTransport],
   ['in-memory', (cluster: MemoryCluster): Transport => cluster.transport()],
@@ -100,24 +118,28 @@ describe.each([
   });
 
   test.each([
-    { brokers: 1, beforeLastAttempt: isKafka ? 22 : 3 },
-    { brokers: 3, beforeLastAttempt: isKafka ? 10 : 9 },
-  ])('gets a Metadata response of 29 s from $brokers brokers', async ({ brokers, beforeLastAttempt }) => {
-    const { cluster, secondsToSend } = await start({}, brokers);
-    cluster.faults.delay({ api: 'metadata', times: 20 }, { replyMs: 29_000 });
-    expect(await secondsToSend('refunds')).toBe(beforeLastAttempt + 29);
+    { brokers: 1, first: 32, later: 29 },
+    { brokers: 3, first: isKafka ? 32 : 38, later: 29 },
+  ])('gets Metadata responses of 29 s from $brokers brokers, and learns to wait', async ({ brokers, first, later }) => {
+    const { cluster, transport, wholeSecondsOf } = await start({}, brokers);
+    const untilResponse = (): Promise<unknown> => transport.metadata([]).catch(untilResponse);
+    cluster.faults.delay({ api: 'metadata', times: 100 }, { replyMs: 29_000 });
+    const seconds = [];
+    for (let refresh = 0; refresh < 5; refresh++) seconds.push(await wholeSecondsOf(untilResponse()));
+    expect([seconds[0], seconds[4], Math.max(...seconds)]).toEqual([first, later, first]);
   });
 
   test.each([
-    { brokers: 1, times: 2, seconds: 9 },
-    { brokers: 1, times: 3, seconds: 22 },
-    { brokers: 1, times: 4, seconds: isKafka ? 52 : 46 },
+    { brokers: 1, times: 2, seconds: isKafka ? 6 : 9 },
+    { brokers: 1, times: 3, seconds: isKafka ? 9 : 22 },
+    { brokers: 1, times: 4, seconds: isKafka ? 12 : 46 },
     { brokers: 3, times: 3, seconds: 9 },
-    { brokers: 3, times: 6, seconds: isKafka ? 54 : 29 },
+    { brokers: 3, times: 6, seconds: isKafka ? 18 : 29 },
   ])('recovers from $times lost Metadata responses of $brokers brokers', async ({ brokers, times, seconds }) => {
-    const { cluster, secondsToSend } = await start({}, brokers);
+    const { cluster, transport, secondsToSend, wholeSecondsOf } = await start({}, brokers);
     cluster.faults.loseReply({ api: 'metadata', times });
     expect(await secondsToSend('refunds')).toBeLessThanOrEqual(seconds + 1);
+    expect(await wholeSecondsOf(transport.metadata([])), 'the next request does not wait behind a lost one').toBe(0);
   });
 
   test('notices a lost response although other requests get theirs', async () => {
@@ -140,22 +162,57 @@ describe.each([
     expect(cluster.records('payments')).toHaveLength(2);
   });
 
-  test('recovers from three lost responses within a delivery timeout of 31 s', async () => {
-    const { cluster, secondsToSend } = await start({ deliveryTimeoutMs: 31_000 });
-    cluster.faults.loseReply({ topic: 'payments', times: 3 });
-    expect(await secondsToSend()).toBeOneOf([21, 22]);
-  });
+  // Each row has as many losses as release 8577f06d survived with that timeout.
+  describe('like earlier releases, survives', () => {
+    test.each([
+      [3, 31],
+      [4, 49],
+      [4, 56],
+      [5, 85],
+      [6, 120],
+      [7, 147],
+    ])('%d lost acknowledgements within a delivery timeout of %d s', async (times, seconds) => {
+      const { cluster, secondsToSend } = await start({ deliveryTimeoutMs: 1_000 * seconds });
+      cluster.faults.loseReply({ topic: 'payments', times });
+      await secondsToSend();
+      expect(cluster.records('payments')).toHaveLength(2);
+    });
 
-  test('recovers from two lost responses within a transaction timeout of 12 s', async () => {
-    const { runtime, cluster, wholeSecondsOf } = await start();
-    const options = { transactionalId: 'payer', transactionTimeoutMs: 12_000, runtime, logger: () => {} };
-    const payer = await runtime.runUntilSettled(
-      createProducer({ transport: transportTo(cluster, runtime), ...options }),
-    );
-    cluster.faults.loseReply({ api: 'produce', times: 2 });
-    const paid = payer.transaction((transaction) => transaction.send({ topic: 'payments', value: '5.00 EUR' }));
-    expect(await wholeSecondsOf(paid)).toBeLessThan(12);
-    expect(cluster.records('payments')).toHaveLength(2);
+    test.each([
+      [2, 12, 0],
+      [4, 50, 0],
+      [4, 60, 0],
+      [4, 60, 4],
+      [4, 60, 10],
+      [3, 60, 35],
+      [2, 60, 48],
+    ])('%d lost acknowledgements in a transaction of %d s, after %d s of work', async (times, seconds, workSeconds) => {
+      const { runtime, cluster, wholeSecondsOf } = await start();
+      const options = { transactionalId: 'payer', transactionTimeoutMs: 1_000 * seconds, runtime, logger: () => {} };
+      const payer = await runtime.runUntilSettled(
+        createProducer({ transport: transportTo(cluster, runtime), ...options }),
+      );
+      cluster.faults.loseReply({ api: 'produce', times });
+      const paid = payer.transaction(async (transaction) => {
+        await new Promise<void>((resolve) => runtime.schedule(1_000 * workSeconds, resolve));
+        await transaction.send({ topic: 'payments', value: '5.00 EUR' });
+      });
+      await wholeSecondsOf(paid);
+      expect(cluster.records('payments')).toHaveLength(2);
+    });
+
+    test.each([
+      [3, 1, 25],
+      [4, 1, 49],
+      [4, 3, 20],
+      [3, 3, 12],
+      [8, 3, 60],
+    ])('%d lost Metadata responses of %d brokers within a maxBlockMs of %d s', async (times, brokers, seconds) => {
+      const { cluster, secondsToSend } = await start({ maxBlockMs: 1_000 * seconds }, brokers);
+      cluster.faults.loseReply({ api: 'metadata', times });
+      await secondsToSend('refunds');
+      expect(cluster.records('refunds')).toHaveLength(1);
+    });
   });
 
   test.each([

@@ -11,6 +11,8 @@ export class AdaptiveTimeout {
   #ms = shortestMs;
   /** Since the last response. */
   #hasTimedOut = false;
+  /** Whether a backoff since the last response has granted more than the usual growth. */
+  #isExtended = false;
 
   constructor(longestMs = 30_000) {
     this.#longestMs = longestMs;
@@ -25,6 +27,7 @@ export class AdaptiveTimeout {
     const learnedMs = this.#hasTimedOut ? 0 : shrink * this.#ms;
     this.#ms = Math.min(this.#longestMs, Math.max(shortestMs, growth * afterMs, learnedMs));
     this.#hasTimedOut = false;
+    this.#isExtended = false;
   }
 
   /** A failure before the timeout says nothing about the broker's speed. */
@@ -35,7 +38,14 @@ export class AdaptiveTimeout {
     this.#hasTimedOut = true;
   }
 
+  /** Notes that a request got no response in its whole timeout. Extra time has not helped then, and quick retries make up for it. */
+  exhausted(): void {
+    if (this.#isExtended) this.#ms = shortestMs;
+    this.#isExtended = false;
+  }
+
   backOff(atLeastMs = 0): void {
+    this.#isExtended ||= atLeastMs > growth * this.#ms;
     this.#ms = Math.min(this.#longestMs, Math.max(atLeastMs, growth * this.#ms));
     this.#hasTimedOut = true;
   }

@@ -6,6 +6,7 @@ import { scheduleLastCall } from '../time/last-call.ts';
 // transport opens a second connection, and drops the first only if the second responds before it, or is refused. A broker that
 // responds slowly looks the same, so the threshold doubles with each retry, and a slow response sets a longer one. A produce
 // request can ask for more time for its retry (`retryWaitMs`), since each retry sends its records to an overloaded broker again.
+// If even the whole request timeout brings no response after that, the threshold starts at three seconds again.
 //
 // With `requestTimeoutMs` set or idempotence off, a produce request always gets its whole timeout, since the broker may be
 // throttling. Calls to `request()` are not watched, because fetches and joins wait by design.
@@ -94,6 +95,12 @@ export class SilenceWatch<Connection extends WatchedConnection> {
    */
   retried(retryWaitMs = 0): void {
     this.#timeout.backOff(retryWaitMs);
+    this.stop();
+  }
+
+  /** Notes that the connection is dropped because a request has used its whole timeout. */
+  timedOut(): void {
+    this.#timeout.exhausted();
     this.stop();
   }
 

@@ -371,7 +371,8 @@ export class Sender implements PartitionTimes {
   #dispatch(lane: BrokerLane, request: readonly Sent[]): void {
     const { options, stats, deferred, transaction } = this.#ports;
     const { transport, acks, requestTimeoutMs, mayBeThrottled } = options;
-    this.#lanes.dispatched(lane, request[0]!.attempt.startedAtMs);
+    const sentAtMs = request[0]!.attempt.startedAtMs;
+    this.#lanes.dispatched(lane, sentAtMs);
     stats.requests++;
     deferred.runAll();
     let reply: Promise<PartitionResult[]>;
@@ -380,7 +381,7 @@ export class Sender implements PartitionTimes {
         acks,
         timeoutMs: requestTimeoutMs,
         mayBeThrottled,
-        retryWaitMs: retryWaitMs(options),
+        retryWaitMs: retryWaitMs(this.#deadlineOf(request) - sentAtMs),
         clusterId: this.clusterId,
         partitions: request.map(({ partition: { topic, index }, attempt }) => ({
           topic: topic.name,
@@ -398,6 +399,15 @@ export class Sender implements PartitionTimes {
       (results) => this.#onReply(lane, request, results),
       (reason: unknown) => this.#onLost(lane, request, reason),
     );
+  }
+
+  /** When the first of the request's batches expires, or their transaction. */
+  #deadlineOf(request: readonly Sent[]): number {
+    const { options, transaction } = this.#ports;
+    let untilMs = transaction?.untilMs ?? Number.POSITIVE_INFINITY;
+    for (const { attempt } of request)
+      untilMs = Math.min(untilMs, attempt.batch.createdAtMs + options.deliveryTimeoutMs);
+    return untilMs;
   }
 
   // ---- responses

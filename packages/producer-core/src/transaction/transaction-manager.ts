@@ -87,6 +87,10 @@ export class TransactionManager implements TransactionRules {
     return this.#session.requestFields;
   }
 
+  get untilMs(): number | undefined {
+    return this.#open?.untilMs;
+  }
+
   admits(partition: Partition): boolean {
     return this.#is('open', 'settling') && this.#open!.admits(partition);
   }

@@ -2,7 +2,7 @@ import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from
 import { SilenceWatch } from '@sendonce/kafka-protocol/transport';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
-import { addressText, LoginError, type OpenConnection } from './connection-opener.ts';
+import { addressText, type BrokerAddress, LoginError, type OpenConnection } from './connection-opener.ts';
 import { type SetupOptions, setUpConnection } from './connection-setup.ts';
 import { guardedRuntime } from './guarded-runtime.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
@@ -61,6 +61,10 @@ export class BrokerLink {
     );
     this.address = addressText(options.address);
     this.#events = options.onRequest && new RequestEvents(options.onRequest, this.address, options.runtime);
+  }
+
+  get brokerAddress(): BrokerAddress {
+    return this.#options.address;
   }
 
   get isConnected(): boolean {
@@ -326,6 +330,7 @@ export class BrokerLink {
       },
     );
     for (const call of connection.overdue(nowMs)) this.#events?.timedOut(call);
+    this.#silence.timedOut();
     connection.close(bystander, ({ deadlineMs }) => (deadlineMs <= nowMs ? this.#timeoutError('maybe') : bystander));
   }
 
