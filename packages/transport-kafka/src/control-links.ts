@@ -128,8 +128,8 @@ export class ControlLinks {
     const addresses = [...this.#book.known(), ...this.#bootstrap].map(addressText);
     for (const [address, link] of this.#links) {
       if (addresses.includes(address) || link === this.#preferred) continue;
-      link.close();
-      this.#links.delete(address);
+      const why = `The connection to ${address} was closed: the cluster no longer lists that broker.`;
+      this.forget(link, new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' }));
     }
   }
 

@@ -1,0 +1,20 @@
+import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { expect, test } from 'vitest';
+import { BrokerLink } from './connection/broker-link.ts';
+import { ControlLinks } from './control-links.ts';
+import { plainOpener, startScriptedBroker } from './testkit/scripted-broker.testkit.ts';
+
+test('a request to a broker that has left the cluster fails as a lost connection, not as a closed transport', async () => {
+  await using broker = await startScriptedBroker();
+  const runtime = createSimulatedRuntime({ seed: 1 });
+  const known = [{ host: broker.host, port: broker.port }];
+  const timeouts = { openTimeoutMs: 5_000, handshakeTimeoutMs: 5_000, reauthenticationThresholdMs: 10_000 };
+  const options = { opener: plainOpener(), runtime, clock: runtime, clientId: 'test', usesSasl: false, ...timeouts };
+  const book = { known: () => known, bootstrap: async () => [] };
+  const links = new ControlLinks(book, (address) => new BrokerLink({ address, ...options }), runtime, false);
+  const link = await links.connected();
+  links.avoid(link);
+  known.length = 0;
+  links.prune();
+  await expect(link.connect()).rejects.toMatchObject({ code: 'CONNECTION_LOST', retriable: true });
+});
