@@ -373,6 +373,22 @@ describe('D3: an advisory lock of the session', () => {
   });
 });
 
+it('a listener on each of many connections is not reported as a leak, as with parallel Prisma transactions', async () => {
+  const { sendonce, db, pool } = await setUp();
+  const emitWarning = vi.spyOn(process, 'emitWarning');
+  onTestFinished(() => emitWarning.mockRestore());
+  const limits = new Set();
+  pool.on('release', (_, client) => limits.add(client.getMaxListeners()));
+  await sendonce.transaction(async ({ client }) => {
+    const connections = await Promise.all(Array.from({ length: 12 }, () => db.connect()));
+    for (const connection of connections) connection.on('error', ignore);
+    await client.query('SELECT 1');
+    for (const connection of connections) connection.off('error', ignore).release();
+  });
+  expect(emitWarning.mock.calls).toEqual([]);
+  expect([...limits], 'the pool gets its connection back with Node’s own limit').toEqual([10]);
+});
+
 it('D3: LISTEN is refused, and works in `outside`', async () => {
   const { sendonce, db, pool } = await setUp();
   const heard = Promise.withResolvers();

@@ -28,7 +28,7 @@ export class ClientLink {
     this.send = send;
     this.#isDetached = false;
     if (this.#listenerCalls === undefined) return;
-    for (const [method, args] of this.#listenerCalls) (client as Methods)[method]!(...args);
+    for (const [method, args] of this.#listenerCalls) changeListeners(client, method, args);
   }
 
   /** Removes the handler's listeners from the real client, which is going back to the pool. */
@@ -42,10 +42,20 @@ export class ClientLink {
    * on the real client of the next connection.
    */
   invoke(method: PropertyKey, args: readonly unknown[]): unknown {
-    if (listenerMethods.has(method)) {
-      this.#listenerCalls = [...(this.#listenerCalls ?? []), [method, args]];
-      if (this.#isDetached) return this.client;
-    }
-    return (this.client as Methods)[method]!(...args);
+    if (!listenerMethods.has(method)) return (this.client as Methods)[method]!(...args);
+    this.#listenerCalls = [...(this.#listenerCalls ?? []), [method, args]];
+    return this.#isDetached ? this.client : changeListeners(this.client, method, args);
+  }
+}
+
+/** All connections that a handler takes share the real client, so Node would report one listener on each of them as a leak. */
+function changeListeners(client: object, method: PropertyKey, args: readonly unknown[]): unknown {
+  const { getMaxListeners, setMaxListeners } = client as Partial<Methods>;
+  const limit = getMaxListeners?.call(client);
+  setMaxListeners?.call(client, 0);
+  try {
+    return (client as Methods)[method]!(...args);
+  } finally {
+    setMaxListeners?.call(client, limit);
   }
 }
