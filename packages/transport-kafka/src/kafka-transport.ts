@@ -135,13 +135,13 @@ export class KafkaTransport implements ProtocolTransport {
     topics: readonly string[],
     { allowAutoTopicCreation = true }: MetadataOptions = {},
   ): Promise<ClusterMetadata> {
-    return this.#metadata(topics, allowAutoTopicCreation && this.#options.allowAutoTopicCreation, false);
+    return this.#metadata(topics, allowAutoTopicCreation && this.#options.allowAutoTopicCreation);
   }
 
-  async #metadata(topics: readonly string[], mayCreate: boolean, isLastAttempt: boolean): Promise<ClusterMetadata> {
+  async #metadata(topics: readonly string[], mayCreate: boolean): Promise<ClusterMetadata> {
     const request = async (): Promise<ClusterMetadata> => {
       try {
-        return await this.#sendWatched(metadataRequest(topics, mayCreate), isLastAttempt);
+        return await this.#sendWatched(metadataRequest(topics, mayCreate));
       } catch (error) {
         if (requiresRebootstrap(error)) this.#rebootstrap();
         throw error;
@@ -192,14 +192,16 @@ export class KafkaTransport implements ProtocolTransport {
   /** Listeners serve ApiVersions before authentication, so only another request proves that a broker is usable. */
   async #findServingBroker(signal?: AbortSignal): Promise<void> {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
+      const isRetry = this.#hasTimedOut;
       try {
         await this.#controlLinks.connected(signal);
-        // Nobody retries the last attempt, so it gets its whole timeout.
-        await this.#metadata([], false, others <= 0);
+        await this.#metadata([], false);
         return;
       } catch (error) {
         const isItsOwn = isKafkaOutage(error) && error.code !== 'NO_BROKER_REACHABLE';
-        if (others <= 0 || !isItsOwn || signal?.aborted) throw error;
+        // Only a retry gets its whole timeout, so the first timeout is never the end.
+        const isFirstTimeout = this.#hasTimedOut && !isRetry;
+        if ((others <= 0 && !isFirstTimeout) || !isItsOwn || signal?.aborted) throw error;
       }
     }
   }
@@ -230,15 +232,10 @@ export class KafkaTransport implements ProtocolTransport {
     this.#controlLinks.forgetAll(new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' }));
   }
 
-  /** Sends a request that is safe to repeat to any broker. Its silence ends it early, unless it is a retry or the last attempt. */
-  async #sendWatched<Q extends Fields, R extends Fields, T>(
-    spec: RequestSpec<Q, R, T>,
-    isLastAttempt = false,
-  ): Promise<T> {
+  /** Sends a request that is safe to repeat to any broker. Its silence ends it early, unless it is a retry. */
+  async #sendWatched<Q extends Fields, R extends Fields, T>(spec: RequestSpec<Q, R, T>): Promise<T> {
     try {
-      const response = await (this.#hasTimedOut
-        ? this.#sendWithCopies(spec)
-        : this.#sendToAnyBroker({ ...spec, mayBeThrottled: isLastAttempt }));
+      const response = await (this.#hasTimedOut ? this.#sendWithCopies(spec) : this.#sendToAnyBroker(spec));
       this.#hasTimedOut = false;
       return response;
     } catch (error) {

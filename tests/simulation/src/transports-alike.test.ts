@@ -36,6 +36,21 @@ test('T4: the Kafka transport tries a second connection when a response of the f
   expect(runtime.pendingTasks).toBe(0);
 });
 
+test.each([
+  { what: 'one lost response', lost: 1, replyMs: 0, seconds: 3 },
+  { what: 'three lost responses', lost: 3, replyMs: 0, seconds: 9 },
+  { what: 'a response time of 29 s', lost: 0, replyMs: 29_000, seconds: 32 },
+])('T4: the Kafka transport connects despite $what for Metadata', async ({ lost, replyMs, seconds }) => {
+  const runtime = createSimulatedRuntime({ seed: 1 });
+  const cluster = createMemoryCluster({ runtime });
+  const transport = kafkaTransport(cluster, runtime);
+  if (lost > 0) cluster.faults.loseReply({ api: 'metadata', times: lost });
+  else cluster.faults.delay({ api: 'metadata', times: 100 }, { replyMs });
+  await runtime.runUntilSettled(transport.connect());
+  expect(Math.floor(runtime.monotonicMs() / 1_000)).toBe(seconds);
+  await transport.close();
+});
+
 test('T4: the Kafka transport notices a lost response while it replaces a connection whose SASL session ends', async () => {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const cluster = createMemoryCluster({ runtime });
