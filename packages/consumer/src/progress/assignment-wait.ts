@@ -17,6 +17,11 @@ const awaitingOthers: Explanation = {
   reason:
     'The consumer waits for its full assignment: another member holds partitions and has not taken part in the rebalance. It is finishing its handlers, or is dead and keeps them until its session expires.',
 };
+const unconfirmed: Explanation = {
+  cause: 'joining',
+  reason:
+    'The consumer has partitions, but does not know yet whether more will follow. If this lasts, the coordinator is slow to describe the group, or cannot be reached.',
+};
 const unassigned: Explanation = {
   cause: 'unassigned',
   reason:
@@ -65,7 +70,7 @@ export class AssignmentWait {
     const { state, groupProtocol } = this.#membership.current;
     if (state !== 'stable') return joining;
     if (groupProtocol === 'consumer') {
-      if (this.#description === null) return joining;
+      if (this.#description === null) return assigned > 0 ? unconfirmed : joining;
       if (this.#description.isUnsettled) return awaitingOthers;
       // The group has assigned partitions to this member, but the heartbeat response that delivers them may still be on its way.
       if (assigned === 0 && this.#description.targetCount > 0) return joining;

@@ -285,7 +285,7 @@ export class Relay implements OutboxRelay {
       );
       const reason =
         error === null
-          ? 'No record has been acknowledged. Check that the topic exists and has leaders.'
+          ? 'No record has been acknowledged. Its brokers may be slow or unreachable, or the topic may not exist.'
           : reasonOf(error);
       const since = new Date(runtime.wallClockMs() - waitedMs).toISOString();
       return [{ topic: name, id: String(id), reason, since }];

@@ -52,3 +52,19 @@ test('H5: a KIP-848 join that was retried while its connection opened is never s
   };
   await runtime.runUntilSettled(play());
 });
+
+test('H1: a member that has its partitions does not blame a rebalance for the coordinator’s slow description', async () => {
+  const runtime = createSimulatedRuntime({ seed: 1 });
+  const cluster = createMemoryCluster({ runtime, brokers: 1, topics: { payments: { partitions: 2 } } });
+  cluster.faults.delay({ api: 'consumerGroupDescribe', times: 100 }, { replyMs: 20_000 });
+  const options = { groupId: 'ledger', groupProtocol: 'consumer', topics: ['payments'], handle: () => {} } as const;
+  const consumer = await runtime.runUntilSettled(
+    createConsumer({ transport: cluster.transport(), runtime, logger: quiet, ...options }),
+  );
+  await runtime.advance(18_000);
+  expect(consumer.assignment).toHaveLength(2);
+  expect(consumer.health().blocked[0]?.reason).toMatch(/has partitions.*coordinator is slow/);
+  await runtime.advance(40_000);
+  expect(consumer.health()).toMatchObject({ standstill: null, blocked: [] });
+  await runtime.runUntilSettled(consumer.close());
+});
