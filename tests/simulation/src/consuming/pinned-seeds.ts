@@ -15,7 +15,7 @@ const checker = 'simulation/src/consuming/watch-standstills.ts';
 
 export const pinnedSeeds: readonly PinnedSeed[] = [
   {
-    name: 'T4: the last attempt to connect gets its whole timeout, also behind another request',
+    name: 'T4: the retry of a Metadata request gets its whole timeout, also behind another request',
     mode: 'slow',
     seed: 7_000_363,
     patches: [
@@ -29,7 +29,7 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
   {
     name: 'H1: a slow lookup of start offsets is not reported as a failure',
     mode: 'slow',
-    seed: 7_000_476,
+    seed: 7_000_029,
     patches: [
       { file: 'consumer/src/start/start-finder.ts', find: ' && !(error instanceof LostResponseError)', replace: '' },
     ],
