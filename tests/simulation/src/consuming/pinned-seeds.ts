@@ -71,6 +71,12 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
     patches: [{ file: checker, find: 'if (isHidden)', replace: 'if (false)' }],
   },
   {
+    name: 'the checker accepts idle members while a dead member’s delayed commit keeps it in a classic group',
+    mode: 'operations',
+    seed: 966_909_705,
+    patches: [{ file: checker, find: 'isKept || report()', replace: 'report()' }],
+  },
+  {
     name: 'the checker accepts a slow revocation as the reason why an added partition has no owner',
     mode: 'operations',
     seed: 517_545_940,

@@ -1,5 +1,12 @@
 import type { ConsumerHealth, PartitionHealth, StandstillCause } from '@sendonce/consumer';
-import { consumerGroupDescribe } from '@sendonce/kafka-protocol';
+import {
+  type Api,
+  consumerGroupDescribe,
+  describeGroups,
+  type Fields,
+  type Given,
+  type ValueOf,
+} from '@sendonce/kafka-protocol';
 import { lookUpCoordinator } from '@sendonce/producer-core/transport';
 import type { PartitionLedger } from './partition-ledger.ts';
 import type { RunningMember } from './running-member.ts';
@@ -105,29 +112,48 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
   if (hasJustEnded('the group') || (partition.releasedAtMs === 0 && hasJustEnded('the cluster'))) return;
   if (healths.some(isWaiting)) return;
   const report = (): void => ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
-  if (world.plan.groupProtocol === 'classic') report();
-  else
+  if (world.plan.groupProtocol !== 'classic')
     void hidesDeadMember(world, partition).then((isHidden) => {
       if (isHidden) world.turnover.hasNewcomer = false;
       else report();
     });
+  // The reason for `unassigned` says that dead members count until their sessions expire.
+  else if (healths.every(({ standstill }) => standstill?.cause === 'unassigned'))
+    void keepsDeadMember(world).then((isKept) => isKept || report());
+  else report();
+}
+
+/** Sends a request to the group's coordinator. Returns `undefined` if faults hit all three attempts. */
+async function requestGroup<Q extends Fields, R extends Fields>(
+  { cluster }: ConsumingWorld,
+  api: Api<Q, R>,
+  body: Given<ValueOf<Q>>,
+): Promise<ValueOf<R> | undefined> {
+  const transport = cluster.transport();
+  const options = { timeoutMs: pollMs, connection: 'checker' };
+  const request = async (): Promise<ValueOf<R>> => {
+    const { nodeId } = await lookUpCoordinator(transport, { key: groupId, keyType: 0 }, options);
+    return (await transport.request(nodeId, api, body, options)).body;
+  };
+  const response = await request()
+    .catch(request)
+    .catch(request)
+    .catch(() => undefined);
+  await transport.close();
+  return response;
+}
+
+/** A dead member's delayed commit renews its session. A classic group stays stable meanwhile, and has nothing for its idle members. */
+async function keepsDeadMember(world: ConsumingWorld): Promise<boolean> {
+  const alive = world.members.size;
+  const group = (await requestGroup(world, describeGroups, { groups: [groupId] }))?.groups[0];
+  return group?.groupState === 'Stable' && group.members.length > alive;
 }
 
 /** A dead member's delayed heartbeat may confirm the newcomer's epoch. It then holds the partition like a live one, and no member can know better. */
-async function hidesDeadMember({ cluster, members }: ConsumingWorld, orphan: PartitionLedger): Promise<boolean> {
-  const alive = members.size;
-  const transport = cluster.transport();
-  const options = { timeoutMs: pollMs, connection: 'checker' };
-  const describe = async () => {
-    const { nodeId } = await lookUpCoordinator(transport, { key: groupId, keyType: 0 }, options);
-    return (await transport.request(nodeId, consumerGroupDescribe, { groupIds: [groupId] }, options)).body.groups[0];
-  };
-  // Faults hit these requests too.
-  const group = await describe()
-    .catch(describe)
-    .catch(describe)
-    .catch(() => undefined);
-  await transport.close();
+async function hidesDeadMember(world: ConsumingWorld, orphan: PartitionLedger): Promise<boolean> {
+  const alive = world.members.size;
+  const group = (await requestGroup(world, consumerGroupDescribe, { groupIds: [groupId] }))?.groups[0];
   if (group === undefined || group.members.length <= alive) return false;
   const current = group.members.filter(({ memberEpoch }) => memberEpoch === group.groupEpoch);
   const held = current.flatMap(({ assignment }) => assignment.topicPartitions);
