@@ -177,10 +177,15 @@ describe.each([
     expect(cluster.records('payments')).toHaveLength(2);
   });
 
+  test('recovers from three lost responses within a delivery timeout of 31 s', async () => {
+    const { cluster, secondsToSend } = await start({ deliveryTimeoutMs: 31_000 });
+    cluster.faults.loseReply({ topic: 'payments', times: 3 });
+    expect(await secondsToSend()).toBeOneOf([21, 22]);
+  });
+
   // Each row has as many losses as release 8577f06d survived with that timeout.
   describe('like earlier releases, survives', () => {
     test.each([
-      [3, 31],
       [4, 49],
       [4, 56],
       [5, 85],
@@ -212,7 +217,7 @@ describe.each([
         await new Promise<void>((resolve) => runtime.schedule(1_000 * workSeconds, resolve));
         await transaction.send({ topic: 'payments', value: '5.00 EUR' });
       });
-      await wholeSecondsOf(paid);
+      expect(await wholeSecondsOf(paid)).toBeLessThan(seconds);
       expect(cluster.records('payments')).toHaveLength(2);
     });
 
