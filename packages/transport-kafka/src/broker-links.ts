@@ -20,6 +20,10 @@ export class BrokerLinks {
     return [...this.#addresses.values()];
   }
 
+  existing(brokerId: number, connection: string): BrokerLink | undefined {
+    return this.#links.get(brokerId)?.get(connection);
+  }
+
   /** @throws {TransportError} if the broker's address is unknown. */
   to(brokerId: number, connection: string): BrokerLink {
     const links = this.#links.get(brokerId) ?? new Map<string, BrokerLink>();

@@ -23,6 +23,7 @@ import type {
   ProtocolResponse,
   ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
+import { leadsAll, topicsOf } from '@sendonce/kafka-protocol/transport';
 import { BrokerLinks } from './broker-links.ts';
 import { ApiCall } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
@@ -31,6 +32,7 @@ import { canReset } from './connection/reset.ts';
 import { ControlLinks } from './control-links.ts';
 import { Logins } from './logins.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
+import { produceWithCopies, type RetryRoute } from './produce-retry.ts';
 import { anyRequest } from './protocol/any-request.ts';
 import { brokersIn } from './protocol/broker-addresses.ts';
 import { initProducerIdRequest } from './protocol/init-producer-id.ts';
@@ -51,7 +53,7 @@ import { tlsLimits } from './tls-options.ts';
 // broker is unresponsive, the transport asks for that list, and otherwise lets each request wait for its timeout.
 //
 // A silent metadata or producer ID request is retried at the next broker, whose threshold for silence may be short again. If all
-// brokers are slow at such requests, none would get enough time. So every fourth attempt in a row gets its whole timeout.
+// brokers are slow at such requests, none would get enough time. So a retry gets its whole timeout: see response-race.ts.
 
 /**
  * Creates a transport to a Kafka cluster (2.8 to 4.x, or a protocol-compatible broker). It connects on first use.
@@ -159,7 +161,28 @@ export class KafkaTransport implements ProtocolTransport {
   }
 
   produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
-    return this.#send(brokerId, produceConnection, produceRequest(request, this.#produceContext), request.timeoutMs);
+    const spec = produceRequest(request, this.#produceContext);
+    const link = this.#brokerLinks.existing(brokerId, produceConnection);
+    if (request.mayBeCopied && link?.isRetrying) return produceWithCopies(this.#routeOf(brokerId, link, request, spec));
+    return this.#send(brokerId, produceConnection, spec, request.timeoutMs);
+  }
+
+  #routeOf(
+    brokerId: number,
+    link: BrokerLink,
+    request: ProduceRequest,
+    spec: ReturnType<typeof produceRequest>,
+  ): RetryRoute {
+    return {
+      send: (onCopyDue) => this.#send(brokerId, produceConnection, { ...spec, onCopyDue }, request.timeoutMs),
+      sendCopy: async (signal) => {
+        const own = this.#createLink(link.brokerAddress, produceConnection);
+        signal.addEventListener('abort', () => own.close());
+        return await submit(own, { ...spec, mayWait: true }, request.timeoutMs);
+      },
+      isLeader: async () => leadsAll(brokerId, request, await this.#metadata(topicsOf(request), false)),
+      giveUp: (...why) => link.giveUp(...why),
+    };
   }
 
   async request<Q extends Fields, R extends Fields>(
@@ -273,7 +296,7 @@ export class KafkaTransport implements ProtocolTransport {
     this.#assertOpen();
     const link = chosen ?? (await this.#controlLinks.connected());
     try {
-      return await new Promise<T>((resolve, reject) => link.submit(new ApiCall(spec, resolve, reject), timeoutMs));
+      return await submit(link, spec, timeoutMs);
     } catch (error) {
       this.#controlLinks.avoid(link);
       throw error;
@@ -319,6 +342,14 @@ export class KafkaTransport implements ProtocolTransport {
   #assertOpen(): void {
     if (this.#isClosed) throw closedError();
   }
+}
+
+function submit<Q extends Fields, R extends Fields, T>(
+  link: BrokerLink,
+  spec: RequestSpec<Q, R, T>,
+  timeoutMs: number,
+): Promise<T> {
+  return new Promise((resolve, reject) => link.submit(new ApiCall(spec, resolve, reject), timeoutMs));
 }
 
 function requiresRebootstrap(error: unknown): boolean {

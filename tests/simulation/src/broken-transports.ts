@@ -67,9 +67,8 @@ export const brokenTransports: readonly BrokenProducer[] = [
     patches: [
       {
         file: transport,
-        find: 'return this.#send(brokerId, produceConnection, produceRequest(request, this.#produceContext), request.timeoutMs);',
-        replace: `const ask = () =>
-      this.#send(brokerId, produceConnection, produceRequest(request, this.#produceContext), request.timeoutMs);
+        find: 'return this.#send(brokerId, produceConnection, spec, request.timeoutMs);',
+        replace: `const ask = () => this.#send(brokerId, produceConnection, spec, request.timeoutMs);
     return ask().catch((error) => (error.code === 'CONNECTION_LOST' ? ask() : Promise.reject(error)));`,
       },
     ],

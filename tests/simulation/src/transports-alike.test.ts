@@ -1,28 +1,10 @@
-import { isDeepStrictEqual } from 'node:util';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer, type ProducerOptions } from '@sendonce/producer-core';
-import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
+import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import type { Transport } from '@sendonce/producer-core/transport';
-import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, test } from 'vitest';
-import { SimulatedSocket } from './wire/simulated-socket.ts';
-
-function kafkaTransport(cluster: MemoryCluster, runtime: SimulatedRuntime, sessionLifetimeMs = 0): Transport {
-  const { host, port } = cluster.addressOf(1);
-  const open = async (address: { readonly host: string; readonly port: number }) => {
-    const brokerId = [1, 2, 3].find((id) => isDeepStrictEqual(cluster.addressOf(id), address))!;
-    const path = { runtime, delayMs: () => 0, cut: (bytes: number) => bytes };
-    const [socket, atBroker] = SimulatedSocket.pair(path, (deliver) => deliver());
-    cluster.serve(brokerId, atBroker);
-    const onData = (listener: (chunk: Buffer) => void) => socket.on('data', listener);
-    return { socket: socket.asSocket, tcpSocket: socket.asSocket, onData, sessionLifetimeMs };
-  };
-  return createKafkaTransport({
-    brokers: [`${host}:${port}`],
-    connectionOpener: { open },
-    runtime,
-  });
-}
+import { kafkaTransport } from './testkit/kafka-transport.testkit.ts';
 
 test('T4: the Kafka transport tries a second connection when a response of the first one’s setup is lost', async () => {
   const runtime = createSimulatedRuntime({ seed: 1 });
@@ -110,7 +92,11 @@ describe.each([
     await runtime.advance(1_000);
     const partitions = [{ topic: 'payments', partition: 0, batch: cluster.partition('payments', 0).batches()[0]! }];
     const produce = () => transport.produce(1, { acks: 'all', timeoutMs: 30_000, partitions });
-    return { runtime, cluster, transport, produce, producer, wholeSecondsOf, secondsToSend };
+    const startPayer = (own: Partial<ProducerOptions> = {}) => {
+      const common = { transport: transportTo(cluster, runtime), runtime, logger: () => {} };
+      return runtime.runUntilSettled(createProducer({ ...common, transactionalId: 'payer', ...own }));
+    };
+    return { runtime, cluster, transport, produce, producer, startPayer, wholeSecondsOf, secondsToSend };
   }
 
   test.each(['loseReply', 'loseRequest', 'holdReplies'] as const)(
@@ -168,8 +154,9 @@ describe.each([
   });
 
   test.each([
-    { times: 2, totals: isKafka ? [18, 19] : [9, 10] },
-    { times: 3, totals: isKafka ? [48, 49, 50] : [21, 22] },
+    { times: 2, totals: [9, 10] },
+    { times: 3, totals: [21, 22] },
+    { times: 4, totals: isKafka ? [33, 34] : [45, 46] },
   ])('recovers from $times lost responses in a row within $totals s', async ({ times, totals }) => {
     const { cluster, secondsToSend } = await start();
     cluster.faults.loseReply({ topic: 'payments', times });
@@ -207,17 +194,61 @@ describe.each([
       [3, 60, 35],
       [2, 60, 48],
     ])('%d lost acknowledgements in a transaction of %d s, after %d s of work', async (times, seconds, workSeconds) => {
-      const { runtime, cluster, wholeSecondsOf } = await start();
-      const options = { transactionalId: 'payer', transactionTimeoutMs: 1_000 * seconds, runtime, logger: () => {} };
-      const payer = await runtime.runUntilSettled(
-        createProducer({ transport: transportTo(cluster, runtime), ...options }),
-      );
+      const { runtime, cluster, startPayer, wholeSecondsOf } = await start();
+      const payer = await startPayer({ transactionTimeoutMs: 1_000 * seconds });
       cluster.faults.loseReply({ api: 'produce', times });
       const paid = payer.transaction(async (transaction) => {
         await new Promise<void>((resolve) => runtime.schedule(1_000 * workSeconds, resolve));
         await transaction.send({ topic: 'payments', value: '5.00 EUR' });
       });
       expect(await wholeSecondsOf(paid)).toBeLessThan(seconds);
+      expect(cluster.records('payments')).toHaveLength(2);
+    });
+
+    test.each([
+      [2, 48],
+      [3, 35],
+      [4, 10],
+    ])('%d lost acknowledgements in a transaction that then works for %d s', async (times, workSeconds) => {
+      const { runtime, cluster, startPayer } = await start();
+      const payer = await startPayer();
+      cluster.faults.loseReply({ api: 'produce', times });
+      await runtime.runUntilSettled(
+        payer.transaction(async (transaction) => {
+          await transaction.send({ topic: 'payments', value: '5.00 EUR' });
+          await new Promise<void>((resolve) => runtime.schedule(1_000 * workSeconds, resolve));
+        }),
+      );
+      expect(cluster.records('payments')).toHaveLength(2);
+    });
+
+    test.each([
+      [2, 11],
+      [3, 23],
+    ])('%d lost acknowledgements while the producer has %d s to close', async (times, seconds) => {
+      const { runtime, cluster, producer } = await start();
+      cluster.faults.loseReply({ topic: 'payments', times });
+      const sent = producer.send({ topic: 'payments', value: '5.00 EUR' });
+      await runtime.runUntilSettled(Promise.all([sent, producer.close({ timeoutMs: 1_000 * seconds })]));
+      expect(cluster.records('payments')).toHaveLength(2);
+    });
+
+    test.each([
+      ['produce', 'payments'],
+      ['metadata', 'refunds'],
+    ] as const)('two very slow %s responses within 10 s, if the third is quick', async (api, topic) => {
+      const { cluster, secondsToSend } = await start();
+      cluster.faults.delay({ api, times: 2 }, { replyMs: 25_000 });
+      expect(await secondsToSend(topic)).toBeLessThanOrEqual(10);
+      expect(await secondsToSend(topic), 'the next request does not wait behind a slow one').toBe(0);
+    });
+
+    test('a leader that has stopped acknowledging and is replaced, within 10 s', async () => {
+      const { runtime, cluster, secondsToSend } = await start({}, 3);
+      const payments = cluster.partition('payments', 0);
+      cluster.faults.delay({ api: 'produce', broker: payments.leader, times: 100 }, { replyMs: 100_000 });
+      runtime.schedule(5_000, () => payments.moveLeader());
+      expect(await secondsToSend()).toBeOneOf([9, 10]);
       expect(cluster.records('payments')).toHaveLength(2);
     });
 
@@ -236,23 +267,95 @@ describe.each([
   });
 
   test.each([
-    { seconds: 5, retries: 1, totals: [8] },
-    { seconds: 13, retries: 1, totals: [16] },
-    { seconds: 25, retries: 2, totals: [43, 44] },
-    { seconds: 29, retries: 2, totals: [47, 48] },
+    { seconds: 5, requests: 2 },
+    { seconds: 13, requests: 3 },
+    { seconds: 29, requests: 4 },
   ])(
-    'retries an acknowledgement of $seconds s $retries times, as a timeout, and then waits for it',
-    async ({ seconds, retries, totals }) => {
+    'retries an acknowledgement of $seconds s once, as a timeout, and then waits for it',
+    async ({ seconds, requests }) => {
       const errors: unknown[] = [];
       const { cluster, secondsToSend } = await start({
         hooks: { onAttemptEnded: (_, { errorName }) => void errors.push(errorName) },
       });
-      cluster.faults.delay({ topic: 'payments', times: 4 }, { replyMs: 1_000 * seconds });
-      expect(await secondsToSend()).toBeOneOf(totals);
+      const delay = cluster.faults.delay({ topic: 'payments', times: 100 }, { replyMs: 1_000 * seconds });
+      expect(await secondsToSend()).toBe(3 + seconds);
+      expect(delay.timesTriggered).toBe(requests);
       expect(await secondsToSend()).toBe(seconds);
-      expect(errors.filter(Boolean)).toEqual(Array(retries).fill('REQUEST_TIMEOUT'));
+      expect(delay.timesTriggered).toBe(requests + 1);
+      expect(errors.filter(Boolean)).toEqual(['REQUEST_TIMEOUT']);
+      expect(cluster.records('payments')).toHaveLength(3);
     },
   );
+
+  test('commits a transaction whose two acknowledgements take 25 s each', async () => {
+    const { runtime, cluster, startPayer } = await start();
+    const payer = await startPayer();
+    cluster.faults.delay({ api: 'produce', times: 100 }, { replyMs: 25_000 });
+    await runtime.runUntilSettled(
+      payer.transaction(async (transaction) => {
+        await transaction.send({ topic: 'payments', value: '5.00 EUR' });
+        await transaction.send({ topic: 'payments', value: '6.00 EUR' });
+      }),
+    );
+    expect(cluster.records('payments')).toHaveLength(3);
+  });
+
+  describe('after a silent request', () => {
+    /** Sends a new batch as the request that follows a dropped connection. The batch is stored at most once. */
+    async function startRetry(mayBeCopied = true) {
+      const { runtime, cluster, transport, produce } = await start();
+      cluster.faults.loseRequest({ api: 'produce' });
+      await runtime.runUntilSettled(expect(produce()).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' }));
+      const partitions = [{ topic: 'refunds', partition: 0, batch: cluster.partition('payments', 0).batches()[0]! }];
+      const retry = () => transport.produce(1, { acks: 'all', timeoutMs: 30_000, mayBeCopied, partitions });
+      return { runtime, cluster, transport, retry };
+    }
+
+    test.each([
+      ['the request', 1],
+      ['its copy', 2],
+    ])('does not report a batch as refused when only %s was', async (_, nth) => {
+      const { runtime, cluster, retry } = await startRetry();
+      cluster.faults.injectError(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { api: 'produce', nth });
+      cluster.faults.delay({ api: 'produce', times: nth === 1 ? 2 : 1 }, { replyMs: 13_000 });
+      const [result] = await runtime.runUntilSettled(retry());
+      expect(cluster.records('refunds')).toHaveLength(1);
+      expect(result).toMatchObject({
+        errorCode: protocolErrorCodes.REQUEST_TIMED_OUT,
+        errorMessage: expect.stringContaining('NOT_ENOUGH_REPLICAS'),
+      });
+    });
+
+    test.each([
+      ['its response has arrived', 25_000],
+      ['the transport is closed', 20_000],
+    ])('waits for no copy of a request once %s', async (_, closedAtMs) => {
+      const { runtime, cluster, transport, retry } = await startRetry();
+      cluster.faults.delay({ api: 'produce' }, { replyMs: 25_000 });
+      const copies = cluster.faults.loseReply({ api: 'produce', nth: 2, times: 100 });
+      const settled = retry().catch(() => {});
+      await runtime.advance(closedAtMs);
+      await transport.close();
+      await runtime.runUntilSettled(settled);
+      await runtime.advance(25_000 - closedAtMs + 1_000);
+      expect(copies.timesTriggered).toBe(2);
+      expect(runtime.pendingTasks).toBe(0);
+    });
+
+    test('sends no copy of a request that does not allow it', async () => {
+      const { runtime, cluster, retry } = await startRetry(false);
+      const delay = cluster.faults.delay({ api: 'produce', times: 100 }, { replyMs: 13_000 });
+      await runtime.runUntilSettled(expect(retry()).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT', sent: 'maybe' }));
+      expect(delay.timesTriggered).toBe(1);
+    });
+  });
+
+  test('reports a slow refusal as the broker’s error', async () => {
+    const { cluster, secondsToSend } = await start();
+    cluster.faults.delay({ api: 'produce', times: 100 }, { replyMs: 13_000 });
+    cluster.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, { api: 'produce', times: 100 });
+    await expect(secondsToSend()).rejects.toThrow('TOPIC_AUTHORIZATION_FAILED');
+  });
 
   test.each([
     [{ requestTimeoutMs: 20_000 }, 20],

@@ -9,10 +9,7 @@ const shrink = 0.9;
 export class AdaptiveTimeout {
   readonly #longestMs: number;
   #ms = shortestMs;
-  /** Since the last response. */
   #hasTimedOut = false;
-  /** Whether a backoff since the last response has granted more than the usual growth. */
-  #isExtended = false;
 
   constructor(longestMs = 30_000) {
     this.#longestMs = longestMs;
@@ -22,12 +19,16 @@ export class AdaptiveTimeout {
     return this.#ms;
   }
 
+  /** Whether a request has timed out since the last response. */
+  get hasTimedOut(): boolean {
+    return this.#hasTimedOut;
+  }
+
   succeeded(afterMs: number): void {
     // The first response after timeouts shows whether they were lost responses or a slow broker.
     const learnedMs = this.#hasTimedOut ? 0 : shrink * this.#ms;
     this.#ms = Math.min(this.#longestMs, Math.max(shortestMs, growth * afterMs, learnedMs));
     this.#hasTimedOut = false;
-    this.#isExtended = false;
   }
 
   /** A failure before the timeout says nothing about the broker's speed. */
@@ -38,14 +39,7 @@ export class AdaptiveTimeout {
     this.#hasTimedOut = true;
   }
 
-  /** Notes that a request got no response in its whole timeout. Extra time has not helped then, and quick retries make up for it. */
-  exhausted(): void {
-    if (this.#isExtended) this.#ms = shortestMs;
-    this.#isExtended = false;
-  }
-
   backOff(atLeastMs = 0): void {
-    this.#isExtended ||= atLeastMs > growth * this.#ms;
     this.#ms = Math.min(this.#longestMs, Math.max(atLeastMs, growth * this.#ms));
     this.#hasTimedOut = true;
   }

@@ -4,9 +4,8 @@ import { scheduleLastCall } from '../time/last-call.ts';
 
 // A lost response leaves a connection open and silent for the whole request timeout (T4). After three seconds of silence the
 // transport opens a second connection, and drops the first only if the second responds before it, or is refused. A broker that
-// responds slowly looks the same, so the threshold doubles with each retry, and a slow response sets a longer one. A produce
-// request can ask for more time for its retry (`retryWaitMs`), since each retry sends its records to an overloaded broker again.
-// If even the whole request timeout brings no response after that, the threshold starts at three seconds again.
+// responds slowly looks the same, so the threshold doubles with each retry, and a slow response sets a longer one. A retry
+// that is silent too keeps its connection if it may be copied: see request-copies.ts.
 //
 // With `requestTimeoutMs` set or idempotence off, a produce request always gets its whole timeout, since the broker may be
 // throttling. Calls to `request()` are not watched, because fetches and joins wait by design.
@@ -89,19 +88,25 @@ export class SilenceWatch<Connection extends WatchedConnection> {
     return this.#silenceMs;
   }
 
-  /**
-   * Notes that the connection is dropped for its silence, and gives the retry at least `retryWaitMs`. The retry starts the watch again,
-   * so that it sees a quick response.
-   */
-  retried(retryWaitMs = 0): void {
-    this.#timeout.backOff(retryWaitMs);
+  /** Whether the watch has seen no response since an earlier silence. */
+  get isRetry(): boolean {
+    return this.#timeout.hasTimedOut;
+  }
+
+  /** Notes that the connection is dropped for its silence. The retry starts the watch again, so that it sees a quick response. */
+  retried(): void {
+    this.#timeout.backOff();
     this.stop();
   }
 
-  /** Notes that the connection is dropped because a request has used its whole timeout. */
-  timedOut(): void {
-    this.#timeout.exhausted();
-    this.stop();
+  /** Notes that the silent request is copied. Its silence goes on, and the copy gets twice the threshold on top, as a retry would. */
+  copied(): void {
+    this.#timeout.backOff(3 * this.#timeout.ms);
+  }
+
+  /** Notes that a copy got its response first, so that the earlier ones were lost and say nothing about the broker's speed. */
+  copyResponded(): void {
+    this.#timeout.succeeded(0);
   }
 
   stop(): void {

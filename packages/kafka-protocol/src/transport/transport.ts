@@ -48,8 +48,11 @@ export interface ProduceRequest {
    * a dead connection, although the broker may only be throttling.
    */
   readonly mayBeThrottled?: boolean | undefined;
-  /** If a transport takes this request's silence for a dead connection, it waits at least this long before it does so with the retry. */
-  readonly retryWaitMs?: number | undefined;
+  /**
+   * If true, the broker discards duplicates of the batches, so a transport may send the request again while it waits for the response.
+   * It must then report no error for a partition that another copy may have stored. A transport may ignore it.
+   */
+  readonly mayBeCopied?: boolean | undefined;
   readonly partitions: readonly ProducePartition[];
   /**
    * The cluster that issued the batches' producer ID. If the broker is in another one, which may have issued the same ID to
@@ -146,7 +149,7 @@ export interface MetadataOptions {
 /**
  * Sends requests to a cluster and returns the responses. It makes no delivery decisions:
  *
- * - It never retries, changes sequence numbers or decodes a batch.
+ * - It never retries a failed request, changes sequence numbers or decodes a batch.
  * - It rejects with `TransportError`, with `sent: 'no'` only if no byte was sent.
  * - Requests reach a broker in call order.
  * - A timeout closes the connection, and every other request in flight on it rejects too. The next request uses a new

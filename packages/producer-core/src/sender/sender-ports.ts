@@ -29,8 +29,6 @@ export interface TransactionRules {
   admits(partition: Partition): boolean;
   /** What its produce requests say. */
   readonly requestFields: ProduceTransaction;
-  /** When the open transaction times out. */
-  readonly untilMs: number | undefined;
   /** A produce request was sent. Slow responses extend the timeout of later transactions. */
   requestSent(response: Promise<unknown>): void;
   // See rule X3.

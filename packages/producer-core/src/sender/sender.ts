@@ -22,7 +22,6 @@ import {
   overtakenError,
   uncertainError,
 } from './failures.ts';
-import { retryWaitMs } from './retry-wait.ts';
 import type { SenderPorts } from './sender-ports.ts';
 import { Settlement } from './settlement.ts';
 
@@ -381,7 +380,7 @@ export class Sender implements PartitionTimes {
         acks,
         timeoutMs: requestTimeoutMs,
         mayBeThrottled,
-        retryWaitMs: retryWaitMs(this.#deadlineOf(request) - sentAtMs),
+        mayBeCopied: options.idempotence,
         clusterId: this.clusterId,
         partitions: request.map(({ partition: { topic, index }, attempt }) => ({
           topic: topic.name,
@@ -399,15 +398,6 @@ export class Sender implements PartitionTimes {
       (results) => this.#onReply(lane, request, results),
       (reason: unknown) => this.#onLost(lane, request, reason),
     );
-  }
-
-  /** When the first of the request's batches expires, or their transaction. */
-  #deadlineOf(request: readonly Sent[]): number {
-    const { options, transaction } = this.#ports;
-    let untilMs = transaction?.untilMs ?? Number.POSITIVE_INFINITY;
-    for (const { attempt } of request)
-      untilMs = Math.min(untilMs, attempt.batch.createdAtMs + options.deliveryTimeoutMs);
-    return untilMs;
   }
 
   // ---- responses

@@ -87,10 +87,6 @@ export class TransactionManager implements TransactionRules {
     return this.#session.requestFields;
   }
 
-  get untilMs(): number | undefined {
-    return this.#open?.untilMs;
-  }
-
   admits(partition: Partition): boolean {
     return this.#is('open', 'settling') && this.#open!.admits(partition);
   }

@@ -10,7 +10,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   readonly expectsResponse: boolean;
   readonly mayWait: boolean;
   readonly mayBeThrottled: boolean | undefined;
-  readonly retryWaitMs: number | undefined;
+  readonly onCopyDue: (() => void) | undefined;
   readonly clusterId: string | undefined;
   readonly maxResponseBytes: number;
   version = 0;
@@ -29,7 +29,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
     this.expectsResponse = spec.withoutResponse === undefined;
     this.mayWait = spec.mayWait ?? false;
     this.mayBeThrottled = spec.mayBeThrottled;
-    this.retryWaitMs = spec.retryWaitMs;
+    this.onCopyDue = spec.onCopyDue;
     this.clusterId = spec.clusterId;
     this.maxResponseBytes = spec.maxResponseBytes ?? maxFrameBytes;
     this.borrowsBytes = spec.borrowsBytes;

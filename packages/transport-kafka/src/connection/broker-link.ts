@@ -77,10 +77,22 @@ export class BrokerLink {
     return state.name === 'probing' && state.connection.replies === state.replies;
   }
 
+  /** Whether the next call may follow one that was given up for its silence. */
+  get isRetrying(): boolean {
+    return this.#silence.isRetry;
+  }
+
   /** Fails the calls of a silent connection, because another broker can serve them. */
   giveWay(): void {
     const connection = this.#connection;
     if (connection !== null && this.isSilent) this.#dropSilent(connection, 'but another broker responded');
+  }
+
+  /** Fails the calls of the connection on which a copied call waits. */
+  giveUp(how: string, hasCopyResponded = false): void {
+    if (hasCopyResponded) this.#silence.copyResponded();
+    this.#silence.stop();
+    this.#connection?.close(this.#silentError('REQUEST_TIMEOUT', how));
   }
 
   /** Sends the call as soon as a connection is open and writable. */
@@ -330,7 +342,7 @@ export class BrokerLink {
       },
     );
     for (const call of connection.overdue(nowMs)) this.#events?.timedOut(call);
-    this.#silence.timedOut();
+    this.#silence.stop();
     connection.close(bystander, ({ deadlineMs }) => (deadlineMs <= nowMs ? this.#timeoutError('maybe') : bystander));
   }
 
@@ -364,9 +376,17 @@ export class BrokerLink {
   }
 
   #dropSilent(connection: Connection, how: string): void {
-    if (connection.mayBeThrottled) return;
-    this.#silence.retried(connection.retryWaitMs);
+    if (connection.mayBeThrottled || this.#copyInstead(connection)) return;
+    this.#silence.retried();
     connection.close(this.#silentError('REQUEST_TIMEOUT', how));
+  }
+
+  /** Asks for a copy of the silent call, if it is a retry that allows one. Its connection is then kept. */
+  #copyInstead({ oldestCall }: Connection): boolean {
+    if (!this.#silence.isRetry || oldestCall?.onCopyDue === undefined) return false;
+    this.#silence.copied();
+    oldestCall.onCopyDue();
+    return true;
   }
 
   async #openProbe(suspect: Connection): Promise<void> {
@@ -388,8 +408,11 @@ export class BrokerLink {
       fresh.close(closedError());
       this.#silence.backOff();
       this.#use(suspect);
+    } else if (this.#copyInstead(suspect)) {
+      fresh.close(closedError());
+      this.#use(suspect);
     } else {
-      this.#silence.retried(suspect.retryWaitMs);
+      this.#silence.retried();
       this.#scheduleRenewal(fresh);
       this.#go({ name: 'ready', connection: fresh });
       const error = this.#silentError('REQUEST_TIMEOUT', 'but responded on another connection');

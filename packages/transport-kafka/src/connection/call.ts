@@ -20,8 +20,8 @@ export interface Call {
   readonly mayWait: boolean;
   /** Whether silence may be throttling, so that the call gets its whole timeout while the broker can be reached. */
   readonly mayBeThrottled?: boolean | undefined;
-  /** The least time that the retry gets, if the connection is dropped for this call's silence. */
-  readonly retryWaitMs?: number | undefined;
+  /** If set, the silence of a retry does not drop the connection. This is called instead, each time that a copy is due. */
+  readonly onCopyDue?: (() => void) | undefined;
   /** If set, the call is not sent to a broker that is known to be in another cluster. */
   readonly clusterId?: string | undefined;
   /** Larger responses are rejected as malformed. */

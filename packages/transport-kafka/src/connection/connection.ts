@@ -144,9 +144,9 @@ export class Connection {
     return next !== undefined && !next.mayWait;
   }
 
-  /** What the call whose response is next asks for its retry. */
-  get retryWaitMs(): number | undefined {
-    return this.#inFlight[0]?.retryWaitMs;
+  /** The call whose response is next. */
+  get oldestCall(): Call | undefined {
+    return this.#inFlight[0];
   }
 
   /** Whether any call in flight must get its whole timeout, as when the broker may be withholding its response to enforce a quota. */

@@ -69,7 +69,6 @@ export function produceRequest(
       return throttleTimeMs > 0 ? results.map((result) => ({ ...result, throttleTimeMs })) : results;
     },
     mayBeThrottled: request.mayBeThrottled,
-    retryWaitMs: request.retryWaitMs,
     clusterId: request.clusterId,
     withoutResponse: request.acks === 'none' ? () => request.partitions.map(resultWithoutAcks) : undefined,
   };

@@ -20,8 +20,8 @@ export interface RequestSpec<Q extends Fields, R extends Fields, T> {
   readonly mayWait?: boolean;
   /** Silence may be throttling, so the request gets its whole timeout while the broker can be reached. */
   readonly mayBeThrottled?: boolean | undefined;
-  /** The least time that the retry gets, if the connection is dropped for this request's silence. */
-  readonly retryWaitMs?: number | undefined;
+  /** If set, the silence of a retry does not drop the connection. This is called instead, each time that a copy is due. */
+  readonly onCopyDue?: (() => void) | undefined;
   /** The request is not sent to a broker that is known to be in another cluster. */
   readonly clusterId?: string | undefined;
   /** The result references the response's bytes, so they must outlive the read buffer. */

@@ -12,6 +12,7 @@ import type {
   ProtocolResponse,
   ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
+import { leadsAll, topicsOf } from '@sendonce/kafka-protocol/transport';
 import type { Broker } from '../broker/broker.ts';
 import { ClientConnection, type ClientConnectionOptions } from '../broker/client-connection.ts';
 import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';
@@ -19,7 +20,7 @@ import type { ApiName } from '../config/api-names.ts';
 import { decodeRequest } from '../wire/decode-request.ts';
 import type { WireContext } from '../wire/served/served-api.ts';
 import { servedApis } from '../wire/served-apis.ts';
-import { WatchedRequests } from './watched-requests.ts';
+import { type Surroundings, WatchedRequests } from './watched-requests.ts';
 
 export interface MemoryTransportOptions {
   /**
@@ -67,6 +68,7 @@ export class MemoryTransport implements ProtocolTransport {
   readonly #watched = new Map<number, Record<'produce' | 'control', WatchedRequests>>();
   /** The broker tried first for requests that any broker can serve. */
   #contact: number;
+  #copies = 0;
   #isClosed = false;
 
   constructor(connect: Connect, options: MemoryTransportOptions, dropsSilentConnections: boolean) {
@@ -78,13 +80,24 @@ export class MemoryTransport implements ProtocolTransport {
     this.#connectTimeoutMs = connectTimeoutMs;
     this.#requestTimeoutMs = requestTimeoutMs;
     for (const [brokerId, broker] of dropsSilentConnections ? connect.brokers : []) {
-      const canOthersServe = ({ api }: ClusterRequest): boolean =>
-        [...connect.brokers.values()].some(({ isRunning }) => isRunning) &&
-        (api !== 'produce' || !connect.context.controller.isAvailable(brokerId));
-      const watched = (): WatchedRequests => new WatchedRequests(broker, connect.runtime, canOthersServe);
+      const watched = (): WatchedRequests =>
+        new WatchedRequests(broker, connect.runtime, this.#surroundingsOf(brokerId));
       this.#watched.set(brokerId, { produce: watched(), control: watched() });
     }
     this.#contact = [...connect.brokers.keys()][0]!;
+  }
+
+  #surroundingsOf(brokerId: number): Surroundings {
+    const { brokers, context } = this.#connect;
+    const mayCopy = (produce: ProduceRequest): boolean =>
+      produce.mayBeCopied === true && leadsAll(brokerId, produce, context.controller.metadata(topicsOf(produce)));
+    return {
+      canOthersServe: ({ api }) =>
+        [...brokers.values()].some(({ isRunning }) => isRunning) &&
+        (api !== 'produce' || !context.controller.isAvailable(brokerId)),
+      mayCopy: (request) => request.api !== 'produce' || mayCopy(request.produce),
+      newConnection: () => this.#connection(brokerId, `copy ${this.#copies++}`),
+    };
   }
 
   async connect(signal?: AbortSignal): Promise<void> {

@@ -129,9 +129,7 @@ function checkingHooks({ plan: { kind }, coverage, trace, report }: SlowWorld): 
       if (errorName !== 'REQUEST_TIMEOUT') report('nothing is reported as a crash', error.message);
       const alarms = (alarmsAtMs.get(brokerId) ?? new Set<number>()).add(endedAtMs);
       alarmsAtMs.set(brokerId, alarms);
-      const [firstAtMs = endedAtMs] = alarms;
-      if (alarms.size > (endedAtMs - firstAtMs < 15_000 ? 1 : 2))
-        report('a response within 15 s costs at most one retry, and a slower one two', error.message);
+      if (alarms.size > 1) report('a slow response costs at most one retry', error.message);
       if (kind === 'narrow link' || kind === 'quota' || kind === 'pauses')
         report(`${kind}: nothing is retried`, error.message);
     },
