@@ -24,8 +24,9 @@ import type {
   ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
 import { leadsAll, topicsOf } from '@sendonce/kafka-protocol/transport';
+import { AnyBroker } from './any-broker.ts';
 import { BrokerLinks } from './broker-links.ts';
-import { ApiCall } from './connection/api-call.ts';
+import { ApiCall, submit } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
 import { canReset } from './connection/reset.ts';
@@ -39,7 +40,6 @@ import { initProducerIdRequest } from './protocol/init-producer-id.ts';
 import { metadataRequest } from './protocol/metadata.ts';
 import { type ProduceContext, produceRequest } from './protocol/produce.ts';
 import type { RequestSpec } from './protocol/request-spec.ts';
-import { raceResponses } from './response-race.ts';
 import { showsCredentials } from './sasl/mechanisms.ts';
 import { setupTimeouts } from './setup-timeouts.ts';
 import { socketOpener } from './socket-opener.ts';
@@ -51,9 +51,6 @@ import { tlsLimits } from './tls-options.ts';
 //
 // A frozen broker and an overloaded one look alike to their client, but the cluster stops listing the frozen one. So while a
 // broker is unresponsive, the transport asks for that list, and otherwise lets each request wait for its timeout.
-//
-// A silent metadata or producer ID request is retried at the next broker, whose threshold for silence may be short again. If all
-// brokers are slow at such requests, none would get enough time. So a retry gets its whole timeout: see response-race.ts.
 
 /**
  * Creates a transport to a Kafka cluster (2.8 to 4.x, or a protocol-compatible broker). It connects on first use.
@@ -75,12 +72,11 @@ export class KafkaTransport implements ProtocolTransport {
   readonly #produceContext: ProduceContext;
   readonly #brokerLinks = new BrokerLinks((address, connection) => this.#createLink(address, connection));
   readonly #controlLinks: ControlLinks;
+  readonly #anyBroker: AnyBroker;
   readonly #clock: Runtime;
   /** The links on which a request for the list of brokers is in flight. */
   readonly #listing = new Set<BrokerLink>();
   #droppedForClusterId: string | undefined;
-  /** Whether a Metadata or InitProducerId request has timed out since the last response to one. */
-  #hasTimedOut = false;
   #isClosed = false;
 
   constructor(options: ResolvedOptions) {
@@ -100,6 +96,13 @@ export class KafkaTransport implements ProtocolTransport {
     const book = { known: () => this.#brokerLinks.addresses, bootstrap: options.bootstrap };
     const hasCredentials = options.sasl !== undefined;
     this.#controlLinks = new ControlLinks(book, (address) => this.#createLink(address), this.#clock, hasCredentials);
+    this.#anyBroker = new AnyBroker({
+      links: this.#controlLinks,
+      clock: this.#clock,
+      requestTimeoutMs: options.requestTimeoutMs,
+      createLink: (address) => this.#createLink(address),
+      assertOpen: () => this.#assertOpen(),
+    });
   }
 
   async connect(signal?: AbortSignal): Promise<void> {
@@ -143,7 +146,7 @@ export class KafkaTransport implements ProtocolTransport {
   async #metadata(topics: readonly string[], mayCreate: boolean): Promise<ClusterMetadata> {
     const request = async (): Promise<ClusterMetadata> => {
       try {
-        return await this.#sendWatched(metadataRequest(topics, mayCreate));
+        return await this.#anyBroker.sendWatched(metadataRequest(topics, mayCreate));
       } catch (error) {
         if (requiresRebootstrap(error)) this.#rebootstrap();
         throw error;
@@ -157,7 +160,7 @@ export class KafkaTransport implements ProtocolTransport {
   }
 
   initProducerId(): Promise<ProducerIdentity> {
-    return this.#sendWatched(initProducerIdRequest);
+    return this.#anyBroker.sendWatched(initProducerIdRequest);
   }
 
   produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
@@ -194,7 +197,7 @@ export class KafkaTransport implements ProtocolTransport {
     const spec = anyRequest(api, body, options);
     const response =
       brokerId === null
-        ? await this.#sendToAnyBroker(spec, timeoutMs)
+        ? await this.#anyBroker.send(spec, timeoutMs)
         : await this.#send(brokerId, connection, spec, timeoutMs);
     const brokers = brokersIn(api, response.body);
     const { errorCode } = response.body as { readonly errorCode?: number };
@@ -215,7 +218,7 @@ export class KafkaTransport implements ProtocolTransport {
   /** Listeners serve ApiVersions before authentication, so only another request proves that a broker is usable. */
   async #findServingBroker(signal?: AbortSignal): Promise<void> {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
-      const isRetry = this.#hasTimedOut;
+      const isRetry = this.#anyBroker.hasTimedOut;
       try {
         await this.#controlLinks.connected(signal);
         await this.#metadata([], false);
@@ -223,7 +226,7 @@ export class KafkaTransport implements ProtocolTransport {
       } catch (error) {
         const isItsOwn = isKafkaOutage(error) && error.code !== 'NO_BROKER_REACHABLE';
         // Only a retry gets its whole timeout, so the first timeout is never the end.
-        const isFirstTimeout = this.#hasTimedOut && !isRetry;
+        const isFirstTimeout = this.#anyBroker.hasTimedOut && !isRetry;
         if ((others <= 0 && !isFirstTimeout) || !isItsOwn || signal?.aborted) throw error;
       }
     }
@@ -255,54 +258,6 @@ export class KafkaTransport implements ProtocolTransport {
     this.#controlLinks.forgetAll(new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' }));
   }
 
-  /** Sends a request that is safe to repeat to any broker. Its silence ends it early, unless it is a retry. */
-  async #sendWatched<Q extends Fields, R extends Fields, T>(spec: RequestSpec<Q, R, T>): Promise<T> {
-    try {
-      const response = await (this.#hasTimedOut ? this.#sendWithCopies(spec) : this.#sendToAnyBroker(spec));
-      this.#hasTimedOut = false;
-      return response;
-    } catch (error) {
-      if (error instanceof TransportError && error.code === 'REQUEST_TIMEOUT') this.#hasTimedOut = true;
-      throw error;
-    }
-  }
-
-  async #sendWithCopies<Q extends Fields, R extends Fields, T>(spec: RequestSpec<Q, R, T>): Promise<T> {
-    this.#assertOpen();
-    const first = await this.#controlLinks.connected();
-    const original = this.#sendToAnyBroker({ ...spec, mayBeThrottled: true }, undefined, first);
-    let latest = first;
-    const { response, isFromCopy } = await raceResponses(this.#clock, original, async (signal) => {
-      this.#controlLinks.avoid(latest);
-      latest = await this.#controlLinks.connected(signal);
-      signal.throwIfAborted();
-      const link = this.#createLink(latest.brokerAddress);
-      signal.addEventListener('abort', () => link.close());
-      return await this.#sendToAnyBroker({ ...spec, mayWait: true }, undefined, link);
-    });
-    if (isFromCopy) {
-      // Later requests would wait behind the original.
-      const why = `The connection to ${first.address} was dropped: another connection responded to the same request first.`;
-      this.#controlLinks.forget(first, new TransportError(why, { sent: 'no', code: 'REQUEST_TIMEOUT' }));
-    }
-    return response;
-  }
-
-  async #sendToAnyBroker<Q extends Fields, R extends Fields, T>(
-    spec: RequestSpec<Q, R, T>,
-    timeoutMs = this.#options.requestTimeoutMs,
-    chosen?: BrokerLink,
-  ): Promise<T> {
-    this.#assertOpen();
-    const link = chosen ?? (await this.#controlLinks.connected());
-    try {
-      return await submit(link, spec, timeoutMs);
-    } catch (error) {
-      this.#controlLinks.avoid(link);
-      throw error;
-    }
-  }
-
   /** Asks whether the broker of an unresponsive link is still in the cluster. A failure leaves the link to its timeouts. */
   async #checkBrokers(unresponsive: BrokerLink): Promise<void> {
     if (this.#brokerLinks.addresses.length === 1) return;
@@ -311,7 +266,7 @@ export class KafkaTransport implements ProtocolTransport {
     if (link === unresponsive || this.#listing.has(link)) return;
     this.#listing.add(link);
     try {
-      const { brokers } = await this.#sendToAnyBroker(metadataRequest([], false), undefined, link);
+      const { brokers } = await this.#anyBroker.send(metadataRequest([], false), undefined, link);
       this.#brokerLinks.learnAll(brokers);
       this.#controlLinks.dropSilentExcept(link);
     } finally {
@@ -342,14 +297,6 @@ export class KafkaTransport implements ProtocolTransport {
   #assertOpen(): void {
     if (this.#isClosed) throw closedError();
   }
-}
-
-function submit<Q extends Fields, R extends Fields, T>(
-  link: BrokerLink,
-  spec: RequestSpec<Q, R, T>,
-  timeoutMs: number,
-): Promise<T> {
-  return new Promise((resolve, reject) => link.submit(new ApiCall(spec, resolve, reject), timeoutMs));
 }
 
 function requiresRebootstrap(error: unknown): boolean {

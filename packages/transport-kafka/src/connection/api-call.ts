@@ -2,6 +2,7 @@ import type { Fields } from '@sendonce/kafka-protocol';
 import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import { maxFrameBytes } from '../protocol/frame-reader.ts';
 import { agreedVersion, type RequestSpec } from '../protocol/request-spec.ts';
+import type { BrokerLink } from './broker-link.ts';
 import type { Call, EncodeTarget } from './call.ts';
 
 /** Encodes a request and settles its caller's promise with the response. */
@@ -66,4 +67,13 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   fail(error: Error): void {
     this.#reject(error);
   }
+}
+
+/** Sends a request on a link, and resolves with its result. */
+export function submit<Q extends Fields, R extends Fields, T>(
+  link: BrokerLink,
+  spec: RequestSpec<Q, R, T>,
+  timeoutMs: number,
+): Promise<T> {
+  return new Promise((resolve, reject) => link.submit(new ApiCall(spec, resolve, reject), timeoutMs));
 }
