@@ -28,6 +28,18 @@ test('a transactional producer starts although its coordinator takes 25 s for ea
   expect(producer.state).toBe('ready');
 });
 
+test('the transaction after an unconfirmed abort begins although the coordinator takes 25 s to confirm it', async () => {
+  const { runtime, cluster, options } = setUp();
+  const producer = await runtime.runUntilSettled(createProducer({ ...options, transactionalId: 'slow' }));
+  const aborted = await runtime.runUntilSettled(producer.begin());
+  await runtime.runUntilSettled(aborted.send({ topic: 'one', value: 'a' }));
+  cluster.faults.loseRequest({ api: 'endTxn' });
+  await runtime.runUntilSettled(aborted.abort());
+  const delay = cluster.faults.delay({ api: 'endTxn', times: 100 }, { replyMs: 25_000 });
+  await runtime.runUntilSettled(producer.begin());
+  expect(delay.timesTriggered).toBe(1);
+});
+
 test.each([
   { replyMs: 0, seconds: 14 },
   { replyMs: 20_000, seconds: 63 },

@@ -129,10 +129,11 @@ export class CoordinatedSession {
 
   // See rule X2.
   /** Sends EndTxn, or retries an unconfirmed one. */
-  async end(how: 'commit' | 'abort', untilMs: number): Promise<End> {
+  async end(how: 'commit' | 'abort', untilMs: number, minAttempts = 0): Promise<End> {
     const { identity, requestFields } = this;
     const { undecided } = this.#coordinators;
-    const response = await this.request(endTxnRequest(requestFields, identity.current, how), untilMs);
+    const request = endTxnRequest(requestFields, identity.current, how);
+    const response = await this.#coordinators.request(request, untilMs, this.#lifetime, minAttempts);
     if (response.action === 'done') {
       this.#usedAtMs = this.#now();
       if (requestFields.version === 2) this.#take(response.body);

@@ -165,7 +165,7 @@ export class TransactionManager implements TransactionRules {
   /** Retries the unconfirmed EndTxn (X2), so that no stray copy of it can end the next transaction. */
   async #finishLast(untilMs: number): Promise<void> {
     if (this.#unfinished === null) return;
-    const end = await this.#requestEnd(this.#unfinished, untilMs);
+    const end = await this.#requestEnd(this.#unfinished, untilMs, this.#options.minAttempts);
     if (end.do === 'late') throw unfinishedError(this.#id, end.error);
     // It is open and can't be committed.
     if (end.do === 'abort') this.#unfinished = 'abort';
@@ -252,8 +252,8 @@ export class TransactionManager implements TransactionRules {
     }
   }
 
-  async #requestEnd(how: 'commit' | 'abort', untilMs: number): Promise<End> {
-    const end = await this.#session.end(how, untilMs);
+  async #requestEnd(how: 'commit' | 'abort', untilMs: number, minAttempts = 0): Promise<End> {
+    const end = await this.#session.end(how, untilMs, minAttempts);
     if (end.do !== 'late') this.#unfinished = null;
     if (end.do === 'done') this.#overdueAtMs = null;
     return end;
