@@ -92,7 +92,7 @@ describe.each([
     await runtime.advance(1_000);
     const partitions = [{ topic: 'payments', partition: 0, batch: cluster.partition('payments', 0).batches()[0]! }];
     const produce = () => transport.produce(1, { acks: 'all', timeoutMs: 30_000, partitions });
-    const startPayer = (own: Partial<ProducerOptions> = {}) => {
+    const startPayer = (own: { transactionTimeoutMs?: number } = {}) => {
       const common = { transport: transportTo(cluster, runtime), runtime, logger: () => {} };
       return runtime.runUntilSettled(createProducer({ ...common, transactionalId: 'payer', ...own }));
     };

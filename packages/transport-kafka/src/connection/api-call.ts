@@ -2,7 +2,6 @@ import type { Fields } from '@sendonce/kafka-protocol';
 import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import { maxFrameBytes } from '../protocol/frame-reader.ts';
 import { agreedVersion, type RequestSpec } from '../protocol/request-spec.ts';
-import type { BrokerLink } from './broker-link.ts';
 import type { Call, EncodeTarget } from './call.ts';
 
 /** Encodes a request and settles its caller's promise with the response. */
@@ -71,7 +70,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
 
 /** Sends a request on a link, and resolves with its result. */
 export function submit<Q extends Fields, R extends Fields, T>(
-  link: BrokerLink,
+  link: { submit(call: Call, timeoutMs: number): void },
   spec: RequestSpec<Q, R, T>,
   timeoutMs: number,
 ): Promise<T> {
