@@ -29,7 +29,8 @@ export async function produceWithCopies(route: RetryRoute): Promise<PartitionRes
     route.sendCopy(ended.signal).then(onCopyResponse, (error: Error) => giveUp(`and a copy failed (${error.message})`));
     route.isLeader().then(
       (isLeader) => isLeader || giveUp('and it no longer leads every partition of the request'),
-      () => {}, // without metadata, the request goes on waiting
+      // Without metadata, the request goes on waiting.
+      () => {},
     );
   };
   route.send(onCopyDue).then(resolve, reject);

@@ -77,7 +77,7 @@ export class BrokerLink {
     return state.name === 'probing' && state.connection.replies === state.replies;
   }
 
-  /** Whether the next call may follow one that was given up for its silence. */
+  /** Whether the link has seen no response since it was last silent, so that the next call is probably a retry. */
   get isRetrying(): boolean {
     return this.#silence.isRetry;
   }

@@ -7,7 +7,7 @@ import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';
 /** How long the Kafka transport waits for its second connection before it turns to another broker. */
 const unresponsiveAfterMs = 2_000;
 
-/** What the Kafka transport learns from other brokers, and its means to reach this one again. */
+/** What a watch needs from the rest of the transport and the cluster. */
 export interface Surroundings {
   canOthersServe(request: ClusterRequest): boolean;
   /** Whether the request is safe to send twice, and this is still the broker for it. */
