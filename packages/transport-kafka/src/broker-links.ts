@@ -20,6 +20,11 @@ export class BrokerLinks {
     return [...this.#addresses.values()];
   }
 
+  /** Every broker's link of that name. */
+  named(connection: string): BrokerLink[] {
+    return [...this.#links.values()].flatMap((links) => links.get(connection) ?? []);
+  }
+
   existing(brokerId: number, connection: string): BrokerLink | undefined {
     return this.#links.get(brokerId)?.get(connection);
   }

@@ -50,6 +50,10 @@ export class ControlLinks {
     this.#headStartMs = hasCredentials ? headStartWithCredentialsMs : headStartMs;
   }
 
+  get all(): readonly BrokerLink[] {
+    return [...this.#links.values()];
+  }
+
   /** Returns the preferred link if it is connected, otherwise the first candidate that connects. */
   async connected(signal?: AbortSignal): Promise<BrokerLink> {
     signal?.throwIfAborted();
@@ -120,7 +124,7 @@ export class ControlLinks {
 
   /** `link` has responded, so requests that wait at silent brokers are better retried. */
   dropSilentExcept(link: BrokerLink): void {
-    for (const other of this.#links.values()) if (other !== link) other.giveWay();
+    for (const other of this.#links.values()) if (other !== link) other.giveWay('but another broker responded');
   }
 
   /** Closes links to addresses that are in neither the metadata nor the bootstrap list. */

@@ -62,6 +62,8 @@ export function createKafkaTransport(options: KafkaTransportOptions): ProtocolTr
 
 /** Produce requests use a dedicated connection, so that other requests cannot block them. */
 const produceConnection = '';
+/** A response is quick if it takes less time than a link needs to count as unresponsive. */
+const quickMs = 2_000;
 
 export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
@@ -274,6 +276,20 @@ export class KafkaTransport implements ProtocolTransport {
     }
   }
 
+  /** A proxy may queue connections beyond its limit. A quick response on an open one shows then that the broker is not slow. */
+  async #checkOpenLink(unresponsive: BrokerLink): Promise<void> {
+    if (!unresponsive.isSilent) return;
+    const hasOneBroker = this.#brokerLinks.addresses.length === 1;
+    // A consumer's links are left alone, since its heartbeats must not wait behind this request.
+    const other = [...this.#controlLinks.all, ...this.#brokerLinks.named(produceConnection)].find(
+      (link) => link.isIdle && (hasOneBroker || link.address === unresponsive.address),
+    );
+    if (other === undefined) return;
+    const sentMs = this.#clock.monotonicMs();
+    await submit(other, { ...metadataRequest([], false), mayWait: true }, this.#options.requestTimeoutMs);
+    if (this.#clock.monotonicMs() - sentMs < quickMs) unresponsive.giveWay('but responded on another connection');
+  }
+
   #createLink(address: BrokerAddress, connection?: string): BrokerLink {
     this.#assertOpen();
     const { runtime, reauthenticationThresholdMs, sasl } = this.#options;
@@ -289,7 +305,7 @@ export class KafkaTransport implements ProtocolTransport {
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
-      onUnresponsive: () => void this.#checkBrokers(link).catch(() => {}),
+      onUnresponsive: () => void Promise.allSettled([this.#checkBrokers(link), this.#checkOpenLink(link)]),
     });
     return link;
   }

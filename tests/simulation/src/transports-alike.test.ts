@@ -36,7 +36,7 @@ test.each([
 test('T4: the Kafka transport notices a lost response while it replaces a connection whose SASL session ends', async () => {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const cluster = createMemoryCluster({ runtime });
-  const transport = kafkaTransport(cluster, runtime, 10_000);
+  const transport = kafkaTransport(cluster, runtime, { sessionLifetimeMs: 10_000 });
   await runtime.runUntilSettled(transport.connect());
   // The renewal of a session of 10 s begins after 7 to 8 s.
   await runtime.advance(6_500);
@@ -64,6 +64,29 @@ test('T4: the Kafka transport outlasts ten lost Metadata responses, and leaves n
   await runtime.advance(1_000);
   expect(runtime.pendingTasks).toBe(0);
 });
+
+test.each([
+  { api: 'produce', maxConnections: 2, times: 1, seconds: 8 },
+  { api: 'produce', maxConnections: 2, times: 2, seconds: 19 },
+  { api: 'produce', maxConnections: 2, times: 4, seconds: 67 },
+  { api: 'produce', maxConnections: 3, times: 3, seconds: 27 },
+  { api: 'metadata', maxConnections: 2, times: 1, seconds: 8 },
+] as const)(
+  'T4: behind a queue for more than $maxConnections connections, $times lost $api responses cost at most $seconds s',
+  async ({ api, maxConnections, times, seconds }) => {
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const cluster = createMemoryCluster({ brokers: 1, topics: { payments: {}, refunds: {} }, runtime });
+    const transport = kafkaTransport(cluster, runtime, { maxConnections });
+    const producer = await runtime.runUntilSettled(createProducer({ transport, runtime, logger: () => {} }));
+    await runtime.runUntilSettled(producer.send({ topic: 'payments', value: '20.00 EUR' }));
+    await runtime.advance(1_000);
+    const startedMs = runtime.monotonicMs();
+    cluster.faults.loseReply({ api, times });
+    await runtime.runUntilSettled(producer.send({ topic: 'refunds', value: '5.00 EUR' }));
+    expect(Math.floor((runtime.monotonicMs() - startedMs) / 1_000)).toBeLessThanOrEqual(seconds);
+    expect(cluster.records('refunds')).toHaveLength(1);
+  },
+);
 
 describe.each([
   ['Kafka', kafkaTransport],
@@ -170,7 +193,7 @@ describe.each([
     expect(await secondsToSend()).toBeOneOf([21, 22]);
   });
 
-  // Each row has as many losses as release 8577f06d survived with that timeout.
+  // The limits are those that release 8577f06d met, apart from the jitter of its backoffs.
   describe('like earlier releases, survives', () => {
     test.each([
       [4, 49],
@@ -224,7 +247,7 @@ describe.each([
 
     test.each([
       [2, 11],
-      [3, 23],
+      [3, 25],
     ])('%d lost acknowledgements while the producer has %d s to close', async (times, seconds) => {
       const { runtime, cluster, producer } = await start();
       cluster.faults.loseReply({ topic: 'payments', times });
@@ -241,6 +264,36 @@ describe.each([
       cluster.faults.delay({ api, times: 2 }, { replyMs: 25_000 });
       expect(await secondsToSend(topic)).toBeLessThanOrEqual(10);
       expect(await secondsToSend(topic), 'the next request does not wait behind a slow one').toBe(0);
+    });
+
+    test.each([
+      [1, 3],
+      [2, 9],
+      [3, 21],
+    ])('%d lost acknowledgements of a large batch in about %d s', async (times, seconds) => {
+      const { cluster, producer, wholeSecondsOf } = await start();
+      cluster.faults.loseReply({ topic: 'payments', times });
+      const sent = producer.send({ topic: 'payments', value: 'x'.repeat(900_000) });
+      expect(await wholeSecondsOf(sent)).toBeLessThanOrEqual(seconds + 2);
+      expect(cluster.records('payments')).toHaveLength(2);
+    });
+
+    describe.each(['lost', 'very slow'])('%s acknowledgements', (how) => {
+      test.each([
+        [8, 9],
+        [20, 21],
+        [40, 45],
+        [70, 75],
+        [100, 105],
+      ])('for %d s, and recovers after about %d s', async (faultSeconds, seconds) => {
+        const { runtime, cluster, secondsToSend } = await start();
+        const match = { topic: 'payments', times: 100 };
+        const fault =
+          how === 'lost' ? cluster.faults.loseReply(match) : cluster.faults.delay(match, { replyMs: 200_000 });
+        runtime.schedule(1_000 * faultSeconds, () => fault.cancel());
+        expect(await secondsToSend()).toBeLessThanOrEqual(1.1 * seconds + 1);
+        expect(cluster.records('payments')).toHaveLength(2);
+      });
     });
 
     test('a leader that has stopped acknowledging and is replaced, within 10 s', async () => {
@@ -387,8 +440,10 @@ describe.each([
 
   test('keeps the connection to a listed broker that stalls for most of the request timeout', async () => {
     const { runtime, cluster, produce, wholeSecondsOf } = await start();
+    // The latency, and a moment between two checks, keep a check from tying with the waiting response.
+    cluster.faults.delay({ api: 'apiVersions', times: 100 }, { replyMs: 10 });
     cluster.broker(1).pause();
-    runtime.schedule(25_000, () => cluster.broker(1).resume());
+    runtime.schedule(25_250, () => cluster.broker(1).resume());
     expect(await wholeSecondsOf(produce())).toBe(25);
   });
 });

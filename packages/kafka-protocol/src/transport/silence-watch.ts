@@ -9,13 +9,10 @@ import { scheduleLastCall } from '../time/last-call.ts';
 //
 // With `requestTimeoutMs` set or idempotence off, a produce request always gets its whole timeout, since the broker may be
 // throttling. Calls to `request()` are not watched, because fetches and joins wait by design.
-//
-// The operating system accepts megabytes at once, so nothing shows that a request is still crossing a narrow link. A large
-// request therefore gets time for its size, at the speed that the link has shown.
 
 const pollIntervalMs = 500;
-/** The speed that is assumed of a link until it has shown more: 256 kbit/s. */
-const lowestBytesPerMs = 32;
+/** Retries would go out after 3, 9, 21 and 45 s, and then every 30 s. A copied retry times out after 33 s, so the next copy is due 12 s later. */
+const afterCopiesTimedOutMs = 12_000;
 
 /** What a {@link SilenceWatch} reads from a connection. */
 export interface WatchedConnection {
@@ -30,10 +27,6 @@ export interface WatchedConnection {
   readonly bufferedBytes?: number;
   /** The bytes that have arrived, including those of an incomplete response. */
   readonly receivedBytes?: number;
-  /** The total size of the requests that have got their response. */
-  readonly answeredBytes?: number;
-  /** The size of the request whose response is next. */
-  readonly oldestRequestBytes?: number;
 }
 
 /**
@@ -52,10 +45,10 @@ export class SilenceWatch<Connection extends WatchedConnection> {
   #seenReplies = 0;
   #seenBufferedBytes = 0;
   #seenReceivedBytes = 0;
-  #seenAnsweredBytes = 0;
-  #bytesPerMs = lowestBytesPerMs;
   #polledAtMs = 0;
   #silenceMs = 0;
+  /** How long the connection had been silent when its request was last copied; 0 without a copy. */
+  #copiedAfterMs = 0;
 
   constructor(
     runtime: Runtime,
@@ -99,9 +92,17 @@ export class SilenceWatch<Connection extends WatchedConnection> {
     this.stop();
   }
 
-  /** Notes that the silent request is copied. Its silence goes on, and the copy gets twice the threshold on top, as a retry would. */
+  /** Notes that the silent request is copied. The copy gets as much time as a retry would. */
   copied(): void {
-    this.#timeout.backOff(3 * this.#timeout.ms);
+    this.#timeout.backOff();
+    this.#copiedAfterMs = this.#silenceMs;
+  }
+
+  /** Notes that a request has used its whole timeout. */
+  timedOut(): void {
+    if (this.#copiedAfterMs === 0) return;
+    this.#timeout.succeeded(0);
+    this.#timeout.backOff(afterCopiesTimedOutMs);
   }
 
   /** Notes that a copy got its response first, so that the earlier ones were lost and say nothing about the broker's speed. */
@@ -112,6 +113,7 @@ export class SilenceWatch<Connection extends WatchedConnection> {
   stop(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
+    this.#copiedAfterMs = 0;
   }
 
   /** Stops polling after the last request has ended, and learns from any response since the last poll. */
@@ -131,13 +133,8 @@ export class SilenceWatch<Connection extends WatchedConnection> {
     this.#polledAtMs = nowMs;
   }
 
-  #learn({ replies, answeredBytes = 0 }: Connection): void {
-    if (replies === this.#seenReplies) return;
-    this.#timeout.succeeded(this.#silenceMs);
-    // A quick response shows only that the link has at least this speed.
-    const leastBytesPerMs = this.#silenceMs > pollIntervalMs ? lowestBytesPerMs : this.#bytesPerMs;
-    const bytesPerMs = (answeredBytes - this.#seenAnsweredBytes) / Math.max(this.#silenceMs, pollIntervalMs);
-    this.#bytesPerMs = Math.max(leastBytesPerMs, bytesPerMs);
+  #learn({ replies }: Connection): void {
+    if (replies !== this.#seenReplies) this.#timeout.succeeded(this.#silenceMs);
   }
 
   readonly #poll = (): void => {
@@ -145,18 +142,16 @@ export class SilenceWatch<Connection extends WatchedConnection> {
     const connection = this.#connection();
     this.#countSilence();
     if (connection !== null && connection === this.#watched && !this.#hasProgress(connection)) {
-      const travelMs =
-        Math.floor((connection.oldestRequestBytes ?? 0) / this.#bytesPerMs / pollIntervalMs) * pollIntervalMs;
-      if (this.#silenceMs >= this.#timeout.ms + travelMs) this.#onSilent(connection, this.#silenceMs);
+      if (this.#silenceMs >= this.#copiedAfterMs + this.#timeout.ms) this.#onSilent(connection, this.#silenceMs);
     } else {
       if (this.#watched !== null) this.#learn(this.#watched);
       this.#watched = connection;
       this.#silenceMs = 0;
+      this.#copiedAfterMs = 0;
     }
     this.#seenReplies = connection?.replies ?? 0;
     this.#seenBufferedBytes = connection?.bufferedBytes ?? 0;
     this.#seenReceivedBytes = connection?.receivedBytes ?? 0;
-    this.#seenAnsweredBytes = connection?.answeredBytes ?? 0;
     if (connection !== null && connection.inFlight > 0)
       this.#cancelTimer = scheduleLastCall(this.#runtime, pollIntervalMs, this.#poll);
   };

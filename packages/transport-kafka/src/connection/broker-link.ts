@@ -5,6 +5,7 @@ import { Connection } from './connection.ts';
 import { addressText, type BrokerAddress, LoginError, type OpenConnection } from './connection-opener.ts';
 import { type SetupOptions, setUpConnection } from './connection-setup.ts';
 import { guardedRuntime } from './guarded-runtime.ts';
+import { checkLinkSpeed, NarrowLinkError } from './link-speed.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
 import { type RequestEvent, RequestEvents } from './request-events.ts';
 import { renewAfterMs, retryRenewalAfterMs } from './session-renewal.ts';
@@ -82,10 +83,15 @@ export class BrokerLink {
     return this.#silence.isRetry;
   }
 
-  /** Fails the calls of a silent connection, because another broker can serve them. */
-  giveWay(): void {
+  /** Whether a call would be sent at once, and wait behind no other. */
+  get isIdle(): boolean {
+    return this.#state.name === 'ready' && this.#state.connection.isIdle && this.#state.connection.canSend;
+  }
+
+  /** Fails the calls of a silent connection, because another link has got a response. */
+  giveWay(how: string): void {
     const connection = this.#connection;
-    if (connection !== null && this.isSilent) this.#dropSilent(connection, 'but another broker responded');
+    if (connection !== null && this.isSilent) this.#dropSilent(connection, how);
   }
 
   /** Fails the calls of the connection on which a copied call waits. */
@@ -184,13 +190,13 @@ export class BrokerLink {
     this.#pump();
   }
 
-  async #open(): Promise<Connection> {
+  async #open(check?: (fresh: Connection, signal: AbortSignal) => Promise<void>): Promise<Connection> {
     const abort = new AbortController();
     this.#abort = abort;
     const { clock, onUnresponsive } = this.#options;
     const wrap = (opened: OpenConnection): Connection => this.#wrap(opened);
     try {
-      return await raceSetups({
+      const fresh = await raceSetups({
         clock,
         signal: abort.signal,
         attempt: (own, onProgress) => setUpConnection(this.#options, { clock, abort: own, wrap, onProgress }),
@@ -201,6 +207,8 @@ export class BrokerLink {
           if (this.isSilent || (this.#state.name === 'opening' && this.#waiting.length > 0)) onUnresponsive?.();
         },
       });
+      if (check !== undefined) await check(fresh, abort.signal);
+      return fresh;
     } catch (error) {
       throw notSent(error as TransportError);
     } finally {
@@ -342,6 +350,7 @@ export class BrokerLink {
       },
     );
     for (const call of connection.overdue(nowMs)) this.#events?.timedOut(call);
+    this.#silence.timedOut();
     this.#silence.stop();
     connection.close(bystander, ({ deadlineMs }) => (deadlineMs <= nowMs ? this.#timeoutError('maybe') : bystander));
   }
@@ -368,7 +377,8 @@ export class BrokerLink {
   #onSilent(connection: Connection): void {
     const { name } = this.#state;
     // During a session renewal, the replacement has already shown that the broker responds.
-    if (name === 'draining') this.#dropSilent(connection, 'but responded on another connection');
+    if (name === 'draining' && !this.#copyInstead(connection))
+      this.#dropSilent(connection, 'but responded on another connection');
     if (name !== 'ready') return;
     const { replies } = connection;
     this.#go({ name: 'probing', connection, replies });
@@ -376,23 +386,37 @@ export class BrokerLink {
   }
 
   #dropSilent(connection: Connection, how: string): void {
-    if (connection.mayBeThrottled || this.#copyInstead(connection)) return;
+    if (connection.mayBeThrottled) return;
     this.#silence.retried();
     connection.close(this.#silentError('REQUEST_TIMEOUT', how));
   }
 
   /** Asks for a copy of the silent call, if it is a retry that allows one. Its connection is then kept. */
-  #copyInstead({ oldestCall }: Connection): boolean {
-    if (!this.#silence.isRetry || oldestCall?.onCopyDue === undefined) return false;
+  #copyInstead({ oldestCall, mayBeThrottled }: Connection): boolean {
+    if (mayBeThrottled || !this.#silence.isRetry || oldestCall?.onCopyDue === undefined) return false;
     this.#silence.copied();
     oldestCall.onCopyDue();
     return true;
   }
 
   async #openProbe(suspect: Connection): Promise<void> {
+    const { clock } = this.#options;
+    const startedMs = clock.monotonicMs();
     let fresh: Connection;
     try {
-      fresh = await this.#open();
+      fresh = await this.#open(async (probe, signal) => {
+        if (!this.isSilent || suspect.mayBeThrottled) return;
+        const { silenceMs } = this.#silence;
+        const requestBytes = suspect.oldestCall?.requestBytes ?? 0;
+        await checkLinkSpeed(probe, {
+          clock,
+          signal,
+          requestBytes,
+          silenceMs,
+          setupMs: clock.monotonicMs() - startedMs,
+        });
+        signal.throwIfAborted();
+      });
     } catch (error) {
       this.#onProbeFailed(suspect, error as TransportError);
       throw error;
@@ -431,8 +455,8 @@ export class BrokerLink {
     this.#use(suspect);
     if (!isSilent) return;
     this.#silence.backOff();
-    // An authentication failure says nothing about an already authenticated session.
-    if (!error.retriable || error instanceof LoginError) return;
+    // An authentication failure says nothing about an already authenticated session, and a narrow link explains the silence.
+    if (!error.retriable || error instanceof LoginError || error instanceof NarrowLinkError) return;
     suspect.close(this.#silentError('CONNECTION_LOST', `and a new connection failed too (${error.message})`));
   }
 

@@ -69,7 +69,6 @@ export class Connection {
   #throttleTimer: TimerHandle | null = null;
   #closedWith: TransportError | null = null;
   #replies = 0;
-  #answeredBytes = 0;
   #receivedBytes = 0;
   #bytesSinceProgress = 0;
 
@@ -126,16 +125,8 @@ export class Connection {
     return this.#replies;
   }
 
-  get answeredBytes(): number {
-    return this.#answeredBytes;
-  }
-
   get receivedBytes(): number {
     return this.#receivedBytes;
-  }
-
-  get oldestRequestBytes(): number {
-    return this.#inFlight[0]?.requestBytes ?? 0;
   }
 
   /** Whether a watched call is in flight, and the broker has no reason to delay its response or any before it. */
@@ -323,7 +314,6 @@ export class Connection {
     const throttleTimeMs = call.onResponse(frame, ownsBytes);
     this.#inFlight.shift();
     this.#replies++;
-    this.#answeredBytes += call.requestBytes;
     this.#options.events?.completed(call, frame.length);
     if (throttleTimeMs > 0) this.#throttle(throttleTimeMs);
     this.#options.onNextTurn();

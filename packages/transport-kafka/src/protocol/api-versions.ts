@@ -1,4 +1,6 @@
+import { randomBytes } from 'node:crypto';
 import { apiVersions, MalformedMessageError, type ValueOf, type VersionRange } from '@sendonce/kafka-protocol';
+import { paddedApiVersions } from '@sendonce/kafka-protocol/transport';
 import { packageVersion } from '../version.ts';
 import { maxShortFrameBytes } from './frame-reader.ts';
 import type { RequestSpec } from './request-spec.ts';
@@ -25,6 +27,18 @@ export const apiVersionsRequest = (
   body: client,
   maxResponseBytes: maxShortFrameBytes,
   read: ({ errorCode, apiKeys }) => ({ errorCode, versions: offeredVersions(errorCode === 0 ? apiKeys : []) }),
+});
+
+/** A request without effect, of about `bytes`. */
+export const paddedRequest = (
+  bytes: number,
+): RequestSpec<(typeof paddedApiVersions)['request'], Tables['response'], void> => ({
+  api: paddedApiVersions,
+  versions: paddedApiVersions.versions,
+  // A link that compresses would pass repeated bytes faster than records.
+  body: { ...client, padding: randomBytes(bytes) },
+  maxResponseBytes: maxShortFrameBytes,
+  read: () => {},
 });
 
 export function offeredVersions(apiKeys: ValueOf<Tables['response']>['apiKeys']): BrokerVersions {

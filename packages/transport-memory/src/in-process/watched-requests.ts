@@ -90,6 +90,7 @@ export class WatchedRequests implements WatchedConnection {
         call.resolve(reply);
       },
       (error) => {
+        if (error.code === 'REQUEST_TIMEOUT') this.#watch.timedOut();
         this.#remove(call);
         reject(error);
       },
@@ -132,6 +133,7 @@ export class WatchedRequests implements WatchedConnection {
 
   #giveUp(call: Call): void {
     if (!this.#calls.includes(call)) return;
+    this.#watch.stop();
     const { brokerId, isRunning } = this.#broker;
     const why = `the connection was dropped: broker ${brokerId} sent no response on it for ${Math.round(this.#watch.silenceMs)} ms`;
     this.#connection?.giveUp(call.request, why, isRunning ? 'REQUEST_TIMEOUT' : 'CONNECTION_LOST');

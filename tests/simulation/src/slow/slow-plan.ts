@@ -35,7 +35,7 @@ export function slowPlanOf(seed: number, rng: Rng): SlowPlan {
   const delayMs = (): number => rng.pick([0, rng.int(0, longestMs), longestMs]);
   const slowness = (): Partial<Slowness> => ({
     ...(has('latency') ? { latencyMs: delayMs(), isSerial: rng.chance(0.5) } : { latencyMs: 20 }),
-    ...(has('narrow link') && { bytesPerSecond: rng.int(50_000, 200_000) }),
+    ...(has('narrow link') && { bytesPerSecond: rng.int(50_000, 200_000), isPerConnection: rng.chance(0.5) }),
     ...(has('quota') && { quotaBytesPerSecond: rng.int(20_000, 100_000) }),
   });
   const phases = Array.from({ length: phaseCount }, (): Phase => {

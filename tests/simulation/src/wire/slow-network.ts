@@ -13,6 +13,8 @@ export interface Slowness {
   readonly acknowledgementMs: number;
   /** The speed of each direction, shared by all connections. */
   readonly bytesPerSecond: number;
+  /** Whether each connection sends at that speed by itself, so that a new one does not wait behind the others' requests. */
+  readonly isPerConnection: boolean;
   /** The broker's `producer_byte_rate`. It announces each pause, and reads nothing from the connection meanwhile. */
   readonly quotaBytesPerSecond: number;
   /** Whether a connection's next request starts only after the previous response, as at an overloaded broker. */
@@ -23,6 +25,7 @@ export const notSlow: Slowness = {
   latencyMs: 0,
   acknowledgementMs: 0,
   bytesPerSecond: Number.POSITIVE_INFINITY,
+  isPerConnection: false,
   quotaBytesPerSecond: Number.POSITIVE_INFINITY,
   isSerial: false,
 };
@@ -79,6 +82,7 @@ interface Forwarded {
 class Relay {
   readonly #runtime: Runtime;
   readonly #route: Route;
+  readonly #ownRoute = new Route();
   readonly #client: SimulatedSocket;
   readonly #broker: SimulatedSocket;
   readonly #forwarded: Forwarded[] = [];
@@ -105,7 +109,9 @@ class Relay {
   #onRequest(frame: Buffer): void {
     const { apiKey, version } = peekRequest(frame)!;
     const produceVersion = apiKey === produce.key ? version : null;
-    const arrivedAtMs = this.#route.pass('up', frame.length, this.#runtime.monotonicMs());
+    this.#ownRoute.slowness = this.#route.slowness;
+    const route = this.#route.slowness.isPerConnection ? this.#ownRoute : this.#route;
+    const arrivedAtMs = route.pass('up', frame.length, this.#runtime.monotonicMs());
     this.#up.add(arrivedAtMs, () => {
       this.#forwarded.push({ produceVersion, bytes: frame.length });
       this.#broker.write(framed(frame));
