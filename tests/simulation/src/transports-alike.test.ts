@@ -65,6 +65,16 @@ test('T4: the Kafka transport outlasts ten lost Metadata responses, and leaves n
   expect(runtime.pendingTasks).toBe(0);
 });
 
+test('T4: a lost response is noticed after 3 s although timers run a little early, as they do in Node', async () => {
+  const runtime = createSimulatedRuntime({ seed: 1 });
+  const schedule = runtime.schedule.bind(runtime);
+  runtime.schedule = (delayMs, callback) => schedule(delayMs === 500 ? 499.5 : delayMs, callback);
+  const cluster = createMemoryCluster({ runtime });
+  cluster.faults.loseReply({ api: 'metadata' });
+  await runtime.runUntilSettled(expect(cluster.transport().metadata([])).rejects.toThrow('no response'));
+  expect(runtime.monotonicMs()).toBeCloseTo(3_000, -1);
+});
+
 test.each([
   { api: 'produce', maxConnections: 2, times: 1, seconds: 8 },
   { api: 'produce', maxConnections: 2, times: 2, seconds: 19 },

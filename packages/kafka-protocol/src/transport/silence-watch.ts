@@ -120,17 +120,10 @@ export class SilenceWatch<Connection extends WatchedConnection> {
   finish(): void {
     this.stop();
     if (this.#watched !== null) {
-      this.#countSilence();
+      this.#silenceMs += Math.min(this.#runtime.monotonicMs() - this.#polledAtMs, pollIntervalMs);
       this.#learn(this.#watched);
     }
     this.#watched = null;
-  }
-
-  /** A poll is late by the time that the process stood still, which is not the broker's. */
-  #countSilence(): void {
-    const nowMs = this.#runtime.monotonicMs();
-    this.#silenceMs += Math.min(nowMs - this.#polledAtMs, pollIntervalMs);
-    this.#polledAtMs = nowMs;
   }
 
   #learn({ replies }: Connection): void {
@@ -140,7 +133,9 @@ export class SilenceWatch<Connection extends WatchedConnection> {
   readonly #poll = (): void => {
     this.#cancelTimer = null;
     const connection = this.#connection();
-    this.#countSilence();
+    // Every poll counts alike. One is late by the time that the process stood still, which is not the broker's, and Node may run one early.
+    this.#silenceMs += pollIntervalMs;
+    this.#polledAtMs = this.#runtime.monotonicMs();
     if (connection !== null && connection === this.#watched && !this.#hasProgress(connection)) {
       if (this.#silenceMs >= this.#copiedAfterMs + this.#timeout.ms) this.#onSilent(connection, this.#silenceMs);
     } else {
