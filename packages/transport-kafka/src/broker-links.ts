@@ -4,6 +4,9 @@ import type { BrokerLink } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 import { maxBrokers } from './protocol/broker-addresses.ts';
 
+/** Produce requests use a dedicated connection, so that other requests cannot block them. */
+export const produceConnection = '';
+
 /** Connections to specific brokers: one per broker ID and connection name. */
 export class BrokerLinks {
   readonly #createLink: (address: BrokerAddress, connection: string) => BrokerLink;

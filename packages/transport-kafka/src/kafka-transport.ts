@@ -25,7 +25,7 @@ import type {
 } from '@sendonce/kafka-protocol/transport';
 import { leadsAll, topicsOf } from '@sendonce/kafka-protocol/transport';
 import { AnyBroker } from './any-broker.ts';
-import { BrokerLinks } from './broker-links.ts';
+import { BrokerLinks, produceConnection } from './broker-links.ts';
 import { ApiCall, submit } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
@@ -45,12 +45,10 @@ import { setupTimeouts } from './setup-timeouts.ts';
 import { socketOpener } from './socket-opener.ts';
 import { TextGuard } from './text-guard.ts';
 import { tlsLimits } from './tls-options.ts';
+import { UnresponsiveLinks } from './unresponsive-links.ts';
 
 // Each broker has separate connections for produce requests and for the rest. Bootstrap addresses are raced with a 250
 // ms head start, or one second with credentials, so that a wrong password is not tried at every broker.
-//
-// A frozen broker and an overloaded one look alike to their client, but the cluster stops listing the frozen one. So while a
-// broker is unresponsive, the transport asks for that list, and otherwise lets each request wait for its timeout.
 
 /**
  * Creates a transport to a Kafka cluster (2.8 to 4.x, or a protocol-compatible broker). It connects on first use.
@@ -59,11 +57,6 @@ import { tlsLimits } from './tls-options.ts';
 export function createKafkaTransport(options: KafkaTransportOptions): ProtocolTransport {
   return new KafkaTransport(resolveOptions(options));
 }
-
-/** Produce requests use a dedicated connection, so that other requests cannot block them. */
-const produceConnection = '';
-/** A response is quick if it takes less time than a link needs to count as unresponsive. */
-const quickMs = 2_000;
 
 export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
@@ -76,8 +69,7 @@ export class KafkaTransport implements ProtocolTransport {
   readonly #controlLinks: ControlLinks;
   readonly #anyBroker: AnyBroker;
   readonly #clock: Runtime;
-  /** The links on which a request for the list of brokers is in flight. */
-  readonly #listing = new Set<BrokerLink>();
+  readonly #unresponsive: UnresponsiveLinks;
   #droppedForClusterId: string | undefined;
   #isClosed = false;
 
@@ -105,6 +97,7 @@ export class KafkaTransport implements ProtocolTransport {
       createLink: (address) => this.#createLink(address),
       assertOpen: () => this.#assertOpen(),
     });
+    this.#unresponsive = new UnresponsiveLinks(this.#brokerLinks, this.#controlLinks, this.#anyBroker, this.#clock);
   }
 
   async connect(signal?: AbortSignal): Promise<void> {
@@ -260,36 +253,6 @@ export class KafkaTransport implements ProtocolTransport {
     this.#controlLinks.forgetAll(new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' }));
   }
 
-  /** Asks whether the broker of an unresponsive link is still in the cluster. A failure leaves the link to its timeouts. */
-  async #checkBrokers(unresponsive: BrokerLink): Promise<void> {
-    if (this.#brokerLinks.addresses.length === 1) return;
-    this.#controlLinks.avoid(unresponsive);
-    const link = await this.#controlLinks.connected();
-    if (link === unresponsive || this.#listing.has(link)) return;
-    this.#listing.add(link);
-    try {
-      const { brokers } = await this.#anyBroker.send(metadataRequest([], false), undefined, link);
-      this.#brokerLinks.learnAll(brokers);
-      this.#controlLinks.dropSilentExcept(link);
-    } finally {
-      this.#listing.delete(link);
-    }
-  }
-
-  /** A proxy may queue connections beyond its limit. A quick response on an open one shows then that the broker is not slow. */
-  async #checkOpenLink(unresponsive: BrokerLink): Promise<void> {
-    if (!unresponsive.isSilent) return;
-    const hasOneBroker = this.#brokerLinks.addresses.length === 1;
-    // A consumer's links are left alone, since its heartbeats must not wait behind this request.
-    const other = [...this.#controlLinks.all, ...this.#brokerLinks.named(produceConnection)].find(
-      (link) => link.isIdle && (hasOneBroker || link.address === unresponsive.address),
-    );
-    if (other === undefined) return;
-    const sentMs = this.#clock.monotonicMs();
-    await submit(other, { ...metadataRequest([], false), mayWait: true }, this.#options.requestTimeoutMs);
-    if (this.#clock.monotonicMs() - sentMs < quickMs) unresponsive.giveWay('but responded on another connection');
-  }
-
   #createLink(address: BrokerAddress, connection?: string): BrokerLink {
     this.#assertOpen();
     const { runtime, reauthenticationThresholdMs, sasl } = this.#options;
@@ -305,7 +268,7 @@ export class KafkaTransport implements ProtocolTransport {
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
-      onUnresponsive: () => void Promise.allSettled([this.#checkBrokers(link), this.#checkOpenLink(link)]),
+      onUnresponsive: () => this.#unresponsive.check(link),
     });
     return link;
   }
