@@ -3,7 +3,7 @@ import { createProducer, type ProducerOptions } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import type { Transport } from '@sendonce/producer-core/transport';
 import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { kafkaTransport } from './testkit/kafka-transport.testkit.ts';
 
 test('T4: the Kafka transport tries a second connection when a response of the first one’s setup is lost', async () => {
@@ -68,7 +68,7 @@ test('T4: the Kafka transport outlasts ten lost Metadata responses, and leaves n
 test('T4: a lost response is noticed after 3 s although timers run a little early, as they do in Node', async () => {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const schedule = runtime.schedule.bind(runtime);
-  runtime.schedule = (delayMs, callback) => schedule(delayMs === 500 ? 499.5 : delayMs, callback);
+  vi.spyOn(runtime, 'schedule').mockImplementation((ms, callback) => schedule(ms === 500 ? 499.5 : ms, callback));
   const cluster = createMemoryCluster({ runtime });
   cluster.faults.loseReply({ api: 'metadata' });
   await runtime.runUntilSettled(expect(cluster.transport().metadata([])).rejects.toThrow('no response'));
