@@ -58,3 +58,23 @@ test.each([
   },
   180_000,
 );
+
+test('two lost responses to a large batch cost one retry, since the broker accepts the padded request and the copy', async () => {
+  const topic = 'large';
+  await cluster.kafka.createTopic({ topic });
+  const errors: unknown[] = [];
+  await using producer = await createProducer({
+    transport: createKafkaTransport({ brokers: cluster.bootstrap }),
+    hooks: { onAttemptEnded: (_, { errorName }) => void errors.push(errorName) },
+    logger: () => {},
+  });
+  await producer.send({ topic, value: 'first' });
+  errors.length = 0;
+  cluster.proxy.faults.order('lose-reply', { apiKey: apiKeys.produce, times: 2 });
+  onTestFinished(() => cluster.proxy.faults.clear());
+
+  expect(await producer.send({ topic, value: 'x'.repeat(900_000) })).toMatchObject({ offset: 1n });
+
+  expect(errors.filter(Boolean)).toEqual(['REQUEST_TIMEOUT']);
+  expect(await cluster.kafka.readAll(topic)).toHaveLength(2);
+});
