@@ -19,7 +19,8 @@ declare class ClientTable {
     #private;
     constructor(database: RunStatements, { clients }: TableNames);
     read(id: string): Promise<Registration | null>;
-    register(id: string, clusterId: string, { silent, abandoned }: Removals): Promise<ConflictingClient[]>;
+    register(id: string, clusterId: string, { silent, abandoned }: Removals, isSlow?: boolean): Promise<ConflictingClient[]>;
+    postpone(id: string): Promise<boolean>;
     remove(id: string): Promise<void>;
 }
 export declare class ClusterGuard {
@@ -37,6 +38,7 @@ export declare interface ClusterSource {
 declare interface ConflictingClient {
     readonly clusterId: string;
     readonly stamp: string;
+    readonly isSlowMark: boolean;
 }
 declare interface FailedRow {
     readonly id: string;

@@ -38,6 +38,7 @@ import type { ProducerHooks } from './producer-core.js';
 import type { ProducerOptions } from './producer-core.js';
 import { ProtocolTransport } from './kafka-protocol.transport.js';
 import type { RecordBytes } from './producer-core.js';
+import type { Redactor } from './consumer.js';
 import type { RedisClient } from './consumer-dedup.redis.js';
 import type { RedisStoreOptions } from './consumer-dedup.redis.js';
 import type { RelayHealth } from './outbox.js';
@@ -53,14 +54,15 @@ export declare interface AnyTopicDefinition<Name extends string = string, Event 
     readonly name: Name;
 }
 export declare type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = CommonContext<Sql, Store, LeaseBatchContext>;
-export declare type Call = <T>(name: string, work: (context: CallContext) => T | PromiseLike<T>, options?: CallOptions) => Promise<Recorded<T>>;
+export declare type Call = <T>(name: string, work: (context: HttpCallContext) => T | PromiseLike<T>, options?: CallOptions<NoInfer<T>>) => Promise<Recorded<T>>;
 export declare interface CallContext {
     readonly idempotencyKey: string;
     readonly signal: AbortSignal;
 }
-export declare interface CallOptions {
+export declare interface CallOptions<T = any> {
     readonly timeoutMs?: number | undefined;
     readonly maxWaitMs?: number | undefined;
+    readonly recover?: ((context: HttpCallContext) => T | PromiseLike<T>) | undefined;
 }
 declare interface CallTelemetry {
     readonly traceCall?: TraceCall | undefined;
@@ -115,6 +117,7 @@ export declare interface ClientOptions<Database extends Postgres | DataSource | 
     readonly schema?: string | undefined;
     readonly migrate?: boolean | undefined;
     readonly maxTransactionMs?: number | undefined;
+    readonly failOnOverlap?: boolean | undefined;
     readonly rerunHandlers?: boolean | undefined;
     readonly waitForBrokersMs?: number | undefined;
     readonly logger?: AnyLogger | undefined;
@@ -130,6 +133,7 @@ export declare interface ClientTelemetry extends CallTelemetry {
     readonly consumerHooks: ConsumerHooks;
     readonly dedupHooks: DedupHooks;
     readonly outboxHooks: OutboxHooks;
+    readonly countOverlap?: (() => void) | undefined;
     readonly untraced?: (<T>(work: () => T) => T) | undefined;
 }
 export declare interface CodecContext {
@@ -149,6 +153,7 @@ export declare interface ConsumeOptions<Value = Buffer | null, Sql = SqlClient, 
     readonly deadLetterTopic?: string | undefined;
     readonly attempts?: number | undefined;
     readonly retryDelaysMs?: readonly number[] | undefined;
+    readonly redact?: Redactor | undefined;
     readonly dedup?: Partial<DeduplicatorOptions<Store extends 'redis' ? LeaseStore : never, ConsumerMessage>> | undefined;
 }
 export { Consumer }
@@ -200,10 +205,25 @@ export declare type EventsWith<Events extends EventSchemas, TypeOption> = {
 export declare type EventUnion<Events extends EventSchemas> = {
     [Type in keyof Events & string]: Tagged<Type, FieldsOf<Events[Type], 'output'>>;
 }[keyof Events & string];
+export declare type FetchJson = <T = unknown>(url: string | URL, init?: FetchJsonInit) => Promise<T>;
+export declare interface FetchJsonError extends Error {
+    readonly code: 'CALL_HTTP';
+    readonly status: number | undefined;
+    readonly body: unknown;
+    readonly hadEffect: boolean;
+    readonly retriable: boolean;
+    readonly retryAfterMs: number | undefined;
+}
+export declare interface FetchJsonInit extends Omit<RequestInit, 'body'> {
+    readonly body?: unknown;
+}
 export declare type FieldsOf<Schema extends EventSchema, Side extends 'input' | 'output'> = NonNullable<Schema['~standard']['types']> extends Readonly<Record<Side, infer Fields>> ? unknown extends Fields ? object : Fields : object;
 export declare type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres', Lease = LeaseContext> = CommonContext<Sql, Store, Lease> & {
     readonly call: Call;
 };
+export declare interface HttpCallContext extends CallContext {
+    readonly fetchJson: FetchJson;
+}
 export declare interface IdleOptions {
     readonly timeoutMs?: number | undefined;
 }

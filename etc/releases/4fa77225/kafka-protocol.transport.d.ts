@@ -60,6 +60,7 @@ declare interface Fields {
 declare type Given<T> = T extends Uint8Array ? T : T extends readonly (infer E)[] ? readonly Given<E>[] : T extends object ? {
     readonly [K in keyof T]?: Given<T[K]> | undefined;
 } : T;
+export declare function leadsAll(brokerId: number, { partitions }: ProduceRequest, { topics }: ClusterMetadata): boolean;
 export declare function lookUpCoordinator(transport: ProtocolTransport, { key, keyType }: CoordinatorKey, options: ProtocolRequestOptions): Promise<{
     readonly errorCode: number;
     readonly nodeId: number;
@@ -72,6 +73,31 @@ export declare interface NextStartAttempt {
     readonly pauseMs: number;
     readonly warning: string | null;
 }
+export declare const paddedApiVersions: Api<{
+    clientSoftwareName: Field<string>;
+    clientSoftwareVersion: Field<string>;
+    padding: Field<Uint8Array<ArrayBufferLike>>;
+}, {
+    errorCode: Field<number>;
+    apiKeys: Field<readonly ValueOf<    {
+    readonly apiKey: Field<number>;
+    readonly minVersion: Field<number>;
+    readonly maxVersion: Field<number>;
+    }>[]>;
+    throttleTimeMs: Field<number>;
+    supportedFeatures: Field<readonly ValueOf<    {
+    readonly name: Field<string>;
+    readonly minVersion: Field<number>;
+    readonly maxVersion: Field<number>;
+    }>[]>;
+    finalizedFeaturesEpoch: Field<bigint>;
+    finalizedFeatures: Field<readonly ValueOf<    {
+    readonly name: Field<string>;
+    readonly maxVersionLevel: Field<number>;
+    readonly minVersionLevel: Field<number>;
+    }>[]>;
+    zkMigrationReady: Field<boolean>;
+}>;
 export declare interface PartitionMetadata {
     readonly partition: number;
     readonly errorCode: number;
@@ -97,6 +123,7 @@ export declare interface PartitionResult {
         readonly brokerId: number;
         readonly leaderEpoch: number;
     } | undefined;
+    readonly throttleTimeMs?: number | undefined;
 }
 declare type PrimitiveName = keyof PrimitiveTypes;
 declare interface PrimitiveTypes {
@@ -121,6 +148,7 @@ export declare interface ProduceRequest {
     readonly timeoutMs: number;
     readonly replicationTimeoutMs?: number | undefined;
     readonly mayBeThrottled?: boolean | undefined;
+    readonly mayBeCopied?: boolean | undefined;
     readonly partitions: readonly ProducePartition[];
     readonly clusterId?: string | undefined;
     readonly transaction?: ProduceTransaction | undefined;
@@ -139,6 +167,7 @@ export declare interface ProtocolRequestOptions {
     readonly connection: string;
     readonly versions?: VersionRange | undefined;
     readonly onProgress?: (() => void) | undefined;
+    readonly signal?: AbortSignal | undefined;
 }
 export declare interface ProtocolResponse<R extends Fields> {
     readonly version: number;
@@ -157,6 +186,7 @@ declare const requestHeader: {
 declare const responseHeader: {
     correlationId: Field<number>;
 };
+export declare function resultsAfterCopies(results: readonly PartitionResult[]): PartitionResult[];
 declare interface RetryPolicyOptions {
     readonly retryBackoffMs: number;
     readonly retryBackoffMaxMs: number;
@@ -175,6 +205,12 @@ export declare class SilenceWatch<Connection extends WatchedConnection> {
     start(): void;
     get thresholdMs(): number;
     backOff(): void;
+    get silenceMs(): number;
+    get isRetry(): boolean;
+    retried(): void;
+    copied(): void;
+    timedOut(): void;
+    copyResponded(): void;
     stop(): void;
     finish(): void;
 }
@@ -195,9 +231,11 @@ export declare interface TopicMetadata {
     readonly topicId?: string | undefined;
     readonly partitions: readonly PartitionMetadata[];
 }
+export declare const topicsOf: ({ partitions }: ProduceRequest) => string[];
 export declare interface Transport {
     readonly limits?: readonly string[] | undefined;
     readonly clusterId?: string | undefined;
+    readonly clientId?: string | undefined;
     connect(signal?: AbortSignal): Promise<void>;
     close(): Promise<void>;
     metadata(topics: readonly string[], options?: MetadataOptions): Promise<ClusterMetadata>;
@@ -218,5 +256,6 @@ export declare interface WatchedConnection {
     readonly isResponseDue: boolean;
     readonly isThrottled?: boolean;
     readonly bufferedBytes?: number;
+    readonly receivedBytes?: number;
 }
 export { }

@@ -18,5 +18,6 @@ declare type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & {
 };
 declare type Pool = PostgresPool & OutboxPool;
 export declare type Postgres = Pool | PGlite;
+export declare const readPostgres: FieldReader<Postgres>;
 export declare const readSchema: FieldReader<string>;
 export { }

@@ -148,6 +148,8 @@ declare interface LeaseStore {
     readonly kind: 'lease';
     readonly name: string;
     open(): Promise<void>;
+    ping?(): Promise<void>;
+    warnThrough?(warner: StoreWarner): void;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     claim(namespace: string, requests: readonly ClaimRequest[], times: {
@@ -207,6 +209,7 @@ export declare interface StoreTraits {
     readonly kind: DedupStore['kind'];
     readonly concurrent: boolean;
 }
+declare type StoreWarner = (code: string, message: string) => void;
 export declare function takeOverAfterCrash({ store, namespace, messages, effect, }: Pick<CrashRun, 'store' | 'namespace' | 'messages' | 'effect'>): Promise<Outcome[]>;
 declare interface TransactionContext<Client> {
     readonly client: Client;

@@ -288,6 +288,8 @@ export declare interface LeaseStore {
     readonly kind: 'lease';
     readonly name: string;
     open(): Promise<void>;
+    ping?(): Promise<void>;
+    warnThrough?(warner: StoreWarner): void;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     claim(namespace: string, requests: readonly ClaimRequest[], times: {
@@ -439,6 +441,7 @@ export declare interface StoreOperationEvent {
 }
 export { StoreSetupError }
 export { StoreUnavailableError }
+export declare type StoreWarner = (code: string, message: string) => void;
 export declare interface TopicPartition {
     readonly topic: string;
     readonly partition: number;

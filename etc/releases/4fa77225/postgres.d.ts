@@ -56,6 +56,11 @@ declare interface CallbackMark {
     readonly id: number;
     readonly parent: CallbackMark | null;
     isUsed: boolean;
+    origin?: Origin;
+    waits?: {
+        start(): void;
+        stop(): void;
+    };
 }
 export declare interface CallRecord {
     readonly result?: string | null;
@@ -68,7 +73,7 @@ export declare interface CallRecords {
     admit(name: string): void;
     during<T>(name: string, work: (found: FoundCalls) => Promise<T>): Promise<T>;
     write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void>;
-    record(name: string, result: string | null, isLate?: boolean): Promise<string | null>;
+    record(name: string, result: string | null, isLate?: boolean, onSecond?: () => void): Promise<string | null>;
     removeWithCommit(names: readonly string[]): void;
     onEnd(listener: (isCommitted: boolean) => Promise<void>): void;
 }
@@ -79,6 +84,7 @@ export declare interface CallState {
     readonly isInDoubt: boolean;
     readonly isOnlyUnclear?: true | undefined;
     readonly hadOtherPayload?: true | undefined;
+    readonly whyResultLost?: string | undefined;
     readonly failures: readonly {
         readonly step: number;
         readonly error: unknown;
@@ -92,6 +98,7 @@ export declare interface Claim {
     callKey(name: string): string;
     readonly callRecords: CallRecords | null;
 }
+export declare function clientForEvents<Client>(client: Client, topic: string | null): Client;
 declare class ClientLink {
     #private;
     client: object;
@@ -165,7 +172,7 @@ declare interface ExplainedStatement extends Statement {
     explain(error: unknown): unknown;
 }
 export declare interface Finding {
-    readonly kind: 'escaped' | 'late' | 'own-lock' | 'own-connection' | 'overlap' | 'setting' | 'session-lock' | 'destination';
+    readonly kind: 'escaped' | 'late' | 'own-lock' | 'own-connection' | 'overlap' | 'setting' | 'session-lock' | 'destination' | 'unknown-destination' | 'after-failure' | 'dropped-event' | 'spared-event' | 'wait' | 'turns';
     readonly what: string;
     site(): string | null;
 }
@@ -189,6 +196,7 @@ declare class HandlerSession implements RunnerSession {
         readonly claim: Claim | null;
         report(finding: Finding): void;
     } | null;
+    failsOnOverlap: boolean;
     constructor(host: SessionHost, reads?: ReadLog | null);
     get idleMs(): number;
     get statementMs(): number;
@@ -202,11 +210,13 @@ declare class HandlerSession implements RunnerSession {
     get busy(): boolean;
     run<Result>(sender: Sender, text: TextRequest<Result>): Promise<Result>;
     runOpaque<Result>(sender: Sender, sql: string, send: () => Promise<Result>): Promise<Result>;
+    placeEvent(publisher: Sender, topic: string | null): Sender;
     defer<Item>(sender: Sender, writerFor: (host: SessionHost) => Writer<Item> | Promise<Writer<Item>>, items: readonly Item[], bytes: number): Promise<void>;
     runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result>;
     pause(until: Promise<void>): Promise<void>;
     close(timeoutMs: number): Promise<void>;
     reportKeptLock(): void;
+    reportEvents(): void;
     throwIfFailed(): void;
     fail(error: unknown): unknown;
     report(kind: Finding['kind'], what: string): void;
@@ -263,6 +273,15 @@ export declare interface Opening {
     readonly statement: Statement;
     readonly id: string | null;
     readonly inAdvance?: (() => Opening) | undefined;
+}
+declare interface Origin {
+    readonly sender: Sender;
+    readonly mark: CallbackMark | null;
+    readonly parent: Origin | null;
+    readonly askedAt: number;
+    readonly begunAt: number;
+    readonly hasTransaction: boolean;
+    readonly isOpen: boolean;
 }
 export declare type OutboxClient = {
     query(sql: string, parameters: string[]): Promise<unknown>;
@@ -333,6 +352,7 @@ export declare class PgDatabase<Client extends PostgresClient> implements SqlDat
     readonly size: number | null;
     readonly limiter: PoolLimiter;
     hasChangingSessions: boolean;
+    lateConnections: number;
     lastConnection: PgConnection<Client> | undefined;
     static of<Client extends PostgresClient>(given: PostgresPool<Client>): PgDatabase<Client>;
     private constructor();
@@ -341,6 +361,7 @@ export declare class PgDatabase<Client extends PostgresClient> implements SqlDat
     script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
     isPool(pool: object): boolean;
     get startOptions(): unknown;
+    hasAddressOf(other: object | undefined): boolean;
     get stream(): unknown;
     get mayKeepConnection(): boolean;
 }
@@ -440,6 +461,7 @@ export declare type Results = readonly (readonly Row[])[];
 export declare type Row = Readonly<Record<string, unknown>>;
 declare interface RunnerSession {
     readonly hasFailed: boolean;
+    readonly failsOnOverlap?: boolean;
     changesSettings: boolean;
     throwIfFailed(): void;
     fail(error: unknown): unknown;
@@ -468,6 +490,7 @@ declare class Sender {
     checkDestination: DestinationCheck | null;
     onLateUse: ((error: Error) => void) | null;
     queuedBegins: number;
+    pendingRequests: number;
     rollbacks: number;
     hasJustEnded: boolean;
     constructor(parent?: Sender | null);
@@ -482,6 +505,7 @@ export declare interface SessionHost {
     readonly callerMark: CallbackMark | null;
     isolationLevel(): Promise<IsolationLevel>;
     resume(): Promise<unknown> | undefined;
+    hasWritten?(): Promise<boolean>;
     readonly isCallerInCall: boolean;
     before(statements: readonly ParsedStatement[]): Promise<void> | undefined;
     noteStatement(changes: SettingChanges): void;
@@ -511,6 +535,7 @@ declare interface SlotWaiter {
 export declare interface SqlDatabase<Client> {
     readonly name: string;
     readonly isRemote: boolean;
+    readonly lateConnections?: number;
     connect(timeoutMs: number, waitMs: number): Promise<Connection<Client>>;
     script(sql: string, timeoutMs: number, check?: (results: Results) => void): Promise<Results>;
     readonly lastConnection?: Connection<Client> | undefined;
@@ -586,6 +611,7 @@ export declare class Transaction<Client> implements SessionHost {
     get client(): Client;
     get suspension(): Suspension;
     resume(): Promise<unknown> | undefined;
+    hasWritten(): Promise<boolean>;
     get isCallerInCall(): boolean;
     get callerMark(): CallbackMark | null;
     get keepsSnapshot(): boolean;

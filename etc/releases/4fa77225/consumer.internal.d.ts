@@ -1,5 +1,6 @@
 import { AnyLogger } from './kafka-protocol.common.js';
 import type { Api } from './kafka-protocol.js';
+import type { BrokerMetadata } from './kafka-protocol.transport.js';
 import type { CompressionCodec } from './kafka-protocol.record-batch.js';
 import type { Fields } from './kafka-protocol.js';
 import type { Given } from './kafka-protocol.js';
@@ -52,7 +53,7 @@ declare interface BlockedSource {
     readonly since: string;
     readonly reason: string;
 }
-declare type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler' | 'amongSuspects' | 'admitted';
+declare type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler' | 'amongSuspects' | 'suspect' | 'awaitingUptime' | 'admitted';
 declare interface CloseOptions {
     readonly timeoutMs?: number | undefined;
 }
@@ -246,7 +247,10 @@ declare interface ConsumerHooks {
 }
 declare interface ConsumerInfo {
     readonly groupId: string;
+    readonly clientId?: string | null;
     health(): ConsumerHealth;
+    clusterId?(): string | null;
+    leader?(partition: TopicPartition): BrokerMetadata | null;
 }
 declare interface ConsumerLogger {
     info(message: string): void;
@@ -275,6 +279,7 @@ declare interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transac
     readonly maxBatchMessages?: number | undefined;
     readonly concurrency?: number | undefined;
     readonly holdKeys?: boolean | undefined;
+    readonly detectCrashes?: boolean | undefined;
     readonly maxConcurrentHandlers?: number | undefined;
     readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
     readonly messagesPerTransaction?: number | undefined;
@@ -312,7 +317,7 @@ declare interface ConsumerWatch {
 export declare class Coordinator {
     #private;
     constructor(transport: ProtocolTransport, groupId: string, runtime: Runtime, timeoutMs?: number, connection?: string);
-    request<Q extends Fields, R extends Fields>(api: Api<Q, R>, body: Given<ValueOf<Q>>, options?: Partial<ProtocolRequestOptions>): Promise<ProtocolResponse<R>>;
+    request<Q extends Fields, R extends Fields>(api: Api<Q, R>, body: Given<ValueOf<Q>>, options?: Partial<WatchedOptions>): Promise<ProtocolResponse<R>>;
     heartbeatTimeoutMs(sessionTimeoutMs: number): number;
     deliver(timeoutMs: number, send: (options: Partial<ProtocolRequestOptions>) => Promise<{
         readonly body: {
@@ -324,24 +329,30 @@ export declare class Coordinator {
 }
 declare class CrashCount {
     #private;
-    constructor(partition: Owner, before: Crashes | null, inFlightMax: number);
+    constructor(partition: Owner, before: Crashes | null);
     get hasSuspects(): boolean;
+    get searchLimitMs(): number | null;
     get isNextSuspect(): boolean;
     get isDirty(): boolean;
     noteStart(position: number): void;
     isSuspect(offset: number): boolean;
+    beginSearch(aloneMs: number): boolean;
+    runsOut(aloneMs: number): boolean;
+    noteAllTried(): void;
     crashesOf(offset: number): number;
+    isDeciding(offset: number): boolean;
     noteDelivery(): boolean;
     takeFailure(offset: number): boolean;
     begin(offset: number): void;
     end(offset: number, isInterrupted: boolean): void;
-    encode(): number[] | undefined;
-    noteCommitted(section: readonly number[] | undefined): void;
+    toCommit(): Crashes | null;
+    noteCommitted(crashes: Crashes | null): void;
 }
 declare interface Crashes {
     readonly starts: number;
     readonly byOffset: ReadonlyMap<number, number>;
 }
+declare type CrashSearchStep = 'running-alone' | 'awaiting-uptime';
 declare interface Creation {
     readonly offset: number;
     readonly atMs: number;
@@ -498,6 +509,7 @@ declare class HandlingState {
     get isBusy(): boolean;
     get isWaitingForSlot(): boolean;
     get isWaitingForSuspect(): boolean;
+    get crashSearch(): CrashSearchStep | null;
     get isWaitingForStore(): boolean;
     get readTo(): number;
     get handledTo(): number;
@@ -509,6 +521,7 @@ declare class HandlingState {
     attach(worker: PartitionWorker): void;
     beginDelivery(): void;
     endDelivery(): void;
+    inStage<T>(stage: CallStage, work: () => T): Promise<Awaited<T>>;
     enter(stage: CallStage): void;
     leave(stage: CallStage): void;
     beginTransaction(transaction: RunningTransaction): void;
@@ -521,12 +534,14 @@ declare interface HeldKey {
     readonly hash: number;
     readonly offset: number;
     readonly code: string | null;
+    readonly isSingle?: boolean;
 }
 declare interface HeldKeys {
     readonly readTo: number;
     readonly leaderEpoch: number;
     readonly commitCount: CommitCount | null;
     readonly keys: readonly HeldKey[];
+    readonly backlog?: number | undefined;
 }
 declare interface Incarnation {
     readonly clusterId: string | undefined;
@@ -556,13 +571,19 @@ declare class KeyLanes {
     readTo: number;
     heldBytes: number;
     waitingCount: number;
+    drainedCount: number;
     constructor(startOffset: number, inherited: HeldKeys | null);
     get inherited(): HeldKeys | null;
     get isConfirmed(): boolean;
     get isEmpty(): boolean;
+    get hasUntriedKeys(): boolean;
+    get hasUntriedLanes(): boolean;
     get flowing(): ReadonlySet<ConsumerMessage>;
     get waiting(): Lane[];
     get passedTo(): number;
+    get unreadFrom(): number;
+    get runnableCount(): number;
+    get backlog(): number;
     get handledTo(): number;
     confirm(isInheritedValid: boolean, commitCount: () => CommitCount | null): void;
     add(message: ConsumerMessage): Lane | null;
@@ -574,6 +595,7 @@ declare interface Lane {
     readonly id: string | bigint;
     readonly messages: ConsumerMessage[];
     code: string | null;
+    readonly lostOffset: number | null;
 }
 declare interface Leader {
     readonly brokerId: number;
@@ -673,6 +695,9 @@ declare interface Owner {
         readonly handledTo: number;
         readonly passedTo: number;
         readonly readTo: number;
+        readonly lanes: {
+            readonly hasUntriedKeys: boolean;
+        } | null;
     };
     readonly fetching: {
         readonly firstReadableTo: number;
@@ -706,6 +731,7 @@ declare class Partition implements TopicPartition {
     get awaitsAssignment(): boolean;
     wait(longestMs?: number): Promise<void>;
     wake(): void;
+    until(work: Promise<unknown>, pass: Pass): Promise<void>;
     get group(): GroupMetadata;
     get incarnation(): Incarnation | undefined;
     get topicId(): string | undefined;
@@ -821,7 +847,7 @@ declare interface RetryTopic {
     readonly topic: string;
     readonly afterMs: number;
 }
-export declare type RunHandler = <Given, Context extends object>(handler: (given: Given, context: Context) => unknown, given: Given, context: Context, host: HandlerHost) => unknown;
+export declare type RunHandler<More extends unknown[] = []> = <Given, Context extends object>(handler: (given: Given, context: Context) => unknown, given: Given, context: Context, host: HandlerHost, ...more: More) => unknown;
 declare interface RunningTransaction {
     phase: 'queued' | 'beginning' | 'open' | 'ending';
     readonly producerError: () => string | undefined;
@@ -856,7 +882,7 @@ declare interface Standstill {
     readonly since: string;
     readonly reason: string;
 }
-declare type StandstillCause = 'joining' | 'unassigned' | 'starting' | 'revoking' | 'paused' | 'membership' | 'error' | 'handler' | 'dedup-store' | 'handler-limit' | 'transaction' | 'transaction-queue' | 'retry-delay' | 'commit' | 'memory-budget' | 'open-transaction' | 'throttled' | 'slow-link' | 'no-response' | 'fetch-wait' | 'resuming' | 'unknown';
+declare type StandstillCause = 'joining' | 'unassigned' | 'starting' | 'revoking' | 'paused' | 'membership' | 'error' | 'handler' | 'dedup-store' | 'handler-limit' | 'transaction' | 'transaction-queue' | 'rereading' | 'retry-delay' | 'commit' | 'memory-budget' | 'open-transaction' | 'throttled' | 'slow-link' | 'no-response' | 'fetch-wait' | 'resuming' | 'unknown';
 export declare function startDriven(options: Omit<ConsumerOptions, 'topics'>, topics: readonly string[], driver: Driver): Consumer;
 export declare function startHosted(options: object, runHandler: RunHandler, start?: StartOptions): Promise<Consumer>;
 declare interface StartOptions {
@@ -880,6 +906,7 @@ export declare class TimeSlicer {
     isOver(): boolean;
     next(): Promise<void>;
 }
+export declare function timestampOfDeleted(keyHash: number): number;
 declare interface TopicPartition {
     readonly topic: string;
     readonly partition: number;
@@ -908,5 +935,9 @@ declare interface WaitingKey {
     readonly since: string;
     readonly code: string;
     readonly messages: number;
+}
+declare interface WatchedOptions extends ProtocolRequestOptions {
+    readonly checkAfterMs?: number | undefined;
+    readonly fallbackId?: number | undefined;
 }
 export { }

@@ -1,5 +1,6 @@
 import type { Acks } from './kafka-protocol.transport.js';
 import { AnyLogger } from './kafka-protocol.common.js';
+import type { BrokerMetadata } from './kafka-protocol.transport.js';
 import { CompressionCodec } from './kafka-protocol.record-batch.js';
 import { CompressionName } from './kafka-protocol.record-batch.js';
 import { ConfigError } from './kafka-protocol.common.js';
@@ -228,6 +229,11 @@ export declare type ProducerEvent =
     readonly error: Error;
 }
 | {
+    readonly type: 'throttled';
+    readonly brokerId: number;
+    readonly throttleMs: number;
+}
+| {
     readonly type: 'metadata-failed';
     readonly error: Error;
 }
@@ -259,6 +265,7 @@ export declare interface ProducerHealth {
     readonly reason: string | null;
     readonly pendingRecords: number;
     readonly blocked: readonly BlockedSource[];
+    readonly throttled?: string;
 }
 export declare interface ProducerHooks {
     onProducerStarted?: ((producer: ProducerInfo) => void) | undefined;
@@ -291,6 +298,8 @@ export declare interface ProducerInfo {
     readonly clientId: string;
     readonly guarantees: Guarantees;
     stats(): ProducerStats;
+    clusterId?(): string | null;
+    broker?(brokerId: number): BrokerMetadata | null;
 }
 export declare interface ProducerLogger {
     info(message: string): void;

@@ -2,9 +2,10 @@ export declare class AdaptiveTimeout {
     #private;
     constructor(longestMs?: number);
     get ms(): number;
+    get hasTimedOut(): boolean;
     succeeded(afterMs: number): void;
     failed(afterMs: number): void;
-    backOff(): void;
+    backOff(atLeastMs?: number): void;
 }
 export declare const afterMicrotasks: (callback: () => void) => void;
 export declare function allEnded<T>(promises: readonly T[]): Promise<Awaited<T>[]>;
@@ -34,6 +35,7 @@ export declare class ConfigError extends SendonceError {
     constructor(message: string, fields: readonly string[], options?: ErrorOptions);
 }
 export declare const createCallerContext: <Value>() => CallerContext<Value>;
+export declare const defaultRequestTimeoutMs = 30000;
 export declare const emitWarning: (message: string, code: string) => void;
 export declare const endOfTurn: (callback: () => void) => void;
 export declare function fieldOf(thrown: unknown, field: PropertyKey): unknown;
@@ -43,6 +45,7 @@ export declare function holderOf(root: unknown, path: FieldPath): Record<string 
 export declare function ignoreErrorEvents(pool: object): void;
 export declare function inOneLine(text: string, maxCharacters: number): string;
 export declare function isEarlierPosition(entry: Position, own: Omit<Position, 'topicId'> & Partial<Position>): boolean;
+export declare function isKafkaOutage(error: unknown): error is TransportError;
 export declare function isLogger(given: unknown): given is AnyLogger;
 export declare function issuesText(issues: readonly unknown[]): string;
 export declare const isTopicName: (name: unknown) => name is string;
@@ -74,6 +77,7 @@ export declare interface LoggedError {
     readonly cause?: LoggedError;
 }
 export declare function loggedError(thrown: unknown, line: string, depth?: number): LoggedError;
+export declare const longestThrottleMs = 300000;
 export declare function messageOf(thrown: unknown): string;
 export declare function namedMessageOf(thrown: unknown): string;
 export declare type OutsideCallers = <T>(work: () => T) => T;
@@ -159,6 +163,7 @@ declare interface TransportErrorOptions extends ErrorOptions {
 export declare function visitParts(output: unknown, visit: (part: unknown, path: FieldPath) => void): void;
 export declare function within(timeoutMs: number, work: Promise<unknown>, runtime: Runtime): Promise<boolean>;
 export declare function withoutCredentials(text: string): string;
+export declare function withoutPauses(runtime: Runtime): Runtime;
 export declare const withRejectionsHandled: <T>(work: () => T) => T;
 export declare function writeLog(logger: AnyLogger, level: LogEntry['level'], line: string, details: LogDetails): unknown;
 export { }

@@ -1,8 +1,15 @@
+import { Api } from './kafka-protocol.js';
+import type { ClusterMetadata } from './kafka-protocol.transport.js';
 import { Command } from 'commander';
 import { DecodedRecord } from './kafka-protocol.record-batch.js';
+import { Fields } from './kafka-protocol.js';
+import { Given } from './kafka-protocol.js';
 import type { KafkaTransportOptions } from './transport-kafka.js';
+import type { ProtocolRequestOptions } from './kafka-protocol.transport.js';
+import type { ProtocolResponse } from './kafka-protocol.transport.js';
 import type { ProtocolTransport } from './kafka-protocol.transport.js';
 import { Runtime } from './kafka-protocol.common.js';
+import { ValueOf } from './kafka-protocol.js';
 import type { Writable } from 'node:stream';
 export declare function addresseeOf(record: Content & Pick<ConsumerMessage, 'headers'>): string | null;
 export declare function alignedRows(rows: readonly (readonly string[])[], widths?: number[]): string[];
@@ -25,6 +32,7 @@ export declare type CallLookup = (letters: readonly ConsumerMessage[], report: (
 }[])[]>;
 declare class ClusterView {
     #private;
+    brokers: ClusterMetadata['brokers'];
     constructor(transport: ProtocolTransport, topics: readonly string[]);
     onUpdate(listener: () => void): void;
     get clusterId(): string | undefined;
@@ -49,15 +57,18 @@ declare class ClusterView {
     }[];
     get partitionCounts(): ReadonlyMap<string, number>;
     partitionsOf(topic: string): TopicPartition[];
-    countPartitions(topics: readonly string[]): Promise<ReadonlyMap<string, number>>;
+    countPartitions(topics: readonly string[], wait?: Wait): Promise<ReadonlyMap<string, number>>;
 }
 declare interface CommitCount {
     readonly series: number;
     readonly count: number;
 }
+export declare type ConfiguredKafka = Partial<KafkaTransportOptions> & {
+    readonly propertiesFile?: string | undefined;
+};
 export declare interface Connection {
     readonly options: KafkaTransportOptions;
-    createTransport(): ProtocolTransport;
+    createTransport(more?: Pick<KafkaTransportOptions, 'onRequest'>): ProtocolTransport;
 }
 export declare type ConnectionFlags = {
     readonly [Flag in keyof typeof connectionFlags]?: string | boolean | undefined;
@@ -100,7 +111,7 @@ export declare const connectionFlags: {
         readonly type: 'string';
     };
 };
-export declare function connectionOf(flags: ConnectionFlags, environment: Environment, clientId: string): Promise<Connection>;
+export declare function connectionOf(flags: ConnectionFlags, environment: Environment, clientId: string, configured?: ConfiguredKafka): Promise<Connection>;
 export declare const connectionUsage = "Kafka; each option is also read from the environment, --sasl-password as KAFKA_SASL_PASSWORD:\n  --brokers LIST                      host:port, separated by commas.\n  --properties-file FILE              Java or librdkafka client properties.\n  --ssl                               Use TLS. The next four imply it.\n  --ssl-ca, --ssl-cert, --ssl-key     A PEM file, or PEM text.\n  --ssl-passphrase TEXT\n  --sasl-mechanism NAME               plain, scram-sha-256, scram-sha-512 or oauthbearer.\n  --sasl-username, --sasl-password    Prefer the environment: other users can see a command line.\n  --sasl-token TEXT                   For oauthbearer.\n  --unencrypted-credentials-to HOSTS  Hosts that may receive a password or token without TLS.";
 declare interface ConsumerMessage<Value = Buffer | null> {
     readonly topic: string;
@@ -157,6 +168,8 @@ declare interface Destination {
     readonly partition: number | null;
     readonly offset: number | null;
     readonly group: string | null;
+    readonly topicId?: string | undefined;
+    readonly hadNoOffset?: true | undefined;
 }
 export declare function encodeSkips(skips: readonly Skip[]): string;
 export declare type Environment = Readonly<Record<string, string | undefined>>;
@@ -180,6 +193,7 @@ export declare interface HeldKey {
     readonly hash: number;
     readonly offset: number;
     readonly code: string | null;
+    readonly isSingle?: boolean;
 }
 export declare function heldKeyFinder({ keys, }: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined;
 export declare interface HeldKeys {
@@ -187,6 +201,7 @@ export declare interface HeldKeys {
     readonly leaderEpoch: number;
     readonly commitCount: CommitCount | null;
     readonly keys: readonly HeldKey[];
+    readonly backlog?: number | undefined;
 }
 export declare function heldKeysIn(metadata: string | null | undefined, committed: number): HeldKeys | null;
 declare interface Incarnation {
@@ -222,7 +237,10 @@ declare interface LogLookup {
     readonly transport: ProtocolTransport;
     readonly cluster: ClusterView;
     readonly isolation: 'read_committed' | 'read_uncommitted';
-    readonly timeoutMs?: number;
+    readonly watch?: {
+        readonly requests: Requests;
+        readonly runtime: Runtime;
+    };
 }
 declare class MessageHeaders extends Array<readonly [name: string, value: Buffer | null]> {
     static get [Symbol.species](): ArrayConstructor;
@@ -273,6 +291,12 @@ declare interface PartitionProgress {
 }
 export declare function print(stdout: Writable, lines: readonly string[]): Promise<boolean>;
 export declare const printable: (line: string) => string;
+declare type Requests = Pick<RequestWatch, 'request'>;
+declare class RequestWatch {
+    #private;
+    constructor(transport: ProtocolTransport, runtime: Runtime);
+    request<Q extends Fields, R extends Fields>(brokerId: number, api: Api<Q, R>, body: Given<ValueOf<Q>>, { checkAfterMs, fallbackId, ...options }: WatchedOptions): Promise<ProtocolResponse<R>>;
+}
 export declare type Resolution = {
     readonly action: 'replayed' | 'discarded';
     readonly atMs: number;
@@ -287,6 +311,9 @@ export declare class Resolutions {
     readonly topicId: string | undefined;
     constructor(topic: string, topicId: string | undefined, groupId: string);
     of(letter: LetterPosition): Resolution | null;
+    destinationsOf(letter: LetterPosition): Destination[];
+    get destinations(): Destination[];
+    reopen(isVoid: (resolution: Resolution) => boolean): void;
     get progress(): readonly PartitionProgress[];
     get openRanges(): OffsetRange[];
     get version(): string;
@@ -312,6 +339,7 @@ export declare interface Surroundings {
     readonly stderr: Writable;
     readonly interrupt: AbortSignal;
     readonly callsOf?: CallLookup | undefined;
+    readonly configuredKafka?: (() => ConfiguredKafka | undefined) | undefined;
 }
 declare const textFilters: readonly ['error', 'code', 'origin', 'group', 'key', 'before'];
 export declare function timeOf(timestamp: number): string | null;
@@ -327,6 +355,11 @@ declare class TopicReader {
     retried<T>(request: (isRetry: boolean) => Promise<T>): Promise<T>;
     ranges(isolation?: LogLookup['isolation']): Promise<OffsetRange[]>;
     pages(ranges: readonly OffsetRange[], request?: PageRequest): AsyncGenerator<ConsumerMessage[]>;
+}
+declare type Wait = (request: Promise<void>) => Promise<unknown>;
+declare interface WatchedOptions extends ProtocolRequestOptions {
+    readonly checkAfterMs?: number | undefined;
+    readonly fallbackId?: number | undefined;
 }
 export declare function withKafkaOptions(command: Command): Command;
 export { }

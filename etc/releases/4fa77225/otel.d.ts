@@ -8,6 +8,10 @@ import type { RecordHeaders } from './producer-core.js';
 import type { TextMapPropagator } from '@opentelemetry/api';
 import { TracerProvider } from '@opentelemetry/api';
 export declare type AttemptSpans = 'on-retry' | 'always' | 'never';
+declare interface BrokerAddress {
+    readonly host: string;
+    readonly port: number;
+}
 export declare interface ConsumerTelemetry {
     onConsumerStarted(consumer: ObservedConsumer): {
         onEvent(event: {
@@ -34,6 +38,12 @@ export declare interface ObservedAttempt {
 }
 export declare interface ObservedConsumer {
     readonly groupId: string;
+    readonly clientId?: string | null;
+    clusterId?(): string | null;
+    leader?(partition: {
+        readonly topic: string;
+        readonly partition: number;
+    }): BrokerAddress | null;
     health(): {
         readonly state: string;
         readonly canHandle: boolean;
@@ -82,6 +92,7 @@ export declare interface Telemetry {
     readonly outboxHooks: OutboxTelemetry;
     readonly traceCall?: <T>(name: string, work: () => Promise<T>, wasRecorded: () => boolean) => Promise<T>;
     readonly countUnsettledCall?: (groupId: string) => void;
+    readonly countOverlap?: () => void;
     readonly untraced?: <T>(work: () => T) => T;
     readonly openSpans: number;
     readonly instrumentationName: string;

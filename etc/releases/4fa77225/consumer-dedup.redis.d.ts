@@ -33,6 +33,8 @@ declare interface LeaseStore {
     readonly kind: 'lease';
     readonly name: string;
     open(): Promise<void>;
+    ping?(): Promise<void>;
+    warnThrough?(warner: StoreWarner): void;
     findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
     announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
     claim(namespace: string, requests: readonly ClaimRequest[], times: {
@@ -88,4 +90,5 @@ declare interface StoredRecord {
     readonly note: string | null;
     readonly result: string | null;
 }
+declare type StoreWarner = (code: string, message: string) => void;
 export { }

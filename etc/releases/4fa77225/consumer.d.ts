@@ -1,4 +1,5 @@
 import { AnyLogger } from './kafka-protocol.common.js';
+import type { BrokerMetadata } from './kafka-protocol.transport.js';
 import type { CompressionCodec } from './kafka-protocol.record-batch.js';
 import type { ProtocolTransport } from './kafka-protocol.transport.js';
 import { Runtime } from './kafka-protocol.common.js';
@@ -178,7 +179,10 @@ export declare interface ConsumerHooks {
 }
 export declare interface ConsumerInfo {
     readonly groupId: string;
+    readonly clientId?: string | null;
     health(): ConsumerHealth;
+    clusterId?(): string | null;
+    leader?(partition: TopicPartition): BrokerMetadata | null;
 }
 export declare interface ConsumerLogger {
     info(message: string): void;
@@ -207,6 +211,7 @@ export declare interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, 
     readonly maxBatchMessages?: number | undefined;
     readonly concurrency?: number | undefined;
     readonly holdKeys?: boolean | undefined;
+    readonly detectCrashes?: boolean | undefined;
     readonly maxConcurrentHandlers?: number | undefined;
     readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
     readonly messagesPerTransaction?: number | undefined;
@@ -496,7 +501,7 @@ export declare interface Standstill {
     readonly since: string;
     readonly reason: string;
 }
-export declare type StandstillCause = 'joining' | 'unassigned' | 'starting' | 'revoking' | 'paused' | 'membership' | 'error' | 'handler' | 'dedup-store' | 'handler-limit' | 'transaction' | 'transaction-queue' | 'retry-delay' | 'commit' | 'memory-budget' | 'open-transaction' | 'throttled' | 'slow-link' | 'no-response' | 'fetch-wait' | 'resuming' | 'unknown';
+export declare type StandstillCause = 'joining' | 'unassigned' | 'starting' | 'revoking' | 'paused' | 'membership' | 'error' | 'handler' | 'dedup-store' | 'handler-limit' | 'transaction' | 'transaction-queue' | 'rereading' | 'retry-delay' | 'commit' | 'memory-budget' | 'open-transaction' | 'throttled' | 'slow-link' | 'no-response' | 'fetch-wait' | 'resuming' | 'unknown';
 export declare type StartPosition = 'earliest' | 'latest' | Date;
 export declare interface TopicPartition {
     readonly topic: string;
