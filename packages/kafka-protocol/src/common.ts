@@ -23,6 +23,7 @@ export {
   visitParts,
 } from './formats/schema-probes.ts';
 export { isTopicName } from './formats/topic-name.ts';
+export { parseWithWrittenNumbers } from './formats/written-numbers.ts';
 export { guarded, runWrapped } from './hooks/guarded.ts';
 export { withoutCredentials } from './log/credentials.ts';
 export { inOneLine } from './log/in-one-line.ts';
@@ -37,6 +38,7 @@ export {
   writeLog,
 } from './log/logger.ts';
 export { reasonOf } from './log/reason.ts';
+export { groupBy, type Resolvers, withResolvers } from './runtime/newer-builtins.ts';
 export {
   afterMicrotasks,
   captureContext,

@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { parseWithWrittenNumbers } from '@sendonce/kafka-protocol/common';
 import { KeyError } from '../model/errors.ts';
 import {
   type ConsumedMessage,
@@ -185,24 +186,12 @@ function readJson(value: Uint8Array | string, pointer: string, tokens: readonly 
   return typeof key === 'number' ? exactInteger(key, text, tokens) : key;
 }
 
-/** A number's source text, where the platform provides it (Node 22 and later). */
-class WrittenNumber {
-  readonly text: string | undefined;
-  constructor(text: string | undefined) {
-    this.text = text;
-  }
-}
-
 /**
  * Returns a numeric key as it is written in the JSON text, and throws if it is not written as an integer. `JSON.parse` rounds fractions and
  * integers above 2^53, which would turn different keys into the same one.
  */
 function exactInteger(value: number, text: string, tokens: readonly string[]): number | string {
-  const reviver = (_: string, each: unknown, context?: { readonly source?: string }): unknown =>
-    typeof each === 'number' ? new WrittenNumber(context?.source) : each;
-  const written = resolveJsonPointer(JSON.parse(text, reviver), tokens);
-  const source = written instanceof WrittenNumber ? written.text : undefined;
-  if (source === undefined) return value;
+  const source = resolveJsonPointer(parseWithWrittenNumbers(text, String), tokens) as string;
   if (/^-?\d+$/.test(source)) return Number.isSafeInteger(value) ? value : source;
   throw new KeyError(
     `the key is the number ${source}, read as ${value}; send it as text or as an integer`,

@@ -10,9 +10,11 @@
 
 import {
   type FieldPath,
+  groupBy,
   holderOf,
   type ProbeResult,
   type Probing,
+  parseWithWrittenNumbers,
   pathId,
   visitParts,
 } from '@sendonce/kafka-protocol/common';
@@ -38,10 +40,9 @@ const exponentMax = 1000;
 /** Returns the long numbers in `text`, which must be valid JSON. */
 export function longNumbersIn(text: string): LongNumber[] {
   if (!text.match(/(?<![\w".])\d([\d.]{15,}(e[+-]?\d+)?|[\d.]*e[+-]?\d{3,})/gi)?.some(isLong)) return [];
-  const reviver = (_: string, value: unknown, context?: { readonly source: string }): unknown =>
-    typeof value === 'number' && context && isLong(context.source) ? Symbol(context.source) : value;
+  const marked = parseWithWrittenNumbers(text, (digits) => (isLong(digits) ? Symbol(digits) : null));
   const found: LongNumber[] = [];
-  visitParts(JSON.parse(text, reviver), (part, path) => {
+  visitParts(marked, (part, path) => {
     if (typeof part === 'symbol') found.push({ path, digits: part.description! });
   });
   return found;
@@ -78,7 +79,7 @@ export function fieldNameOf({ path }: LongNumber): string {
  * otherwise passed rounded.
  */
 export function* withExactNumbers(text: string, numbers: readonly LongNumber[]): Probing<ProbeResult> {
-  const fields = [...Map.groupBy(numbers, fieldNameOf).values()];
+  const fields = [...groupBy(numbers, fieldNameOf).values()];
   if (fields.length > fieldsMax) fields.push(fields.splice(fieldsMax).flat());
   const inputWith = (forms: readonly Form[]): unknown => {
     const root = [JSON.parse(text)];
