@@ -16,6 +16,7 @@ const guarantee = [
   'tests/simulation/src/consuming/pinned-seeds.long.test.ts',
   'packages/transport-kafka/test/secured.long.test.ts',
   'scripts/docs/getting-started.long.test.ts',
+  'scripts/release/oldest-node.long.test.ts',
 ];
 const docsWithServices = 'scripts/docs/services.test.ts';
 

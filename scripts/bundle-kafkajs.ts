@@ -21,7 +21,7 @@ const built = await rolldown({
   input: 'src/index.ts',
   platform: 'node',
   resolve: { conditionNames: ['@sendonce/source', 'node', 'default'] },
-  transform: { target: 'node22.12' },
+  transform: { target: 'node20.19' },
   external: (id) => id !== snappy && !/^([./#]|@sendonce\/)/.test(id),
   // kafkajs's codecs are used instead. Ours import packages that are not installed, which fails an application's bundler.
   plugins: [

@@ -1,4 +1,4 @@
-import { outsideCallers, SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { outsideCallers, SendonceError, within, withResolvers } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { ClusterView } from './cluster/cluster-view.ts';
 import { connect, type StartOptions } from './connect.ts';
@@ -335,7 +335,7 @@ export class Consumer implements AsyncDisposable {
     else if (this.#closing === null) deadlines.limitDrainTo(this.#options.drainTimeoutMs);
     if (this.#closing === null) {
       // `#closing` is set before the shutdown starts, since hooks and abort listeners run during its first step and may call close() again.
-      const closed = Promise.withResolvers<void>();
+      const closed = withResolvers<void>();
       this.#closing = closed.promise;
       closed.resolve(outsideCallers(() => this.#close()));
     }

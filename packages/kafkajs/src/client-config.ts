@@ -31,8 +31,8 @@ export function copyOfClientConfig(config: KafkaConfig): KafkaConfig {
 export function checkClient(client: KafkaConfig): void {
   // kafkajs runs on Node 14, and npm only warns of `engines`.
   const { node } = process.versions;
-  if (Number.parseInt(node, 10) < 22)
-    throw nonRetriable(`@sendonce/kafkajs requires Node 22.12 or later, not ${node}.`);
+  if (Number.parseInt(node, 10) < 20)
+    throw nonRetriable(`@sendonce/kafkajs requires Node 20.19 or later, not ${node}.`);
   checkOptions(client);
   if (client.enforceRequestTimeout === false) {
     throw nonRetriable(

@@ -246,9 +246,9 @@ describe('nothing is ignored silently', () => {
 
   test('a version of Node that only kafkajs supports', async () => {
     const kafka = (await start()).client();
-    const versions = vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...process.versions, node: '20.20.2' });
+    const versions = vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...process.versions, node: '18.20.8' });
     onTestFinished(() => versions.mockRestore());
-    expect(() => kafka.producer()).toThrow('requires Node 22.12 or later, not 20.20.2');
+    expect(() => kafka.producer()).toThrow('requires Node 20.19 or later, not 18.20.8');
   });
 
   test('a partition that does not exist', async () => {

@@ -1,4 +1,4 @@
-import { type Runtime, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, type TimerHandle, TransportError, withResolvers } from '@sendonce/kafka-protocol/common';
 import { type BrokerLink, closedError } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 
@@ -70,7 +70,7 @@ export class ControlLinks {
     const candidates = await this.#candidates();
     const failures = new Map<string, TransportError>();
     const opening = new Set<BrokerLink>();
-    const found = Promise.withResolvers<BrokerLink>();
+    const found = withResolvers<BrokerLink>();
     this.#endSearch = found.reject;
     let timer: TimerHandle | null = null;
     const onFailed = (link: BrokerLink, error: unknown): void => {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
-import { type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
+import { type Runtime, scheduleLastCall, withResolvers } from '@sendonce/kafka-protocol/common';
 import { type BrokerAddress, isTlsSocket, type OpenConnection } from './connection/connection-opener.ts';
 import { reset } from './connection/reset.ts';
 
@@ -43,7 +43,7 @@ const keepAliveDelayMs = 60_000;
 export async function dial(address: BrokerAddress, options: DialOptions, signal: AbortSignal): Promise<Dialled> {
   signal.throwIfAborted();
   const { connectionTimeoutMs, ssl, clock, onProgress } = options;
-  const connected = Promise.withResolvers<void>();
+  const connected = withResolvers<void>();
   const plain = openTcp(address, options, connected.resolve);
   const timeout = new AbortController();
   const limit = AbortSignal.any([signal, timeout.signal]);
@@ -53,7 +53,7 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
     await untilReady(plain.socket, connected.promise, limit);
     if (!ssl || isTlsSocket(plain.socket)) return plain;
     onProgress?.();
-    const secured = Promise.withResolvers<void>();
+    const secured = withResolvers<void>();
     const serverName = isIP(address.host) ? {} : { servername: address.host };
     const socket = connectTls(
       { host: address.host, ...serverName, ...(ssl === true ? {} : ssl), socket: plain.tcpSocket },

@@ -12,6 +12,7 @@ import {
   type Runtime,
   TransportError,
   withoutPauses,
+  withResolvers,
 } from '@sendonce/kafka-protocol/common';
 import type {
   ClusterMetadata,
@@ -106,7 +107,7 @@ export class KafkaTransport implements ProtocolTransport {
       await this.#findServingBroker();
       return;
     }
-    const aborted = Promise.withResolvers<never>();
+    const aborted = withResolvers<never>();
     const onAbort = () =>
       aborted.reject(
         new TransportError('The connection attempt was aborted.', {

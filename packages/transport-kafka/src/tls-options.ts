@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
-import { ConfigError, reasonOf } from '@sendonce/kafka-protocol/common';
+import { ConfigError, reasonOf, withResolvers } from '@sendonce/kafka-protocol/common';
 import { flagFromText, tlsFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
 
 /** Returns the TLS options for one connection. */
@@ -55,7 +55,7 @@ export function verificationCheck(ssl: SslOption): (socket: Socket) => void {
 export async function currentSsl(ssl: SslOption, signal: AbortSignal): Promise<boolean | ConnectionOptions> {
   if (typeof ssl !== 'function') return ssl;
   signal.throwIfAborted();
-  const { promise, resolve, reject } = Promise.withResolvers<true | ConnectionOptions>();
+  const { promise, resolve, reject } = withResolvers<true | ConnectionOptions>();
   const onAbort = (): void => reject(signal.reason);
   signal.addEventListener('abort', onAbort, { once: true });
   Promise.resolve(ssl()).then(resolve, (error: unknown) =>

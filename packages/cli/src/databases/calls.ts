@@ -1,4 +1,5 @@
 import { callKeyOf, callSummaries } from '@sendonce/consumer-dedup/internal';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { CallRow } from '../model/sightings.ts';
 import { hasTable, type InspectedDatabase, quoted } from './inspected-database.ts';
 import { announcedGroups } from './keys.ts';
@@ -43,7 +44,7 @@ async function readCalls(
   );
   if (rows.length === 0) return [];
   const groupsOf = await announcedGroups(pool, table);
-  const events = Map.groupBy(rows, ({ namespace, key }) => `${key.toString('hex')} ${namespace}`);
+  const events = groupBy(rows, ({ namespace, key }) => `${key.toString('hex')} ${namespace}`);
   return [...events.values()].flatMap((own) => {
     const { namespace, key, found, topic, partition, offset } = own[0];
     return callSummaries(own)

@@ -10,7 +10,7 @@ import {
   type VersionRange,
   zeroUuid,
 } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, groupBy, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
@@ -38,7 +38,7 @@ export const nameOf = ({ topic, partition }: { readonly topic: string; readonly 
 /** The `topics` field of a request. */
 export function byTopic(partitions: readonly PartitionLayout[]): { name: string; partitionIndexes: number[] }[] {
   return Array.from(
-    Map.groupBy(partitions, ({ topic }) => topic),
+    groupBy(partitions, ({ topic }) => topic),
     ([name, own]) => ({ name, partitionIndexes: own.map(({ partition }) => partition) }),
   );
 }

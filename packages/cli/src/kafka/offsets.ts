@@ -1,4 +1,5 @@
 import { listOffsets, offsetFetch } from '@sendonce/kafka-protocol';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { PartitionLayout } from '../model/facts.ts';
 import { byTopic, type Cluster, checkResponse, nameOf } from './cluster.ts';
 
@@ -56,7 +57,7 @@ export function offsetsAt(
   return cluster.retried(async (isRetry) => {
     const offsets = new Map<string, bigint>();
     const current = isRetry ? await cluster.withCurrentLeaders(layout) : layout;
-    for (const [leader, led] of Map.groupBy(current, ({ leader }) => leader)) {
+    for (const [leader, led] of groupBy(current, ({ leader }) => leader)) {
       if (leader < 0) continue;
       const topics = byTopic(led).map(({ name, partitionIndexes }) => ({
         name,

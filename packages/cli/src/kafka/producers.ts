@@ -1,4 +1,5 @@
 import { describeProducers, describeTransactions, listTransactions } from '@sendonce/kafka-protocol';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import { type Fact, factOf, type PartitionLayout, type ProducerFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
 import { byTopic, type Cluster, checkResponse, nameOf, returned } from './cluster.ts';
@@ -62,7 +63,7 @@ async function activeProducers(
   session: Session,
 ): Promise<Map<string, Fact<readonly ActiveProducer[]>>> {
   const found = new Map<string, Fact<readonly ActiveProducer[]>>();
-  for (const [leader, led] of Map.groupBy(partitions, ({ leader }) => leader)) {
+  for (const [leader, led] of groupBy(partitions, ({ leader }) => leader)) {
     let failure = leader < 0 ? new Unknown('it has no leader') : null;
     for (let from = 0; from < led.length; from += partitionsPerRequest) {
       session.onProgress(`Reading producers: ${found.size} of ${partitions.length} partitions`);

@@ -1,5 +1,6 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
 import type { CallLookup } from '@sendonce/consumer/program';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import { callsWithKeys, hasCalls } from '../databases/calls.ts';
 import type { InspectedDatabase } from '../databases/inspected-database.ts';
 import { fieldsOf, sightingOf } from '../kafka/matching.ts';
@@ -26,7 +27,7 @@ export async function callsOfLetters(
   });
   const keys = failures.flatMap((failure) => failure?.keys ?? []);
   const calls = await gaps.readEach(withCalls, (database) => callsWithKeys(database, keys));
-  const byKey = Map.groupBy(calls, ({ key }) => key.toString('latin1'));
+  const byKey = groupBy(calls, ({ key }) => key.toString('latin1'));
   return failures.map((failure) => {
     if (failure === null) return [];
     const { record, group } = failure;

@@ -1,3 +1,4 @@
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import { nameOf } from '../kafka/cluster.ts';
 import { blockageRemedy, blockageText, heldKeysFull } from '../model/blockage-text.ts';
 import { skipCommand, textOf } from '../model/key-text.ts';
@@ -56,7 +57,7 @@ export function groupProblems(groups: readonly GroupStatus[]): Problem[] {
 
 /** One for each cause, since an outage blocks every partition. */
 function blockages({ blocked }: GroupStatus): Finding[] {
-  return Array.from(Map.groupBy(blocked, blockageText), ([what, all]) => {
+  return Array.from(groupBy(blocked, blockageText), ([what, all]) => {
     const first = all[0]!;
     const duration = durationText(Math.max(0, Date.now() - Date.parse(first.since)));
     if (first.code === heldKeysFull) {
@@ -96,7 +97,7 @@ function crashes({ group, crashing, repeatedStarts }: GroupStatus): Finding[] {
 function waits({ group, members, waitingKeys }: GroupStatus): Finding[] {
   if (members === 0) return [];
   return Array.from(
-    Map.groupBy(waitingKeys, ({ code }) => code),
+    groupBy(waitingKeys, ({ code }) => code),
     ([code, all]) => {
       const oldest = all[0]!;
       const age =
@@ -158,7 +159,7 @@ function losses({ missed }: GroupStatus): Finding[] {
 
 export function callProblems(calls: readonly UnsettledCall[]): Problem[] {
   return Array.from(
-    Map.groupBy(calls, ({ namespace }) => namespace),
+    groupBy(calls, ({ namespace }) => namespace),
     ([name, own]) => {
       const names = own.map((call) => `"${textOf(call.name, 60)}" for ${textOf(call.storedKey)}`);
       const { position } = own[0]!;

@@ -1,6 +1,6 @@
 import { UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
-import { fieldOf, reasonOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf, reasonOf, withResolvers } from '@sendonce/kafka-protocol/common';
 import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import { type Attempt, type CallRecords, type Claim, type FoundCalls, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
@@ -245,7 +245,7 @@ export class AttemptCalls {
    */
   async #afterWrites(records: CallRecords): Promise<void> {
     const { runtime } = this.#group.settings;
-    const limit = Promise.withResolvers<'over'>();
+    const limit = withResolvers<'over'>();
     const stop = after(longestHoldMs, this.#host.abandoned, runtime, () => limit.resolve('over'));
     while (records.runningWrites && (await Promise.race([limit.promise, records.runningWrites])) !== 'over')
       await new Promise<void>((resolve) => runtime.endOfTurn(resolve));

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
 import type { Finding } from '@sendonce/postgres';
 import type { Log } from '../model/log.ts';
 
@@ -118,7 +118,7 @@ export class Findings {
   /** The problems found since `idle()` last rejected. The key is a finding's cause, or names the message whose two runs differed. */
   readonly #problems = new Map<string, string>();
   /** Resolves when a handler is found to be waiting for its own lock or connection. */
-  #deadlock = Promise.withResolvers<void>();
+  #deadlock = withResolvers<void>();
 
   constructor(log: Log, isStrict: boolean, countOverlap?: () => void) {
     this.#countOverlap = countOverlap;
@@ -168,7 +168,7 @@ export class Findings {
     const lines = [...this.#problems.values()].slice(0, maxProblemsShown);
     if (this.#problems.size > lines.length) lines.push(`And ${this.#problems.size - lines.length} more.`);
     this.#problems.clear();
-    this.#deadlock = Promise.withResolvers();
+    this.#deadlock = withResolvers();
     const advice =
       'A handler is not safe to run again. Keep its state in its transaction, and derive keys and call names from the message.';
     throw new SendonceError([advice, ...lines].join('\n'), { code: 'UNSAFE_HANDLER' });

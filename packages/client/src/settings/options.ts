@@ -185,8 +185,8 @@ const readRedis: FieldReader<RedisClient> = (given, field) => {
 /** @throws {ConfigError} naming the invalid option. */
 export function resolveOptions(options: ClientOptions<Postgres | DataSource | undefined>): Settings {
   // Without this check, the service would start on an older Node, and fail later with a TypeError.
-  if (typeof Promise.withResolvers !== 'function')
-    throw new ConfigError(`sendonce needs Node 22.12 or newer, and this is ${process.version}. Upgrade Node.`, []);
+  if (Number.parseInt(process.versions.node, 10) < 20)
+    throw new ConfigError(`sendonce needs Node 20.19 or newer, and this is ${process.version}. Upgrade Node.`, []);
   const settings = readOptions<Settings>('createClient', options, {
     postgres: optional(readPostgres),
     redis: optional(readRedis),

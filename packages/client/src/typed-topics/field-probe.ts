@@ -1,4 +1,4 @@
-import { type FieldPath, holderOf, type Probing, pathId, visitParts } from '@sendonce/kafka-protocol/common';
+import { type FieldPath, groupBy, holderOf, type Probing, pathId, visitParts } from '@sendonce/kafka-protocol/common';
 import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { copyOf, type Fields } from './event-fields.ts';
 
@@ -162,7 +162,7 @@ export function without(fields: Fields, paths: readonly FieldPath[]): Fields {
 
 /** Groups the paths that differ only in array indexes, such as `items.0.id` and `items.1.id`. */
 export function byName(paths: readonly FieldPath[]): FieldPath[][] {
-  return [...Map.groupBy(paths, (path) => pathId(path.filter((name) => typeof name === 'string'))).values()];
+  return [...groupBy(paths, (path) => pathId(path.filter((name) => typeof name === 'string'))).values()];
 }
 
 /** Whether an object may hold data that comparing outputs cannot see, as an instance of a class with private fields does. */

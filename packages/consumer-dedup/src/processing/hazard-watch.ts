@@ -1,3 +1,4 @@
+import { withResolvers } from '@sendonce/kafka-protocol/common';
 import type { CallRecords } from '@sendonce/postgres';
 import { DedupError } from '../model/errors.ts';
 import type { SharingHazard } from '../model/handler.ts';
@@ -50,7 +51,7 @@ export class HazardWatch {
     };
     this.#running = running.then(end, end);
     this.#limitMs = transaction.maxTransactionMs ?? null;
-    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const { promise, resolve, reject } = withResolvers<T>();
     const giveUp = (): void => {
       this.hazard ??= 'blocked';
       reject(interrupted('blocked'));
@@ -115,7 +116,7 @@ export class HazardWatch {
 
   async #awaitRunning(limitMs: number | null): Promise<void> {
     if (this.#running === null) return;
-    const waited = Promise.withResolvers<void>();
+    const waited = withResolvers<void>();
     const timer = limitMs === null ? undefined : setTimeout(waited.resolve, limitMs);
     await Promise.race([this.#running, waited.promise]);
     clearTimeout(timer);

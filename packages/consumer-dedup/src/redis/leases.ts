@@ -1,5 +1,5 @@
 import { isAscii } from 'node:buffer';
-import { allEnded } from '@sendonce/kafka-protocol/common';
+import { allEnded, groupBy } from '@sendonce/kafka-protocol/common';
 import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer } from '../model/store.ts';
 import { keyHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
 import { keyScripts } from './key-scripts.ts';
@@ -221,7 +221,7 @@ function inGroups<T, R>(
 ): Promise<readonly R[]> {
   if (items.length === 1) return request(items);
   const responses = new Array<R>(items.length);
-  const groups = Map.groupBy(items.keys(), (index) => groupOf(items[index]!, index));
+  const groups = groupBy(items.keys(), (index) => groupOf(items[index]!, index));
   const requests = Array.from(groups.values(), async (indices) => {
     const own = await request(indices.map((index) => items[index]!));
     for (const [at, index] of indices.entries()) responses[index] = own[at]!;

@@ -1,3 +1,5 @@
+import { withResolvers } from '@sendonce/kafka-protocol/common';
+
 /** A one-time signal: `opened` resolves when `open` is called. */
 export interface Latch {
   readonly opened: Promise<void>;
@@ -5,6 +7,6 @@ export interface Latch {
 }
 
 export function latch(): Latch {
-  const { promise, resolve } = Promise.withResolvers<void>();
+  const { promise, resolve } = withResolvers<void>();
   return { opened: promise, open: resolve };
 }

@@ -20,6 +20,7 @@ import {
   type Runtime,
   type TimerHandle,
   TransportError,
+  withResolvers,
 } from '@sendonce/kafka-protocol/common';
 import type { ProtocolRequestOptions, ProtocolResponse, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
@@ -83,7 +84,7 @@ export class RequestWatch {
     const runtime = this.#runtime;
     const broker = this.#brokerOf(brokerId);
     const connection = connectionOf(broker, options.connection);
-    const { promise, resolve, reject } = Promise.withResolvers<ProtocolResponse<R>>();
+    const { promise, resolve, reject } = withResolvers<ProtocolResponse<R>>();
     let heardAtMs = runtime.monotonicMs();
     let longestSilenceMs = 0;
     let wasProbed = false;

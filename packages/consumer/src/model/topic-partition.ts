@@ -1,3 +1,4 @@
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import { maxPartitions } from '@sendonce/kafka-protocol/transport';
 
 /** One partition of a topic. */
@@ -18,7 +19,7 @@ export interface ByTopic<T> {
 
 /** Groups partitions by topic, as requests list them. */
 export function groupByTopic<T extends TopicPartition>(partitions: Iterable<T>): ByTopic<T>[] {
-  return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, members]) => ({ topic, partitions: members }));
+  return [...groupBy(partitions, ({ topic }) => topic)].map(([topic, members]) => ({ topic, partitions: members }));
 }
 
 /**

@@ -1,5 +1,5 @@
 import { listOffsets, offsetFetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, groupBy, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Requests, WatchedOptions } from '../cluster/request-watch.ts';
@@ -154,7 +154,7 @@ export async function positionsAt(
       throw new SendonceError(what, { code: 'OFFSETS_UNKNOWN' });
     }
   };
-  const byLeader = Map.groupBy(partitions, (partition) => cluster.leaderOf(partition));
+  const byLeader = groupBy(partitions, (partition) => cluster.leaderOf(partition));
   byLeader.delete(-1);
   await Promise.all([...byLeader].map(([brokerId, led]) => request(brokerId, led)));
   const isTime = position instanceof Date;

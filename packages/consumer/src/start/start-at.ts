@@ -1,3 +1,4 @@
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Incarnation } from '../cluster/incarnations.ts';
 import type { Coordinator } from '../group/coordinator.ts';
@@ -117,5 +118,5 @@ export function resetPositionOf(
  * other.
  */
 export function byLeader({ cluster }: Pick<Lookup, 'cluster'>, partitions: readonly Partition[]): Partition[][] {
-  return [...Map.groupBy(partitions, (each) => `${cluster.leaderOf(each)} ${each.topic}`).values()];
+  return [...groupBy(partitions, (each) => `${cluster.leaderOf(each)} ${each.topic}`).values()];
 }

@@ -1,4 +1,4 @@
-import { allEnded } from '@sendonce/kafka-protocol/common';
+import { allEnded, groupBy } from '@sendonce/kafka-protocol/common';
 import type { StartPosition } from '../model/topic-partition.ts';
 import { topicSourceOf } from '../observe/error-sources.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -11,14 +11,13 @@ import { byLeader, type Lookup, maySkip, resetPositionOf, startAt } from './star
  */
 export async function startUncommitted(lookup: Lookup, partitions: readonly Partition[]): Promise<void> {
   const { cluster, from } = lookup;
-  const { skipping, whole = [] } = Object.groupBy(partitions, ({ topic }) =>
-    maySkip(lookup, topic) ? 'skipping' : 'whole',
-  );
+  const skipping = partitions.filter(({ topic }) => maySkip(lookup, topic));
+  const whole = partitions.filter(({ topic }) => !maySkip(lookup, topic));
   const begin = (some: readonly Partition[], position: StartPosition) =>
     byLeader(lookup, some).map((led) => startLed(lookup, led, position));
   const beginSkipping = async (some: readonly Partition[]): Promise<void> => {
-    const commits = Map.groupBy((await committedOffsets(lookup, 'all')).values(), ({ topic }) => topic);
-    const starts = [...Map.groupBy(some, ({ topic }) => topic)].flatMap(([topic, ofTopic]) => {
+    const commits = groupBy((await committedOffsets(lookup, 'all')).values(), ({ topic }) => topic);
+    const starts = [...groupBy(some, ({ topic }) => topic)].flatMap(([topic, ofTopic]) => {
       const firstSeen = cluster.firstCountOf(topic);
       if (firstSeen === undefined) return [];
       const count = initialCountOf(firstSeen, commits.get(topic) ?? []);
@@ -29,10 +28,10 @@ export async function startUncommitted(lookup: Lookup, partitions: readonly Part
     });
     await allEnded(starts);
   };
-  const resets = [...Map.groupBy(whole, (partition) => resetPositionOf(lookup, partition))];
+  const resets = [...groupBy(whole, (partition) => resetPositionOf(lookup, partition))];
   await allEnded([
     ...resets.flatMap(([position, some]) => begin(some, position)),
-    ...(skipping === undefined ? [] : [beginSkipping(skipping)]),
+    ...(skipping.length === 0 ? [] : [beginSkipping(skipping)]),
   ]);
 }
 

@@ -13,7 +13,7 @@
  *
  * A suspect that has crashed often enough does not run, but fails with `HANDLER_CRASHED`, and the failure policy decides.
  */
-import { type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { type Runtime, SendonceError, within, withResolvers } from '@sendonce/kafka-protocol/common';
 import { AttemptFailure, type Delivery, type Step } from '../middleware/delivery.ts';
 import { DeliveryContext } from '../middleware/delivery-context.ts';
 import type { Pipeline } from '../middleware/pipeline.ts';
@@ -136,7 +136,7 @@ class Suspects {
       crashes.end(offset, pass.isCancelled);
       return this.#commit(partition, pass);
     });
-    const abandoned = Promise.withResolvers<unknown>();
+    const abandoned = withResolvers<unknown>();
     partition.abandoned.addEventListener('abort', abandoned.resolve);
     const hasEnded = await within(aloneMaxMs, Promise.race([ended, abandoned.promise]), this.#deps.runtime);
     if (hasEnded) await Promise.race([cleared, abandoned.promise]);

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Coordinator, groupActionFor, matchingTopics } from '@sendonce/consumer/internal';
 import { describeGroups, leaveGroup, offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { groupBy, platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kafka';
 import type { GroupDescription, RetryOptions, TopicPartitionOffsetAndMetadata } from 'kafkajs-original';
@@ -96,7 +96,7 @@ export class Connection {
 
   /** Sends one request, and resolves with the error of each commit that was refused. */
   async commit({ memberId, generationId }: Membership, commits: readonly Commit[]): Promise<Map<Commit, Error>> {
-    const byTopic = Map.groupBy(commits, ({ topic }) => topic);
+    const byTopic = groupBy(commits, ({ topic }) => topic);
     const topics = Array.from(byTopic, ([name, ofTopic]) => ({
       name,
       partitions: ofTopic.map(({ partition, offset, metadata }) => ({

@@ -1,4 +1,4 @@
-import { backoffMs, platformRuntime } from '@sendonce/kafka-protocol/common';
+import { backoffMs, groupBy, platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { OffsetsByTopicPartition } from 'kafkajs-original';
 import { consumerEvents as events } from '../original.ts';
 import type { Commit } from './connection.ts';
@@ -188,7 +188,7 @@ export class Offsets {
 /** kafkajs gives the partitions of resolved offsets as text, despite its declarations, and those of `commitOffsets` as numbers. */
 function byTopic(commits: readonly Commit[]): OffsetsByTopicPartition['topics'] {
   return Array.from(
-    Map.groupBy(commits, ({ topic }) => topic),
+    groupBy(commits, ({ topic }) => topic),
     ([topic, ofTopic]) => ({
       topic,
       partitions: ofTopic.map(({ partition, offset, metadata }) =>

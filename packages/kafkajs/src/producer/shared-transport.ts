@@ -1,4 +1,4 @@
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError, withResolvers } from '@sendonce/kafka-protocol/common';
 import { compressBatch } from '@sendonce/kafka-protocol/record-batch';
 import type {
   PartitionResult,
@@ -33,7 +33,7 @@ export function sharedTransport(
 
   async function compressAndProduce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
     const earlier = lastTurns.get(brokerId);
-    const turn = Promise.withResolvers<void>();
+    const turn = withResolvers<void>();
     lastTurns.set(brokerId, turn.promise);
     try {
       const compressed = request.partitions.map(compress);

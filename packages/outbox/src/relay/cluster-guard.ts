@@ -1,5 +1,12 @@
 import { randomUUID } from 'node:crypto';
-import { type LogDetails, type Runtime, type SendonceError, within } from '@sendonce/kafka-protocol/common';
+import {
+  type LogDetails,
+  type Resolvers,
+  type Runtime,
+  type SendonceError,
+  within,
+  withResolvers,
+} from '@sendonce/kafka-protocol/common';
 import { clusterMismatchError, isSetupError } from '../model/errors.ts';
 import type { ClientTable, ConflictingClient } from '../postgres/client-table.ts';
 import { Loop } from './loop.ts';
@@ -61,8 +68,8 @@ export class ClusterGuard {
   readonly #label: string;
   readonly #settings: GuardSettings;
   readonly #loop: Loop;
-  readonly #closing = Promise.withResolvers<void>();
-  #started: PromiseWithResolvers<void> | null = Promise.withResolvers();
+  readonly #closing = withResolvers<void>();
+  #started: Resolvers<void> | null = withResolvers();
   #conflicting: readonly ConflictingClient[] = [];
   #silentPolls = 0;
   #hasRegistered = false;

@@ -1,3 +1,4 @@
+import { withResolvers } from '@sendonce/kafka-protocol/common';
 import { InProgressError } from '../model/errors.ts';
 import type { Results } from '../model/statement.ts';
 import { commit, type Response, type Row, requestsOf, resultParsers, type Statement } from '../model/statement.ts';
@@ -82,7 +83,7 @@ class PGliteConnection<Transaction extends PGliteTransaction> implements Connect
   readonly mayBeKept = false;
   isOutsideTransaction = false;
   /** Resolving this ends the `db.transaction()` callback. PGlite then commits, unless the transaction has been rolled back. */
-  readonly end = Promise.withResolvers<void>();
+  readonly end = withResolvers<void>();
   readonly #completion: () => Promise<unknown>;
   readonly #client: Transaction & WithOptions;
   #isOver = false;

@@ -1,4 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
+import { withResolvers } from '@sendonce/kafka-protocol/common';
 import type { Claim } from '../model/claim.ts';
 import { misuse, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
@@ -285,7 +286,7 @@ export class HandlerSession implements RunnerSession {
       const error = misuse('the function of a call used the transaction', 'Read before the call, and write after it');
       return Promise.reject(this.fail(error));
     }
-    const { promise, resolve, reject } = Promise.withResolvers<Result>();
+    const { promise, resolve, reject } = withResolvers<Result>();
     const turn = async (): Promise<void> => {
       const resuming = this.#host.resume();
       if (resuming !== undefined) await resuming;

@@ -5,6 +5,7 @@ import {
   type Runtime,
   reasonOf,
   SendonceError,
+  withResolvers,
 } from '@sendonce/kafka-protocol/common';
 import {
   callback,
@@ -312,7 +313,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     call: (producer: Producer) => T | Promise<T>,
     onFailed?: (error: Error) => void,
   ): Promise<T> {
-    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    const { promise, resolve, reject } = withResolvers<T>();
     const asCaller = captureContext();
     // What the call throws rejects.
     const resume = (producer: Producer): void => resolve(asCaller(async () => call(producer)));

@@ -1,3 +1,4 @@
+import { withResolvers } from '@sendonce/kafka-protocol/common';
 import type { Producer } from '../api/abstract-producer.ts';
 import { abortReason, type ProducerRecord } from '../record/record.ts';
 import { Deadline } from '../time/deadline.ts';
@@ -34,7 +35,7 @@ export class WaitingCall extends Deadline {
     this.#reject = reject;
     this.#signal = signal;
     this.#owner = owner;
-    const { promise, resolve } = Promise.withResolvers<void>();
+    const { promise, resolve } = withResolvers<void>();
     this.left = promise;
     this.#leave = resolve;
     signal?.addEventListener('abort', this.#onAbort, { once: true });

@@ -1,4 +1,5 @@
 import type { Fields } from '@sendonce/kafka-protocol';
+import { withResolvers } from '@sendonce/kafka-protocol/common';
 import type { TransactionOutcome } from '../errors.ts';
 import { asError } from '../errors.ts';
 import type { TransactionInfo } from '../hooks/hooks.ts';
@@ -44,7 +45,7 @@ export class OpenTransaction {
   readonly #pendingPartitions = new Set<Partition>();
   #isAdding = false;
   readonly #abortOnly = new AbortController();
-  readonly #cut = Promise.withResolvers<never>();
+  readonly #cut = withResolvers<never>();
 
   constructor(session: CoordinatedSession, events: TransactionEvents, view: TransactionInfo, untilMs: number) {
     this.view = view;

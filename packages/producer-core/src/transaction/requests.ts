@@ -12,6 +12,7 @@ import {
   type ValueOf,
   type VersionRange,
 } from '@sendonce/kafka-protocol';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { CoordinatorKey, ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import type { ConsumedOffsets } from './consumed-offsets.ts';
 import type { Operation } from './error-actions.ts';
@@ -171,5 +172,5 @@ export function transactionVersionIn({ finalizedFeatures }: ValueOf<typeof apiVe
 }
 
 function byTopic<T extends { readonly topic: string }>(positions: readonly T[]): readonly [string, readonly T[]][] {
-  return [...Map.groupBy(positions, ({ topic }) => topic)];
+  return [...groupBy(positions, ({ topic }) => topic)];
 }

@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall, TransportError } from '@sendonce/kafka-protocol/common';
+import { type Runtime, scheduleLastCall, TransportError, withResolvers } from '@sendonce/kafka-protocol/common';
 import type { Connection } from './connection.ts';
 
 // A setup that stands still has either lost a response or met a slow broker. Waiting serves the second case and starting
@@ -22,7 +22,7 @@ export interface SetupRace {
 
 /** Resolves with the first connection that is ready. Only the first attempt's failure rejects, since a limit may refuse the others. */
 export async function raceSetups({ clock, signal, attempt, onProgress, onStandstill }: SetupRace): Promise<Connection> {
-  const result = Promise.withResolvers<Connection>();
+  const result = withResolvers<Connection>();
   const attempts: AbortController[] = [];
   let cancelCheck = (): void => {};
   let isOver = false;

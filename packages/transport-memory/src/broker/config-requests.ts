@@ -1,4 +1,5 @@
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import { dynamicBrokerConfigs, findBrokerConfigError } from '../config/broker-configs.ts';
 import type { DescribedConfig } from '../config/cluster-configs.ts';
 import { type ConfigDefinition, type Configs, configTypes, itemsOf } from '../config/config-definition.ts';
@@ -83,7 +84,7 @@ export function alterConfigs(
   request: AlterRequest,
 ): ResponseBody<'alterConfigs'> {
   const idOf = ({ resourceType, resourceName }: ConfigResource): string => `${resourceType} ${resourceName}`;
-  const byId = Map.groupBy(request.resources, idOf);
+  const byId = groupBy(request.resources, idOf);
   const alter = (resource: AlteredResource): Outcome => {
     const { resourceType } = resource;
     const configs: readonly ConfigEntry[] = resource.configs;

@@ -1,3 +1,5 @@
+import { groupBy } from '@sendonce/kafka-protocol/common';
+
 /** An unordered set of partitions, each as `topicId/partition`. */
 export type Assignment = ReadonlySet<string>;
 
@@ -19,7 +21,7 @@ export function toAssignment(topics: readonly TopicPartitions[]): Assignment {
 }
 
 export function byTopic(assignment: Assignment): TopicPartitions[] {
-  return [...Map.groupBy(assignment, topicIdOf)].map(([topicId, keys]) => ({
+  return [...groupBy(assignment, topicIdOf)].map(([topicId, keys]) => ({
     topicId,
     partitions: keys.map((key) => Number(key.slice(uuidLength + 1))).toSorted((one, other) => one - other),
   }));

@@ -1,4 +1,5 @@
 import { transactionLogKey, transactionLogValue } from '@sendonce/kafka-protocol';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import { decodeRecords } from '@sendonce/kafka-protocol/record-batch';
 import { encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
 import type { PartitionLog } from '../log/partition-log.ts';
@@ -41,7 +42,7 @@ export function readStates(log: PartitionLog): Map<string, Transaction> {
 }
 
 function encodeState(transaction: Transaction): Buffer {
-  const byTopic = Map.groupBy(transaction.partitions, ({ topic }) => topic);
+  const byTopic = groupBy(transaction.partitions, ({ topic }) => topic);
   return transactionLogValue.encode(valueVersion, {
     producerId: transaction.producerId,
     previousProducerId: transaction.previousProducerId,

@@ -12,6 +12,7 @@
  *   finished. So the table's size is raised beyond what it accepts, and it delivers all messages from the committed offset on.
  */
 import { hash } from 'node:crypto';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { CommitCount } from '../../model/deduplicator.ts';
 import type { ConsumerMessage } from '../../model/message.ts';
 import { extensionIn, packNumbers } from './sections.ts';
@@ -73,7 +74,7 @@ export function keyHashOf(key: Buffer | null): number {
 export function heldKeyFinder({
   keys,
 }: HeldKeys): (message: Pick<ConsumerMessage, 'key' | 'offset'>) => HeldKey | undefined {
-  const byHash = Map.groupBy(keys, (each) => each.hash);
+  const byHash = groupBy(keys, (each) => each.hash);
   const byOffset = new Map(byHash.get(anyKey)?.map((each) => [each.offset, each]));
   return ({ key, offset }) =>
     byHash

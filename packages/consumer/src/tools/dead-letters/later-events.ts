@@ -1,4 +1,4 @@
-import { messageOf } from '@sendonce/kafka-protocol/common';
+import { groupBy, messageOf } from '@sendonce/kafka-protocol/common';
 import { isForbidden } from '../../cluster/forbidden.ts';
 import { failedGroupOf, firstPositionOf, type ReplayRoute } from '../../failure/dead-letter-record.ts';
 import { firstPositionIn } from '../../failure/earlier-positions.ts';
@@ -111,7 +111,7 @@ export class LaterEvents {
   /** Reads the original topics, and returns the effects of the replay for each of them, by topic name. */
   async effects(): Promise<Map<string, KeyEffects>> {
     const byTopic = new Map<string, KeyEffects>();
-    for (const [topic, partitions] of Map.groupBy(this.#partitions.values(), (each) => each.topic)) {
+    for (const [topic, partitions] of groupBy(this.#partitions.values(), (each) => each.topic)) {
       const effects: KeyEffects = { late: 0, replacing: 0, possiblyReplacing: 0, unchecked: 0, reason: null };
       byTopic.set(topic, effects);
       const reader = this.#readerOf(topic);

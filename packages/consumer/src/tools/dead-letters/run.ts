@@ -1,4 +1,4 @@
-import { fieldOf, guarded, SendonceError } from '@sendonce/kafka-protocol/common';
+import { fieldOf, guarded, SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
 import { TransactionError } from '@sendonce/producer-core';
 import { forwarded } from '@sendonce/producer-core/transport';
 import { isForbidden } from '../../cluster/forbidden.ts';
@@ -59,7 +59,7 @@ export class Run {
   /** The timestamps of the dead letters that `select` has chosen, by partition and offset. */
   readonly #chosen: Map<number, number>[] = [];
   readonly #abort = new AbortController();
-  readonly #stopped = Promise.withResolvers<never>();
+  readonly #stopped = withResolvers<never>();
   #hasChosen = false;
   #transaction: Promise<unknown> | undefined;
 

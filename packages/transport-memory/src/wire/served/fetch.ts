@@ -1,4 +1,5 @@
 import { fetch, listOffsets, offsetForLeaderEpoch, protocolErrorCodes, type ValueOf } from '@sendonce/kafka-protocol';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { FetchedPartition } from '../../broker/requests.ts';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
 
@@ -121,7 +122,7 @@ function offsetQueryCheck(topics: readonly OffsetsTopic[], isolationLevel: numbe
   const names = topics.flatMap(({ name, partitions }) =>
     partitions.map(({ partitionIndex }) => `${partitionIndex} ${name}`),
   );
-  const byName = Map.groupBy(names, (name) => name);
+  const byName = groupBy(names, (name) => name);
   return (name: string, { partitionIndex, timestamp }: OffsetsTopic['partitions'][number]): number => {
     if (!isIsolationLevel(isolationLevel)) return UNKNOWN_SERVER_ERROR;
     if (byName.get(`${partitionIndex} ${name}`)!.length > 1) return INVALID_REQUEST;

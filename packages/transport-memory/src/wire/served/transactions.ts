@@ -6,6 +6,7 @@ import {
   listTransactions,
   protocolErrorCodes,
 } from '@sendonce/kafka-protocol';
+import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { PartitionName } from '../../broker/requests.ts';
 import { stateNames } from '../../transaction/state-log.ts';
 import { errorOf, serve } from './served-api.ts';
@@ -157,7 +158,7 @@ export const servedDescribeTransactions = serve({
           transactionStartTimeMs: BigInt(transaction.startedMs),
           producerId: transaction.producerId,
           producerEpoch: transaction.epoch,
-          topics: [...Map.groupBy(transaction.partitions, ({ topic }) => topic)].map(([topic, partitions]) => ({
+          topics: [...groupBy(transaction.partitions, ({ topic }) => topic)].map(([topic, partitions]) => ({
             topic,
             partitions: partitions.map(({ partition }) => partition),
           })),
