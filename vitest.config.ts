@@ -14,17 +14,20 @@ const guarantee = [
   'packages/client/test/released-services.long.test.ts',
   'packages/client/test/released-handlers.long.test.ts',
   'tests/simulation/src/consuming/pinned-seeds.long.test.ts',
+  'packages/transport-kafka/test/conformance-kafka-4.4.long.test.ts',
   'packages/transport-kafka/test/secured.long.test.ts',
   'scripts/docs/getting-started.long.test.ts',
   'scripts/release/oldest-node.long.test.ts',
 ];
 const docsWithServices = 'scripts/docs/services.test.ts';
+/** `npm test` names the files whose server is missing in a variable, because vitest's `--exclude` does not reach projects. */
+const ignored: string[] = ['**/node_modules/**', ...JSON.parse(process.env.TESTS_LEFT_OUT ?? '[]')];
 
 /** The tests that need no servers. */
 export const unit = {
   name: 'unit',
   include: ['{packages,apps,tests}/*/{src,examples}/**/*.test.ts', '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts'],
-  exclude: ['**/node_modules/**', '{bench,tests/*}/test/**', docsWithServices, long],
+  exclude: [...ignored, '{bench,tests/*}/test/**', docsWithServices, long],
   // A process per file would cost more than most files' tests.
   isolate: false,
   setupFiles: ['tests/setup/shared-worker.ts'],
@@ -99,15 +102,15 @@ export default defineConfig({
         test: {
           name: 'services',
           include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts', docsWithServices],
-          exclude: ['**/node_modules/**', long],
+          exclude: [...ignored, long],
           ...serviceTimeouts,
           retry: serviceRetry,
         },
       },
-      { extends: true, test: { name: 'guarantee', include: guarantee, ...longSettings } },
+      { extends: true, test: { name: 'guarantee', include: guarantee, exclude: ignored, ...longSettings } },
       {
         extends: true,
-        test: { name: 'long', include: [long], exclude: ['**/node_modules/**', ...guarantee], ...longSettings },
+        test: { name: 'long', include: [long], exclude: [...ignored, ...guarantee], ...longSettings },
       },
     ],
   },

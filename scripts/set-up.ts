@@ -1,5 +1,5 @@
 import {
-  howToGet,
+  type Program,
   installPrograms,
   mayInstall,
   missingPrograms,
@@ -8,9 +8,9 @@ import {
 
 /**
  * What the tests start and this machine lacks: installed where that may be done without asking (as root on Debian or Ubuntu), elsewhere listed,
- * and nothing is changed. Returns the names of what is still missing; the tests that need it fail and say so.
+ * and nothing is changed. Returns what is still missing.
  */
-export function setUpMachine(withLong: boolean): string[] {
+export function setUpMachine(withLong: boolean): readonly Program[] {
   let missing = missingPrograms(withLong);
   if (missing.length === 0) return [];
   console.log(['This machine lacks what some tests start:', ...missing.map(whatIsMissing)].join('\n  '));
@@ -21,8 +21,5 @@ export function setUpMachine(withLong: boolean): string[] {
     if (missing.length === 0) return [];
     console.log(['Could not be installed:', ...missing.map(whatIsMissing)].join('\n  '));
   }
-  console.log(
-    `To get it:\n${howToGet(missing).replaceAll(/^/gm, '  ')}\nThe tests that need it will fail; all others run.\n`,
-  );
-  return missing.map(({ names }) => names[0]!);
+  return missing;
 }

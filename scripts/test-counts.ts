@@ -8,7 +8,7 @@ export interface TestCounts {
   readonly skipped: number;
 }
 
-const modulesPerProgressLine = 25;
+const progressEveryMs = 15_000;
 
 /** Arguments that make vitest leave its counts in a file. */
 export function countInto(file: string): string[] {
@@ -21,23 +21,31 @@ export function countInto(file: string): string[] {
  */
 export default class CountingReporter implements Reporter {
   #file = '';
-  #modules = 0;
   #endedModules = 0;
+  #endedTests = 0;
+  #progress: NodeJS.Timeout | undefined;
 
   onInit({ config }: Vitest): void {
     this.#file = (config.outputFile as Readonly<Record<string, string>>).counts!;
   }
 
   onTestRunStart(specifications: readonly unknown[]): void {
-    this.#modules = specifications.length;
+    this.#progress = setInterval(() => {
+      const files = `${this.#endedModules} of ${specifications.length} files`;
+      console.log(`${files} and ${this.#endedTests} tests after ${Math.round(process.uptime())} s`);
+    }, progressEveryMs).unref();
+  }
+
+  onTestCaseResult(): void {
+    this.#endedTests += 1;
   }
 
   onTestModuleEnd(): void {
-    if (++this.#endedModules % modulesPerProgressLine !== 0) return;
-    console.log(`${this.#endedModules} of ${this.#modules} files after ${Math.round(process.uptime())} s`);
+    this.#endedModules += 1;
   }
 
   onTestRunEnd(modules: readonly TestModule[]): void {
+    clearInterval(this.#progress);
     const counts = { passed: 0, failed: 0, skipped: 0 };
     for (const module of modules) {
       const failedBefore = counts.failed;

@@ -70,6 +70,12 @@ describe('programs that tests start', () => {
     expect(() => readFileSync(join(folder, 'calls'))).toThrow('ENOENT');
   });
 
+  it('the instructions do not advise setting a variable that is set', () => {
+    asUser(1000);
+    vi.stubEnv('REDIS_URL', 'redis://cache');
+    expect(() => provideProgram(programs.redis)).toThrow(/brew install redis$/);
+  });
+
   it('a Java that is too old, or only says where to get one, is none', () => {
     add('java', 'echo \'openjdk version "11.0.2"\' >&2');
     expect(findProgram(programs.java)).toBeNull();

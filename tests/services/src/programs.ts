@@ -21,6 +21,8 @@ export interface Program {
   readonly suits?: (file: string) => boolean;
   /** What else will do, as an advice. */
   readonly instead?: string;
+  /** The variable that names a running server, for the tests that do not configure or stop theirs. */
+  readonly variable?: string;
   /** A Docker engine can take its place. */
   readonly docker?: true;
   /** Whoever needs it unpacks Debian's package and installs nothing: an installed one would start as a service. */
@@ -51,7 +53,7 @@ export const programs = {
     debian: ['openjdk-17-jre-headless', 'default-jre-headless'],
     homebrew: 'openjdk',
     suits: (file) => javaVersion(file) >= oldestJava,
-    instead: 'set KAFKA_BROKERS=HOST:PORT,… to use a cluster that is there',
+    variable: 'KAFKA_BROKERS',
     docker: true,
   },
   maven: {
@@ -67,7 +69,7 @@ export const programs = {
     debian: ['postgresql'],
     homebrew: 'postgresql',
     folders: postgresFolders,
-    instead: 'set POSTGRES_URL to a running one',
+    variable: 'POSTGRES_URL',
     docker: true,
   },
   pgbouncer: {
@@ -75,7 +77,7 @@ export const programs = {
     usedFor: 'the Postgres store behind a pool of connections',
     debian: ['pgbouncer'],
     homebrew: 'pgbouncer',
-    instead: 'set PGBOUNCER_URL to a running one',
+    variable: 'PGBOUNCER_URL',
   },
   pgpool: {
     names: ['pgpool'],
@@ -89,7 +91,7 @@ export const programs = {
     usedFor: 'the deduplicator’s Redis store, and the demo on real services',
     debian: ['redis-server'],
     homebrew: 'redis',
-    instead: 'set REDIS_URL to a running one',
+    variable: 'REDIS_URL',
   },
   prometheus: {
     names: ['promtool'],
@@ -203,11 +205,13 @@ export function howToGet(missing: readonly Program[]): string {
   const debian = missing.map((program) => program.debian[0]);
   const homebrew = missing.map((program) => program.homebrew);
   const instead = missing.flatMap((program) => program.instead ?? []);
+  const unset = missing.flatMap(({ variable }) => (variable === undefined || process.env[variable] ? [] : variable));
   return [
-    `Debian, Ubuntu: apt-get install ${debian.join(' ')}`,
+    `Debian, Ubuntu: sudo apt-get install ${debian.join(' ')}`,
     `macOS: ${homebrew.map((name) => `brew install ${name}`).join(' && ')}`,
-    ...(missing.some(({ docker }) => docker) ? ['or start Docker'] : []),
+    ...(missing.every(({ docker }) => docker) ? ['or start Docker'] : []),
     ...instead.map((advice) => `or ${advice}`),
+    ...(unset.length > 0 ? [`Some tests can use a running server instead: set ${unset.join(', ')}`] : []),
   ].join('\n');
 }
 

@@ -1,0 +1,20 @@
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { programsNeededBy } from './needed-programs.ts';
+import { repositoryRoot } from './workspaces.ts';
+
+const servers = { KAFKA_BROKERS: 'kafka:9092', POSTGRES_URL: 'postgres://db', REDIS_URL: 'redis://cache' };
+
+it.each([
+  ['a unit test needs nothing', 'scripts/test-counts.test.ts', {}, []],
+  ['a test kit’s server counts', 'packages/client/test/releases.long.test.ts', {}, ['java', 'mvn', 'postgres']],
+  ['a running server replaces a program', 'packages/client/test/releases.long.test.ts', servers, []],
+  [
+    'a test’s own server is never replaced',
+    'scripts/docs/services.test.ts',
+    servers,
+    ['java', 'mvn', 'postgres', 'redis-server'],
+  ],
+])('%s', (_, file, env, expected) => {
+  expect(programsNeededBy(join(repositoryRoot, file), env).map(({ names }) => names[0])).toEqual(expected);
+});

@@ -1,0 +1,35 @@
+/**
+ * Finds the programs that a test file needs, so that `npm test` can leave the file out on a machine that lacks one. A file needs a program
+ * if it starts that program, or if test code that it imports does.
+ */
+import { readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { type Program, programs } from '@sendonce/test-services/programs';
+import { importsOf } from './boundaries/imports.ts';
+
+const kafka = [programs.java, programs.maven];
+
+/** The calls that start programs. A call without arguments takes the server that its variable names, if that is set. */
+const starts: readonly (readonly [call: RegExp, needs: readonly Program[], variable?: string])[] = [
+  [/\bstartKafka\(\)/, kafka, 'KAFKA_BROKERS'],
+  [/\bstartKafka\([^)]|\b(startKafkaBehindProxy|kafkaJars|kafkaToolArgs|mavenJars)\(/, kafka],
+  [/\bstartPostgres\(\)/, [programs.postgres], 'POSTGRES_URL'],
+  [/\bstartPostgres\([^)]/, [programs.postgres]],
+  [/\bstartPgBouncer\(/, [programs.pgbouncer], 'PGBOUNCER_URL'],
+  [/\bstartRedis\(\)/, [programs.redis], 'REDIS_URL'],
+  [/\bstartRedis\([^)]|\bstart(RedisCluster|RedisSentinel|ManagedRedis)\(/, [programs.redis]],
+  [/Sync\('openssl'/, [programs.openssl]],
+];
+
+export function programsNeededBy(testFile: string, env: NodeJS.ProcessEnv): Program[] {
+  const files = new Set([testFile]);
+  const needed = new Set<Program>();
+  for (const file of files) {
+    const source = readFileSync(file, 'utf8');
+    for (const [call, needs, variable = ''] of starts)
+      if (call.test(source) && !env[variable]) for (const program of needs) needed.add(program);
+    for (const { specifier } of importsOf(file, source))
+      if (/^\..*\.testkit\.ts$/.test(specifier)) files.add(join(dirname(file), specifier));
+  }
+  return [...needed];
+}
