@@ -5,6 +5,8 @@ import { LostResultError } from './errors.ts';
 
 const maxResultBytes = 65_536;
 
+type Replacer = (this: unknown, name: string, value: unknown) => unknown;
+
 /** Returns a call's result as JSON, or `null` if the function returned nothing. */
 export function encodeResult(name: string, result: unknown): string | null {
   // A fetch `Response` is refused, because JSON would lose its body.
@@ -12,7 +14,8 @@ export function encodeResult(name: string, result: unknown): string | null {
     throw new LostResultError(name, 'it is a Response');
   let json: string | undefined;
   try {
-    json = JSON.stringify(result, withHiddenMembers());
+    refuseLargeBuffer(result);
+    json = JSON.stringify(result, withinLimit(withHiddenMembers()));
   } catch (cause) {
     throw new LostResultError(name, cause instanceof Error ? cause.message.split('\n')[0]! : 'toJSON threw', { cause });
   }
@@ -28,10 +31,41 @@ export function decodeResult(json: string | null): unknown {
 }
 
 /**
+ * Wraps a replacer so that it throws as soon as the JSON is certain to exceed the limit. Writing all of a huge result would block the process
+ * for seconds, and take many times its memory. The count never exceeds the true size, so no result that fits is refused.
+ */
+function withinLimit(replacer: Replacer): Replacer {
+  let leastBytes = 0;
+  return function (name, given) {
+    if (Array.isArray(given) || types.isTypedArray(given)) refuseAboveLimit(given.length);
+    const value = replacer.call(this, name, given);
+    const isOmitted = value === undefined || typeof value === 'function' || typeof value === 'symbol';
+    if (Array.isArray(this)) leastBytes++;
+    else if (!isOmitted) leastBytes += name.length;
+    if (typeof value === 'string') leastBytes += value.length;
+    refuseAboveLimit(leastBytes);
+    // The members are read through their descriptors, so that no getter runs twice.
+    if (typeof value === 'object' && value !== null)
+      for (const member of Object.keys(value)) refuseLargeBuffer(Object.getOwnPropertyDescriptor(value, member)?.value);
+    return value;
+  };
+}
+
+/** A buffer is checked in advance, since its `toJSON` copies every byte into an array before a replacer sees it. */
+function refuseLargeBuffer(value: unknown): void {
+  if (Buffer.isBuffer(value)) refuseAboveLimit(value.length);
+}
+
+function refuseAboveLimit(leastBytes: number): void {
+  if (leastBytes > maxResultBytes)
+    throw new RangeError(`its JSON has at least ${leastBytes} bytes, and the limit is ${maxResultBytes}`);
+}
+
+/**
  * Returns a replacer that adds the members that `JSON.stringify` leaves out although the value's type has them: getters, an error's message
  * and cause, and scalars that are not enumerable.
  */
-function withHiddenMembers(): (this: unknown, name: string, value: unknown) => unknown {
+function withHiddenMembers(): Replacer {
   // An object with hidden members is replaced by a copy that has them. The copy is reused if the object occurs again, since
   // `JSON.stringify` recognises a cycle by identity.
   let copies: Map<object, object> | undefined;
