@@ -2,7 +2,7 @@ import type { CallRecord, CallRecords, CallState, FoundCalls, Transaction } from
 import type { Entry } from '../job/batch-plan.ts';
 import { isSamePayload } from '../key/fingerprint.ts';
 import { derivationKeyOf } from '../legacy/alias-reader.ts';
-import { type CallRow, callsIn, type StoredCallState, statePrefix } from '../model/call-rows.ts';
+import { type CallRow, callsIn, statePrefix, stateRowOf } from '../model/call-rows.ts';
 import { type CallingTransaction, type CallStore, type CallView, type Predecessor, StaleRun } from '../model/calls.ts';
 import { StoreBehindError } from '../model/errors.ts';
 import { type CallForecast, unlessNotSetUp } from './call-forecast.ts';
@@ -74,10 +74,9 @@ export class EventCalls implements CallRecords {
 
   async write(states: ReadonlyMap<string, CallState>, keepMs: number): Promise<void> {
     const { fingerprint, note } = this.#entry;
-    const rows = Array.from(states, ([name, state]) => {
-      const stored: StoredCallState = { ...state, fingerprint: fingerprint?.toString('base64') ?? null, note };
-      return { name: statePrefix + name, result: JSON.stringify(stored) };
-    });
+    const rows = Array.from(states, ([name, state]) =>
+      stateRowOf(name, { ...state, fingerprint: fingerprint?.toString('base64') ?? null, note }),
+    );
     if ((await this.#store.write(this.#view, rows, keepMs)) === null) this.#fail(new StaleRun());
   }
 

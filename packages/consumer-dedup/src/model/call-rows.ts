@@ -20,6 +20,12 @@ export interface StoredCallState extends CallState {
   readonly note: string | null;
 }
 
+/** Returns the row of a call's state. Its JSON is ASCII, since it quotes providers, whose characters a LATIN1 database may refuse. */
+export function stateRowOf(name: string, state: StoredCallState): CallRow {
+  const escaped = (unit: string): string => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return { name: statePrefix + name, result: JSON.stringify(state).replace(/[\u0080-\uffff]/g, escaped) };
+}
+
 /** Groups the rows of one event by call name, giving each call's result row and parsed state. */
 export function callsIn<Row extends CallRow>(
   rows: readonly Row[],
@@ -39,13 +45,20 @@ export interface CallSummary {
   readonly outcome: 'succeeded' | 'unknown' | 'failed';
   readonly atMs: number;
   readonly result: string | null;
+  readonly failedResponse?: CallState['failedResponse'];
 }
 
 /** Summarises each external call of one event, for tools that show the calls to an operator. */
 export function callSummaries(rows: readonly (CallRow & { readonly recordedAtMs: number })[]): CallSummary[] {
   return Array.from(callsIn(rows), ([name, { resultRow, state }]) =>
     resultRow === undefined
-      ? { name, outcome: state!.isInDoubt ? 'unknown' : 'failed', atMs: state!.startedAtMs, result: null }
+      ? {
+          name,
+          outcome: state!.isInDoubt ? 'unknown' : 'failed',
+          atMs: state!.startedAtMs,
+          result: null,
+          failedResponse: state!.failedResponse,
+        }
       : { name, outcome: 'succeeded', atMs: resultRow.recordedAtMs, result: resultRow.result },
   );
 }

@@ -25,6 +25,8 @@ export interface CallState {
    * not know this field takes the call for an interrupted one.
    */
   readonly whyResultLost?: string | undefined;
+  /** The last response for which `fetchJson` threw, redacted, for operators. A release that does not know this field drops it. */
+  readonly failedResponse?: { readonly status: number; readonly excerpt: string } | undefined;
   /** The errors of this call that the handler caught before it made another call. A later run of the handler gets the same errors again. */
   readonly failures: readonly { readonly step: number; readonly error: unknown }[];
 }
