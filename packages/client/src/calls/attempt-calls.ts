@@ -5,11 +5,13 @@ import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka
 import { type Attempt, type CallRecords, type Claim, type FoundCalls, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
 import { afterEnd, isLostResultOf, LostResultError, misused, waiting } from './errors.ts';
+import type { ResponseNotes } from './fetch-json.ts';
 import type { GroupCalls } from './group-calls.ts';
 import { CallHistory, type Outcome } from './history.ts';
 import { errorsIn, retriableIn, retryAfterMsOf } from './provider-errors.ts';
 import { ReplayOrder } from './replay-order.ts';
 import { after, type Request, type RequestListener, send } from './request.ts';
+import { excerptOf } from './response-excerpt.ts';
 import { decodeResult, encodeResult } from './result.ts';
 
 // The sequence of one `call`. history.ts explains what is recorded and what a rerun replays, and why.
@@ -337,13 +339,16 @@ export class AttemptCalls {
     const history = this.#history!;
     if (leftRunning.isRunning(idempotencyKey))
       this.#group.reportOverlap(name, idempotencyKey, this.#claim?.eventKey, this.#host);
+    const notes: ResponseNotes = { keepsExcerpts: this.#records !== null, lastFailed: null, odd: null };
     let returned: unknown;
     try {
       const listener = this.#listenerFor(call, idempotencyKey);
       returned = await this.#attempt.runCall(() =>
-        send({ name, timeoutMs, work }, idempotencyKey, abandoned, settings.runtime, listener),
+        send({ name, timeoutMs, work }, idempotencyKey, abandoned, settings.runtime, listener, notes),
       );
     } catch (error) {
+      if (notes.keepsExcerpts && notes.lastFailed !== null)
+        history.noteFailedResponse(name, await excerptOf(notes.lastFailed, settings.redact));
       if (isLostResultOf(name, error)) throw error;
       if (abandoned.aborted) throw abandoned.reason;
       if (this.#mustWithhold(call, error)) {
@@ -354,6 +359,8 @@ export class AttemptCalls {
       }
       history.fail(name, error);
       return { error };
+    } finally {
+      if (notes.odd !== null) this.#group.warnOfOddBody(name, notes.odd, this.#claim?.eventKey, this.#host);
     }
     return { result: encodeResult(name, returned) };
   }

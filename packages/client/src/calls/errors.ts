@@ -44,7 +44,7 @@ export class LostResultError extends UnprocessableError {
 
   constructor(name: string, problem: string, options: ErrorOptions = {}) {
     super(
-      `The call "${name}" was made, but its result cannot be recorded: ${problem}. It is not repeated. Return only the fields that the handler needs, and give the call a "recover" option that returns a result with which the handler can finish this event. That result is recorded, and final.`,
+      `The call "${name}" was made, but its result cannot be recorded: ${problem}. It is not repeated. Make the call accept and return only the fields that the handler needs, and give it a "recover" option that returns a result with which the handler can finish this event. That result is recorded, and final.`,
       { code: 'CALL_RESULT', ...options },
     );
     this.callName = name;

@@ -1,20 +1,48 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
-import type { FetchJson, FetchJsonInit } from '../model/call.ts';
+import type { FetchJson } from '../model/call.ts';
 import { LostResultError } from './errors.ts';
-import { requestOf, withoutSecretsOf } from './http-request.ts';
+import { readBody, readStart } from './http-body.ts';
+import { formAdviceFor, type RequestOptions, requestOf } from './http-request.ts';
 import {
   codeIn,
+  failureOfBody,
   failureOfConnection,
+  failureOfRequest,
   failureOfResponse,
   type HttpFailure,
   httpError,
-  parseBody,
+  refusalByFetch,
 } from './http-response.ts';
+import { checkedVerdict, malformed, type OddBody, uncheckedVerdict, type Verdict } from './http-result.ts';
+import { withoutSecretsOf } from './http-secrets.ts';
+import type { FailedResponse } from './response-excerpt.ts';
 
-type Exchange = { readonly body: unknown } | { readonly failure: HttpFailure };
+/**
+ * What `fetchJson` notes about its responses, for the call to store or log when its function has ended. These are fields and not callbacks,
+ * since the function's argument would keep a callback's whole scope in memory (see `contextOf` in request.ts).
+ */
+export interface ResponseNotes {
+  /** Whether the excerpt of a failed response is stored with the call. */
+  readonly keepsExcerpts: boolean;
+  lastFailed: FailedResponse | null;
+  /** Describes a body that was returned without a schema, and is hardly the provider's result. */
+  odd: `${OddBody} from ${string}` | null;
+}
+
+interface Received {
+  readonly response: Response;
+  readonly text: string;
+  /** What the body means, or `null` if the status is not in the 200s. */
+  readonly verdict: Verdict | null;
+}
 
 /** The codes of a body that has arrived, but cannot be decompressed. */
 const brokenEncoding = /^(Z_|ERR__ERROR_)/;
+const defaultMaxResponseBytes = 64 * 2 ** 20;
+/** More of a failed response is read than its error keeps, so that a credential is masked before the cut can split it. */
+const maxFailedBytes = 128 * 2 ** 10;
+const seeExcerpt = '"sendonce find --values" shows the response';
+const seeBody = `The error's "body" has the response`;
 
 /** Creates `fetchJson` for one run of a call's function. */
 export function fetchJsonFor(
@@ -22,42 +50,72 @@ export function fetchJsonFor(
   idempotencyKey: string,
   controller: AbortController,
   runtime: Runtime,
+  notes: ResponseNotes,
 ): FetchJson {
   /** The requests other than GET that were not refused. While there is one, another request's refusal does not speak for the call. */
   let unrefused = 0;
 
-  async function exchange(request: Request, signal: AbortSignal): Promise<Exchange> {
-    const { origin } = new URL(request.url);
-    let response: Response | undefined;
-    try {
-      response = await fetch(request, { signal });
-      if (response.ok) return { body: parseBody(await response.text(), response.headers) };
-    } catch (error) {
-      // A body that was cut off may arrive on a retry. One that is malformed would be so again, after a second effect.
-      if (response !== undefined && (codeIn(error) === 'SyntaxError' || brokenEncoding.test(codeIn(error))))
-        throw new LostResultError(name, `${origin} responded with status ${response.status} and a malformed body`);
-      controller.signal.throwIfAborted();
-      return { failure: failureOfConnection(origin, error, request.redirect === 'follow') };
-    }
-    const text = withoutSecretsOf(request, await response.text().catch(() => ''));
-    return { failure: failureOfResponse(origin, response, text, runtime.wallClockMs()) };
+  function errorOf(failure: HttpFailure, weight: number): Error {
+    if (failure.isRefusal) unrefused -= weight;
+    return httpError(failure, !failure.isRefusal || unrefused > 0);
   }
 
-  return async <T>(url: string | URL, init: FetchJsonInit = {}): Promise<T> => {
+  return async <T>(url: string | URL, init: RequestOptions = {}): Promise<T> => {
     controller.signal.throwIfAborted();
     const request = init.signal?.aborted ? 'its signal has aborted' : requestOf(url, init, idempotencyKey);
-    if (typeof request === 'string') {
-      const message = `The call "${name}" cannot send its request: ${request}.`;
-      throw httpError({ message, kind: 'ordinary', isRefusal: true }, unrefused > 0);
-    }
+    if (typeof request === 'string') throw errorOf(failureOfRequest(name, request, true), 0);
+    const { origin } = new URL(request.url);
     const weight = request.method === 'GET' ? 0 : 1;
     unrefused += weight;
-    const outcome = await exchange(
-      request,
-      init.signal ? AbortSignal.any([controller.signal, init.signal]) : controller.signal,
-    );
-    if ('body' in outcome) return outcome.body as T;
-    if (outcome.failure.isRefusal) unrefused -= weight;
-    throw httpError(outcome.failure, !outcome.failure.isRefusal || unrefused > 0);
+    const signal = init.signal ? AbortSignal.any([controller.signal, init.signal]) : controller.signal;
+    const { response, text, verdict } = await exchange(request, init, signal).catch((error: unknown) => {
+      controller.signal.throwIfAborted();
+      const follows = request.redirect === 'follow';
+      throw errorOf(refusalByFetch(name, error, follows) ?? failureOfConnection(origin, error, follows), weight);
+    });
+    if (verdict?.kind === 'result') {
+      if (verdict.odd !== null) notes.odd = `${verdict.odd} from ${origin}`;
+      return verdict.value as T;
+    }
+
+    const { status } = response;
+    const masked = withoutSecretsOf(request, idempotencyKey, text.slice(0, maxFailedBytes));
+    let error: Error;
+    if (verdict?.kind === 'lost') {
+      const where = text !== '' && notes.keepsExcerpts ? `. ${seeExcerpt}` : '';
+      error = new LostResultError(name, `${origin} responded with status ${status} and ${verdict.what}${where}`);
+    } else {
+      const failure =
+        verdict === null
+          ? failureOfResponse(origin, response, masked, runtime.wallClockMs())
+          : failureOfBody(origin, status, masked, verdict.what);
+      const where = text === '' ? '' : ` ${notes.keepsExcerpts ? seeExcerpt : seeBody}.`;
+      const advice = failure.kind === 'unprocessable' ? formAdviceFor(request, init) : '';
+      error = errorOf({ ...failure, message: failure.message + advice + where }, weight);
+    }
+    notes.lastFailed = { status, text: masked, error };
+    throw error;
   };
+}
+
+/** Sends the request and reads its response. Rejects if no response arrives, or only part of a successful one. */
+async function exchange(request: Request, init: RequestOptions, signal: AbortSignal): Promise<Received> {
+  const { schema, maxResponseBytes = defaultMaxResponseBytes } = init;
+  const response = await fetch(request, { signal });
+  if (!response.ok) return { response, text: await readStart(response, maxFailedBytes).catch(() => ''), verdict: null };
+  let text: string | null;
+  try {
+    text = await readBody(response, maxResponseBytes);
+  } catch (error) {
+    // A body that was cut off may arrive on a retry. One that is malformed would be so again, after a second effect.
+    if (!brokenEncoding.test(codeIn(error))) throw error;
+    return { response, text: '', verdict: malformed };
+  }
+  if (text === null) {
+    const what = `a body that is too large to read (maxResponseBytes is ${maxResponseBytes})`;
+    return { response, text: '', verdict: { kind: 'lost', what } };
+  }
+  const { headers } = response;
+  const verdict = schema === undefined ? uncheckedVerdict(text, headers) : await checkedVerdict(text, headers, schema);
+  return { response, text, verdict };
 }

@@ -1,4 +1,4 @@
-import { UnprocessableError } from '@sendonce/consumer';
+import { type Redactor, UnprocessableError } from '@sendonce/consumer';
 import type { HandlerHost } from '@sendonce/consumer/internal';
 import { callKeyReader } from '@sendonce/consumer-dedup/internal';
 import { type Runtime, reasonOf } from '@sendonce/kafka-protocol/common';
@@ -13,6 +13,7 @@ export interface CallSettings {
   readonly isBatch: boolean;
   readonly telemetry: CallTelemetry | undefined;
   readonly log: Log;
+  readonly redact: Redactor | undefined;
   /** The consumer's clock and timers. */
   readonly runtime: Runtime;
 }
@@ -20,6 +21,8 @@ export interface CallSettings {
 const maxRememberedWaits = 10_000;
 const maxRememberedOverlaps = 10_000;
 const maxRememberedLosses = 10_000;
+/** A call's name may contain an ID, so the warnings about odd bodies stop after this many names. */
+const maxOddBodyWarnings = 100;
 
 /**
  * The state that all calls of one consumer share. It logs their warnings, and carries caught failures from one run of a handler to the
@@ -36,6 +39,7 @@ export class GroupCalls {
   readonly #overlaps = new Set<string>();
   /** Why a call's result was lost, by idempotency key, for as long as Postgres has not stored that. */
   readonly #lostResults = new Map<string, string>();
+  readonly #namesWithOddBodies = new Set<string>();
   #readKey: ReturnType<typeof callKeyReader> | undefined;
   #hasWarned = false;
 
@@ -98,6 +102,18 @@ export class GroupCalls {
     log(
       `Group "${groupId}" does not keep its keys in Postgres, so call() records nothing: whenever a handler runs again, its calls are repeated with the same idempotencyKey. Pass that key to the provider.`,
       { code: 'SENDONCE_CALLS_NOT_RECORDED', groupId },
+    );
+  }
+
+  warnOfOddBody(name: string, odd: string, eventKey: string | undefined, host: HandlerHost): void {
+    const names = this.#namesWithOddBodies;
+    if (names.has(name) || names.size === maxOddBodyWarnings) return;
+    names.add(name);
+    const { groupId, log } = this.settings;
+    const { topic, partition } = host.messages[0]!;
+    log(
+      `The call "${name}" of group "${groupId}" for ${eventOf(eventKey, host)} got ${odd}, which fetchJson returned as text. If you expect JSON, check what the provider did, and pass fetchJson a schema, so that such a response fails the call.`,
+      { code: 'SENDONCE_CALL_NOT_JSON', groupId, topic, partition },
     );
   }
 

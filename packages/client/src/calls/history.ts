@@ -99,6 +99,7 @@ interface Entry {
   hadOtherPayload: boolean;
   /** Why the result of a request that succeeded could not be recorded, or `undefined` if no result was lost. */
   whyResultLost: string | undefined;
+  failedResponse: CallState['failedResponse'];
   isRunning: boolean;
   failures: Failure[];
   /** How many of the call's outcomes the handler has received in this run. The failures come first, and then the result. */
@@ -253,6 +254,7 @@ export class CallHistory {
     entry.failures = entry.failures.filter(({ isStored }) => isStored);
     entry.delivered = entry.failures.length + 1;
     entry.result = result;
+    entry.failedResponse = undefined;
     entry.endStep = this.#step;
   }
 
@@ -272,6 +274,11 @@ export class CallHistory {
   /** Notes that the handler returned while it was still waiting for this call's result, which leaves the call unsettled. */
   markUndelivered(name: string): void {
     this.#entries.get(name)!.delivered = 0;
+  }
+
+  /** Keeps a response for operators, until another fails or the call succeeds. It has no bearing on what is replayed. */
+  noteFailedResponse(name: string, response: CallState['failedResponse']): void {
+    this.#entries.get(name)!.failedResponse = response;
   }
 
   fail(name: string, error: unknown): void {
@@ -384,6 +391,7 @@ export class CallHistory {
       doubt: doubtOf(state),
       hadOtherPayload,
       whyResultLost,
+      failedResponse: state.failedResponse,
       failures,
       isRunning: false,
       delivered: 0,
@@ -418,6 +426,7 @@ export class CallHistory {
         isOnlyUnclear: doubt === 'unclear' || undefined,
         hadOtherPayload: entry.hadOtherPayload || undefined,
         whyResultLost: entry.whyResultLost,
+        failedResponse: entry.failedResponse,
         failures,
       });
       entry.isChanged = false;

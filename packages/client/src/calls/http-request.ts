@@ -1,22 +1,29 @@
-/** Builds the request of `fetchJson`, and finds the credentials in it. */
+/** Builds the request of `fetchJson`. */
 
+import type { ValueSchema } from '@sendonce/consumer';
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import type { FetchJsonInit } from '../model/call.ts';
 import { refuseLossy } from '../model/json.ts';
 
 const rawBodyTag = /^\[object (URLSearchParams|FormData|Blob|File|ArrayBuffer)\]$/;
-const credentialName = /auth|(?<!idempotency-)key|token|secret|passw|cookie|sig/i;
+const formType = /^(application\/x-www-form-urlencoded|multipart\/form-data)/i;
 /** A stream as the body needs this option, which the DOM's type `RequestInit` lacks. */
 const allowingStreams = { duplex: 'half' } as const;
 
-/** Shorter values are not masked, since they would match ordinary words. */
-const minSecretLength = 8;
+export interface RequestOptions extends FetchJsonInit {
+  readonly schema?: ValueSchema<unknown> | undefined;
+}
 
 /** Returns the request, or what is wrong with the arguments. The errors of `fetch` quote the URL and headers, so none is passed on. */
-export function requestOf(url: string | URL, init: FetchJsonInit, idempotencyKey: string): Request | string {
+export function requestOf(url: string | URL, init: RequestOptions, idempotencyKey: string): Request | string {
   const target = URL.parse(String(url));
   if (target === null || !/^https?:$/.test(target.protocol)) return 'its URL must start with http:// or https://';
   if (target.username || target.password) return 'its URL has credentials, which belong in the Authorization header';
+  const { schema, maxResponseBytes } = init;
+  if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
+    return 'its schema must be a Standard Schema, such as one from Zod or Valibot';
+  if (maxResponseBytes !== undefined && !(typeof maxResponseBytes === 'number' && maxResponseBytes >= 1))
+    return 'its maxResponseBytes must be a positive number';
   let body = init.body ?? null;
   try {
     if (body !== null && !isRaw(body)) body = JSON.stringify(body, refuseLossy);
@@ -54,14 +61,12 @@ function isRaw(body: unknown): boolean {
   );
 }
 
-/** Masks the request's credentials in a text from the provider, which may quote them. A webhook's path is a credential too. */
-export function withoutSecretsOf(request: Request, text: string): string {
-  const { pathname, search, searchParams } = new URL(request.url);
-  const values = [...request.headers, ...searchParams].flatMap(([name, value]) =>
-    credentialName.test(name) ? [value, ...value.split(/[\s;]+/)] : [],
-  );
-  return [pathname + search, pathname, ...values]
-    .filter((secret) => secret.length >= minSecretLength)
-    .flatMap((secret) => [secret, encodeURIComponent(secret), secret.replaceAll('/', '\\/')])
-    .reduce((masked, secret) => masked.replaceAll(secret, '***'), text);
+/**
+ * Returns a sentence for the error of a rejected request whose object was declared as a form, and otherwise an empty string. Such an object
+ * is still sent as JSON, since some providers read JSON whatever its declared type.
+ */
+export function formAdviceFor({ headers }: Request, { body }: RequestOptions): string {
+  return body != null && !isRaw(body) && formType.test(headers.get('content-type') ?? '')
+    ? ' The body was sent as JSON. For a form, pass URLSearchParams or FormData, and no Content-Type.'
+    : '';
 }

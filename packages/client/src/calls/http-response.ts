@@ -1,8 +1,9 @@
-/** Decides what a response or a failed connection means for `fetchJson`. It does no I/O. */
+/** Decides what a failed request means for `fetchJson`. It does no I/O. */
 
 import { UnprocessableError } from '@sendonce/consumer';
 import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { FetchJsonError } from '../model/call.ts';
+import { jsonIn } from './http-result.ts';
 import { errorsIn, isRefusal } from './provider-errors.ts';
 
 export const httpErrorCode = 'CALL_HTTP';
@@ -14,6 +15,18 @@ const refusingStatus = /^(30[78]|4(?!08|09)\d\d|503)$/;
 /** The statuses that blame the service's configuration. The event is not at fault, so it is not dead-lettered at once. */
 const configurationStatus = /^(3\d\d|401|403|407)$/;
 const untrustedCertificate = /CERT|^UNABLE_TO_VERIFY_LEAF_SIGNATURE$/;
+/** The codes with which `fetch` refuses a request before it connects. */
+const unsendable = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED)$/;
+/** The messages of `fetch` that name a header, and quote no value. */
+const refusedHeader = /^(?:invalid )?([\w-]{1,64}) header(?: not supported)?$/;
+/** The problems that `fetch` finds only while it sends the body, by their codes. The provider may have received a part. */
+const bodyProblems = new Map([
+  [
+    'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH',
+    'its Content-Length header does not match its body, so leave that header out',
+  ],
+  ['ERR_INVALID_ARG_TYPE', 'fetch refuses a type in it, such as a stream of objects as the body'],
+]);
 
 export interface HttpFailure {
   readonly message: string;
@@ -24,23 +37,39 @@ export interface HttpFailure {
   readonly body?: unknown;
 }
 
-/**
- * Parses a body. One that is not declared as JSON is parsed only if it is an object or an array, since a text such as a long numeric ID
- * would not survive that.
- * @throws {SyntaxError} if the body is declared as JSON, and is none.
- */
-export function parseBody(text: string, headers: Headers): unknown {
-  if (text.trim() === '') return undefined;
-  if (/[/+]json\s*(;|$)/i.test(headers.get('content-type') ?? '')) return JSON.parse(text);
-  return /^\s*[{[]/.test(text) ? jsonOrText(text) : text;
+function errorBodyOf(text: string): unknown {
+  const kept = text.slice(0, maxErrorBodyLength);
+  const json = jsonIn(kept);
+  return json === undefined && kept !== '' ? kept : json;
 }
 
-function jsonOrText(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return text;
-  }
+export function failureOfRequest(name: string, problem: string, isRefusal: boolean): HttpFailure {
+  return { message: `The call "${name}" cannot send its request: ${problem}.`, kind: 'ordinary', isRefusal };
+}
+
+/** Returns the failure of a request that `fetch` itself refuses to send, which waiting cannot cure, or `null` for any other error. */
+export function refusalByFetch(name: string, error: unknown, mayBeRedirected: boolean): HttpFailure | null {
+  const code = codeIn(error);
+  const message = String(fieldOf(fieldOf(error, 'cause'), 'message'));
+  if (message === 'bad port')
+    return failureOfRequest(name, 'fetch blocks the port of its URL, so use another', !mayBeRedirected);
+  if (bodyProblems.has(code)) return failureOfRequest(name, bodyProblems.get(code)!, false);
+  if (!unsendable.test(code)) return null;
+  const header = refusedHeader.exec(message)?.[1];
+  const what =
+    header === undefined ? `one of its options (${code})` : `its ${header} header, so correct or remove that`;
+  return failureOfRequest(name, `fetch refuses ${what}`, true);
+}
+
+/** Returns the failure of a request with a schema whose successful response is not JSON. */
+export function failureOfBody(origin: string, status: number, text: string, what: string): HttpFailure {
+  return {
+    message: `${origin} responded with status ${status} and ${what} instead of JSON.`,
+    kind: 'ordinary',
+    isRefusal: false,
+    status,
+    body: errorBodyOf(text),
+  };
 }
 
 export function failureOfResponse(origin: string, response: Response, text: string, nowMs: number): HttpFailure {
@@ -53,7 +82,7 @@ export function failureOfResponse(origin: string, response: Response, text: stri
     isRefusal: has(refusingStatus) && !redirected,
     status,
     retryAfterMs: delayMsOf(headers.get('retry-after') ?? '', nowMs),
-    body: text === '' ? undefined : jsonOrText(text.slice(0, maxErrorBodyLength)),
+    body: errorBodyOf(text),
   };
 }
 

@@ -66,7 +66,10 @@ export function decodeError(recorded: unknown): unknown {
     ...fields,
     ...(errors && { errors: errors.map(decodeError) }),
   };
-  return Object.defineProperties(error, Object.getOwnPropertyDescriptors(own));
+  Object.defineProperties(error, Object.getOwnPropertyDescriptors(own));
+  // As in the original error of `fetchJson`, the body is not enumerable, so that loggers leave it out.
+  if (fields.code === httpErrorCode && 'body' in own) Object.defineProperty(error, 'body', { enumerable: false });
+  return error;
 }
 
 function classIdOf(prototype: object): string {

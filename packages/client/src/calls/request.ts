@@ -1,7 +1,7 @@
 import { RunningItems, type Runtime, withResolvers } from '@sendonce/kafka-protocol/common';
 import type { HttpCallContext } from '../model/call.ts';
 import { stillRunning, timedOut } from './errors.ts';
-import { fetchJsonFor } from './fetch-json.ts';
+import { fetchJsonFor, type ResponseNotes } from './fetch-json.ts';
 import { isPermanent } from './provider-errors.ts';
 
 // How long a call's function is awaited.
@@ -40,6 +40,7 @@ export async function send(
   abandoned: AbortSignal,
   runtime: Runtime,
   listener: RequestListener,
+  notes: ResponseNotes,
 ): Promise<unknown> {
   const timeoutMs = ownTimeoutMs ?? defaultTimeoutMs;
   const limitMs = ownTimeoutMs === undefined ? defaultLimitMs : ownTimeoutMs + graceMs;
@@ -63,7 +64,7 @@ export async function send(
     controller.abort(abandoned.aborted ? abandoned.reason : timedOut(name, timeoutMs));
   });
   try {
-    running = Promise.resolve(work(contextOf(name, idempotencyKey, controller, runtime)));
+    running = Promise.resolve(work(contextOf(name, idempotencyKey, controller, runtime, notes)));
     running.then(resolve, reject);
     return await promise;
   } catch (cause) {
@@ -86,10 +87,11 @@ function contextOf(
   idempotencyKey: string,
   controller: AbortController,
   runtime: Runtime,
+  notes: ResponseNotes,
 ): HttpCallContext {
   return {
     idempotencyKey,
-    fetchJson: fetchJsonFor(name, idempotencyKey, controller, runtime),
+    fetchJson: fetchJsonFor(name, idempotencyKey, controller, runtime, notes),
     // Node creates a controller's signal on first use, which is costly, so a function that ignores it should not pay for it.
     get signal() {
       return controller.signal;

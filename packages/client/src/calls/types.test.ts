@@ -1,12 +1,15 @@
 import type { PGlite } from '@electric-sql/pglite';
 import type { Pool, PoolClient } from 'pg';
 import { expectTypeOf, it } from 'vitest';
+import { z } from 'zod';
 import {
   type Call,
   type CallContext,
   type CallOptions,
   type Client,
   createClient,
+  type FetchJson,
+  type FetchJsonInit,
   type HandlerContext,
 } from '../index.ts';
 
@@ -36,6 +39,34 @@ it('fetchJson and recover have the call’s type, and a context or options witho
     direct: charge({ idempotencyKey: 'key', signal }),
   });
   expectTypeOf(resultsOf).returns.resolves.toExtend<{ fetched: { id: string }; plain: string }>();
+});
+
+it('a schema types the result of fetchJson, and options without one fit every result', () => {
+  const schema = z.object({ id: z.string().transform(Number) });
+  const resultsOf = async (call: Call, fetchJson: FetchJson, init: FetchJsonInit, all: Parameters<FetchJson>) => ({
+    checked: await call('a', ({ fetchJson }) => fetchJson('url', { ...init, schema })),
+    untyped: await fetchJson('url', init),
+    stated: [await fetchJson<string>('url', init), await fetchJson<string>(...all)],
+  });
+  expectTypeOf(resultsOf).returns.resolves.toEqualTypeOf<{
+    checked: { id: number };
+    untyped: unknown;
+    stated: string[];
+  }>();
+  // @ts-expect-error The schema's output is no string.
+  expectTypeOf((fetchJson: FetchJson) => fetchJson<string>('url', { schema })).toBeFunction();
+});
+
+it('a fake fetchJson that knows no schema compiles', () => {
+  const fakesOf = (real: FetchJson): FetchJson[] => [
+    async <T>() => ({}) as T,
+    async <T>(url: string | URL, init?: FetchJsonInit) => [url, init] as T,
+    async (url, init) => JSON.parse(`${url.toString()} ${init?.body}`),
+    async (_, { body } = {}) => body as never,
+    (url, init) => real(url, { ...init, method: 'PUT' }),
+    (...all) => real(...all),
+  ];
+  expectTypeOf(fakesOf).toBeFunction();
 });
 
 it('every handler but a batch’s has call, and one without keys has no client', () => {

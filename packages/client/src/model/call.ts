@@ -1,3 +1,5 @@
+import type { ValueSchema } from '@sendonce/consumer';
+
 /** What a call's function passes on to a provider's SDK. */
 export interface CallContext {
   /**
@@ -19,15 +21,30 @@ export interface HttpCallContext extends CallContext {
 
 /**
  * Sends an HTTP request with the call's `Idempotency-Key` and signal, and resolves to the parsed body: `undefined` if it is empty, and text
- * if it is not JSON. `T` is not checked.
- * @throws {FetchJsonError} if no response arrives, or its status is not in the 200s.
+ * if it is not JSON. `T` is checked only if you pass a `schema`.
+ * @throws {FetchJsonError} if no response arrives, if its status is not in the 200s, or if it is not the JSON that a `schema` needs.
  */
-export type FetchJson = <T = unknown>(url: string | URL, init?: FetchJsonInit) => Promise<T>;
+export type FetchJson = {
+  <T = unknown>(
+    url: string | URL,
+    init?: FetchJsonInit & {
+      /** A Standard Schema, as for `decode`, whose output is the result. JSON that does not match fails the event with `CALL_RESULT`. */
+      readonly schema?: ValueSchema<T> | undefined;
+    },
+  ): Promise<T>;
+  // `Parameters<FetchJson>` reads the last signature, and those options must fit every `T`.
+  <T = unknown>(url: string | URL, init?: FetchJsonInit): Promise<T>;
+};
 
 /** The options of `fetch`. With a `body`, the method defaults to POST. Redirects are followed only with `redirect: 'follow'`. */
 export interface FetchJsonInit extends Omit<RequestInit, 'body'> {
   /** A value to send as JSON, or any body that `fetch` takes. */
   readonly body?: unknown;
+  /**
+   * The largest body of a successful response, after decompression. A larger one fails the event with `CALL_RESULT`.
+   * @defaultValue `67_108_864` (64 MiB)
+   */
+  readonly maxResponseBytes?: number | undefined;
 }
 
 /** An error of `fetchJson`. A rerun of the handler gets the same fields. */

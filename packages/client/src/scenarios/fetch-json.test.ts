@@ -3,7 +3,12 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { inspect } from 'node:util';
+import { gzipSync } from 'node:zlib';
+import { callSummaries } from '@sendonce/consumer-dedup/internal';
+import { type } from 'arktype';
+import * as v from 'valibot';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { z } from 'zod';
 import { fetchJsonFor } from '../calls/fetch-json.ts';
 import { UnprocessableError } from '../index.ts';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
@@ -16,8 +21,18 @@ const reply =
     response.writeHead(status, headers).end(body);
 const cutOff = (status) => (response) =>
   response.writeHead(status, { ...json, 'content-length': 99 }).write('{"id"', () => response.socket.end());
-const fetcher = (controller = new AbortController()) =>
-  fetchJsonFor('charge', 'key-1', controller, { wallClockMs: () => nowMs } as never);
+const fetcher = (controller = new AbortController(), notes = { keepsExcerpts: false, lastFailed: null, odd: null }) =>
+  fetchJsonFor('charge', 'key-1', controller, { wallClockMs: () => nowMs } as never, notes);
+/** Writes `chunk` again and again, until the client closes the connection. */
+const endless =
+  (status, chunk, headers = {}) =>
+  (response) => {
+    const write = (error?) => error || response.write(chunk, (failed) => setImmediate(write, failed));
+    response.writeHead(status, headers);
+    write();
+  };
+const page = '<!doctype html><html><h1>Back soon</h1></html>';
+const schema = z.object({ id: z.string() });
 const failureOf = (promise) => promise.then(expect.unreachable, (error) => error);
 
 /** Starts a provider that gives these replies in turn, and then repeats the last. */
@@ -144,8 +159,191 @@ it('keeps credentials out of its errors', async () => {
   expect(requests).toHaveLength(1);
 });
 
+it.each([
+  ['/payments', {}, { type: 'https://provider.example/payments/declined', instance: '/payments' }],
+  ['/v1/webhooks', {}, { instance: '/v1/webhooks' }],
+  ['/?authorization_id=48151623&keyword=declined', {}, { id: 48151623, code: 'declined' }],
+  ['/?assignee=somebody&sort_key=created_at&idempotency_key=order-42', {}, ['somebody', 'created_at', 'order-42']],
+  ['/', { authorization: 'Signature abcdefgh' }, { code: 'SignatureExpired' }],
+  ['/?key=48151623', {}, { at: 1481516230 }],
+])('masks nothing else in the error body for %s', async (path, headers, body) => {
+  const { url } = await provider(reply(422, JSON.stringify(body)));
+  expect((await failureOf(fetcher()(url + path, { headers }))).body).toEqual(body);
+});
+
+it.each([
+  ['/?apiKey=48151623', {}, '{"key":48151623,"n":1}', { key: '***', n: 1 }],
+  ['/', { 'x-signature-256': 'ab+cd/"ef' }, '["bad ab\\u002Bcd\\/\\"ef"]', ['bad ***']],
+  ['/', { cookie: 'a=1; session=abc' }, '{"session=abc":null}', { '***': null }],
+  ['/?sig=ab%2fcd+efgh', {}, 'Cannot GET /?sig=ab%2fcd+efgh', 'Cannot GET /?sig=***'],
+  ['/?token=abcdefgh', {}, `${'€'.repeat(16_380)}abcdefgh!?`, `${'€'.repeat(16_380)}***!`],
+])('masks a credential of %s, and keeps the body’s structure', async (path, headers, sent, body) => {
+  const { url } = await provider(reply(401, sent));
+  expect((await failureOf(fetcher()(url + path, { headers }))).body).toEqual(body);
+});
+
+it.each([
+  ...['transfer-encoding', 'keep-alive', 'upgrade', 'expect', 'content-length'].map((name) => [
+    `${name} header`,
+    { headers: { [name]: 'SECRET' } },
+    false,
+  ]),
+  ['note header', { headers: { note: 'SECRET\x01' } }, false],
+  ['Content-Length header', { headers: { 'content-length': '1' } }, true],
+  ['Standard Schema', { schema: JSON.parse }, false],
+  ['maxResponseBytes', { maxResponseBytes: '1mb' }, false],
+])('does not wait after a request that cannot be sent, and names its %s', async (named, init, hadEffect) => {
+  const { url, requests } = await provider(reply(204));
+  const error = await failureOf(fetcher()(url, { body: {}, ...init }));
+  expect(error).toMatchObject({ retriable: false, hadEffect, message: expect.stringContaining(named) });
+  expect([error instanceof UnprocessableError, requests]).toEqual([false, []]);
+  expect(inspect(error)).not.toContain('SECRET');
+});
+
+it('sends an object that is declared as a form as JSON, and says so if the provider rejects it', async () => {
+  const { url, requests } = await provider(reply(400));
+  const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+  await expect(fetcher()(url, { headers, body: { a: 1 } })).rejects.toThrow('pass URLSearchParams');
+  await expect(fetcher()(url, { headers, body: 'a=1' })).rejects.toThrow(/status 400\.$/);
+  expect(requests[0].body).toBe('{"a":1}');
+});
+
+describe('the size of a response', () => {
+  const mebibyte = Buffer.alloc(2 ** 20, 'x');
+  const gzip = { 'content-encoding': 'gzip' };
+
+  it.each([
+    ['does not end', endless(200, mebibyte)],
+    ['expands', reply(200, Buffer.concat(Array(65).fill(gzipSync(mebibyte))), gzip)],
+    ['announces too much', (response) => response.writeHead(200, { 'content-length': 2 ** 31 }).write('x')],
+  ])('is limited if it %s', async (_, respond) => {
+    let closed: Promise<unknown>;
+    const { url } = await provider((response) => {
+      closed = once(response, 'close');
+      respond(response);
+    });
+    const message = expect.stringContaining('maxResponseBytes is 67108864');
+    await expect(fetcher()(url)).rejects.toMatchObject({ code: 'CALL_RESULT', message });
+    await closed;
+  });
+
+  it('may equal maxResponseBytes, which counts neither compressed bytes nor the length in a HEAD', async () => {
+    const zipped = gzipSync('éé');
+    const { url } = await provider(reply(200, zipped, { ...gzip, 'content-length': zipped.length }));
+    expect(await fetcher()(url, { maxResponseBytes: 4 })).toBe('éé');
+    await expect(fetcher()(url, { maxResponseBytes: 3 })).rejects.toMatchObject({ code: 'CALL_RESULT' });
+    const head = await provider(reply(200, '', { 'content-length': 2 ** 31 }));
+    expect(await fetcher()(head.url, { method: 'HEAD' })).toBeUndefined();
+  });
+
+  it('does not change what a failure means', async () => {
+    const { url } = await provider(endless(400, mebibyte));
+    await expect(fetcher()(url)).rejects.toMatchObject({ status: 400, hadEffect: false, body: 'x'.repeat(16_384) });
+  });
+});
+
+it.each([
+  ['a page', reply(200, `<?xml version="1.0"?>\n<!-- a -->${page}`), 'an HTML document'],
+  ['a PDF', reply(200, Buffer.from('%PDF\xe2\xe3', 'latin1'), { 'content-type': 'application/pdf' }), 'binary data'],
+  ['text that is declared as HTML', reply(200, 'OK', { 'content-type': 'text/html' }), null],
+  ['Latin-1', reply(200, Buffer.from('reçu', 'latin1'), { 'content-type': 'text/plain' }), null],
+  ['XML', reply(200, '<?xml version="1.0"?><sms><body>a</body></sms>'), null],
+  ['a page in JSON', reply(200, JSON.stringify(page), json), null],
+])('returns %s without a schema, and notes whether it is odd', async (_, respond, odd) => {
+  const { url } = await provider(respond);
+  const notes = { keepsExcerpts: false, lastFailed: null, odd: null };
+  expect(await fetcher(undefined, notes)(url)).toEqual(expect.any(String));
+  expect(notes.odd).toBe(odd && `${odd} from ${url}`);
+});
+
+describe('with a schema', () => {
+  it.each([
+    ['its output', '\uFEFF{"id":"a","more":1}', schema, { id: 'a' }],
+    ['its asynchronous output', '1', z.number().transform(async (n) => n + 1), 2],
+    ['a 64-bit ID as text', '{"id":9007199254740993}', schema, { id: '9007199254740993' }],
+    ['an empty body that it allows', '', schema.optional(), undefined],
+  ])('returns %s', async (_, body, schema, result) => {
+    expect(await fetcher()((await provider(reply(200, body))).url, { schema })).toEqual(result);
+  });
+
+  it.each([page, 'OK', '{"id', undefined])('takes the body %s for an unknown outcome', async (body) => {
+    const error = await failureOf(fetcher()((await provider(reply(200, body, json))).url, { schema }));
+    expect(error).toMatchObject({ code: 'CALL_HTTP', status: 200, body, hadEffect: true, retriable: false });
+    expect(error).not.toBeInstanceOf(UnprocessableError);
+  });
+
+  it.each([
+    ['Zod', z.object({ id: z.number() }), 'schema at id.'],
+    ['Valibot', v.object({ id: v.number() }), 'schema at id.'],
+    ['ArkType', type({ id: '"a"' }), 'schema at id.'],
+    [
+      'a transform',
+      v.pipe(
+        v.any(),
+        v.transform(({ id }) => BigInt(id)),
+      ),
+      'schema threw',
+    ],
+  ])('loses a result that %s rejects, and quotes no value', async (_, schema, problem) => {
+    const error = await failureOf(fetcher()((await provider(reply(200, '{"id":"PRIVATE"}'))).url, { schema }));
+    expect(error).toMatchObject({ code: 'CALL_RESULT', message: expect.stringContaining(problem) });
+    expect(inspect(error)).not.toContain('PRIVATE');
+  });
+});
+
 describe('in a handler', () => {
   const db = usePGlite();
+
+  /** Handles orders with one call each, and returns what that has left behind. */
+  async function run(work, options = {}, callOptions = {}, ids = ['a']) {
+    const { sendonce, kafka, logs, warnings } = await start({ postgres: db });
+    const results = [];
+    const handle = async (_, { call }) => void results.push(await call('label', work, callOptions));
+    await sendonce.consume({ ...billing, deadLetterTopic: 'billing.dlq', attempts: 2, handle, ...options });
+    await sendonce.publish(ids.map((id) => order(id)));
+    await sendonce.idle();
+    const { rows } = await db.query('TABLE sendonce.sendonce_dedup_v7_calls');
+    const told = inspect([logs, kafka.records('billing.dlq')], { depth: 9 });
+    return { results, rows, calls: callSummaries(rows), told, warnings: warnings() };
+  }
+
+  it('warns once of a page that is returned without a schema', async () => {
+    const { url } = await provider(reply(200, page));
+    const { results, warnings, told } = await run(({ fetchJson }) => fetchJson(url), {}, {}, ['a', 'b']);
+    expect([results, warnings]).toEqual([[page, page], ['SENDONCE_CALL_NOT_JSON']]);
+    expect(told).not.toContain('Back soon');
+  });
+
+  it('uses an attempt for each page that a schema gets', async () => {
+    const { url, requests } = await provider(reply(200, page));
+    const { results, calls, told } = await run(({ fetchJson }) => fetchJson(url, { schema, body: {} }));
+    expect([results, requests.length]).toEqual([[], 2]);
+    expect(calls).toMatchObject([{ outcome: 'unknown', failedResponse: { status: 200, excerpt: page } }]);
+    expect(told).not.toContain('Back soon');
+  });
+
+  it.each([
+    ['keeps', undefined, [], [{ failedResponse: { excerpt: '{"id":1}' } }]],
+    ['recovers from', () => 'found', ['found'], []],
+  ])('%s JSON that does not match, without a second request', async (_, recover, results, calls) => {
+    const { url, requests } = await provider(reply(200, '{"id":1}'));
+    expect(await run(({ fetchJson }) => fetchJson(url, { schema }), {}, { recover })).toMatchObject({ results, calls });
+    expect(requests).toHaveLength(1);
+  });
+
+  it.each([
+    ['absent', undefined, /^postcode ✗\0 \*{3} ann@example.com x{967}…$/],
+    ['asynchronous', async (text, { status }) => text.replace(/\S+@\S+/, status), /\*{3} 400 x+…$/],
+    ['broken', (text) => (text.includes('@') ? JSON.parse(text) : text), /^The reason is withheld: redact threw.$/],
+  ])('keeps a provider’s reason only with the call, if redact is %s', async (_, redact, excerpt) => {
+    const { url } = await provider(reply(400, `postcode ✗\0 abcdefgh ann@example.com ${'x'.repeat(2_000)}`));
+    const { calls, rows, told } = await run(({ fetchJson }) => fetchJson(`${url}?key=abcdefgh`), { redact });
+    expect(calls).toMatchObject([{ failedResponse: { status: 400, excerpt: expect.stringMatching(excerpt) } }]);
+    // A database of any encoding accepts ASCII.
+    expect(rows[0].result).toMatch(/^[ -~]+$/);
+    expect(told).toContain('"sendonce find --values" shows the response');
+    expect(told).not.toContain('postcode');
+  });
 
   it('waits through an outage with one key, and a rerun gets a caught error’s status and body', async () => {
     const declined = { error: { code: 'card_declined', detail: 'x'.repeat(2_000) } };
@@ -159,7 +357,7 @@ describe('in a handler', () => {
         const post = (name, { url }) => call(name, ({ fetchJson }) => fetchJson<{ id: string }>(url, { body: value }));
         const { id } = await post('first', first).catch((error) => {
           if (error.status !== 402) throw error;
-          caught.push([error.body, error.hadEffect]);
+          caught.push([error.body, error.hadEffect, inspect(error).includes('card_declined')]);
           return post('second', second);
         });
         if (caught.length === 1) throw new Error('a bug');
@@ -168,7 +366,7 @@ describe('in a handler', () => {
     });
     await sendonce.publish(order('a'));
     await sendonce.idle();
-    expect(caught).toEqual(Array(2).fill([declined, false]));
+    expect(caught).toEqual(Array(2).fill([declined, false, false]));
     expect(await idsIn(db, 'invoices')).toEqual(['ch_2']);
     const keys = [...first.requests, ...second.requests].map(({ headers }) => headers['idempotency-key']);
     expect(keys.map((key) => key === keys[0])).toEqual([true, true, false]);
