@@ -64,6 +64,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     groupId: options.groupId,
     telemetry,
     runtime: options.runtime ?? platformRuntime,
+    redact: onFailure?.redact,
     log,
   });
 
