@@ -1,4 +1,6 @@
 import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { PassThrough } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { createClient, defineTopic } from '@sendonce/client';
@@ -213,6 +215,21 @@ test('an event type that is waiting for a deploy is found by its key, and by a k
   expect((await sendonce('find order-1', environment)).out).toContain('waiting. The group has no member.');
   await deploy('placed', 'refunded');
   await expect.poll(() => states('order-2'), pollOptions).toEqual(['billing handled']);
+});
+
+test('find shows why a provider has refused a call, only on request', async () => {
+  await using provider = createServer((_, response) => response.writeHead(400).end('{\n  "code": "no_postcode"\n}'));
+  await once(provider.listen(0, '127.0.0.1'), 'listening');
+  const url = `http://127.0.0.1:${(provider.address() as AddressInfo).port}`;
+  const { kafka, pool, environment, states } = await start();
+  await using client = await createClient({ kafka, postgres: pool, logger });
+  await client.consume({ ...group, handle: (_, { call }) => call('label', ({ fetchJson }) => fetchJson(url)) });
+  await client.publish({ topic: 'orders', key: 'order-1', idempotencyKey: 'paid-1', value: 1 });
+  await expect.poll(() => states('order-1'), pollOptions).toEqual(['billing dead-lettered']);
+  expect((await sendonce('find order-1 --json', environment)).out).not.toContain('no_postcode');
+  expect((await sendonce('find order-1 --values', environment)).out).toMatch(
+    /record key +order-1\n +idempotency key +paid-1\n.* call key \S+ \(failed\)\n +last failed response: 400 { "code": "no_postcode" }/s,
+  );
 });
 
 test('a delayed event and the calls of a failed handler are found, with results only on request', async () => {

@@ -1,7 +1,7 @@
 import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
 import { callLine, shellWord, skipCommand, textOf } from '../model/key-text.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
-import { positionText } from '../model/sightings.ts';
+import { positionText, type RecordedCall } from '../model/sightings.ts';
 import { counted } from '../model/text.ts';
 import { type Timeline, timelineOf } from '../reports/find.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
@@ -52,7 +52,7 @@ function linesOf({ matchedBy, events, hasMore, searched, databases, unknown }: T
     ...(events.length === 0
       ? [
           'An event that was cancelled, discarded in the outbox or rolled back leaves no trace.',
-          'A business key that is computed, or inside a binary value, may be missed: try the record key.',
+          'An idempotency key that is computed, or inside a binary value, may be missed: try the record key.',
         ]
       : []),
     ...unknown.map(({ subject, reason }) => `Unknown: ${subject}: ${reason}.`),
@@ -62,8 +62,8 @@ function linesOf({ matchedBy, events, hasMore, searched, databases, unknown }: T
 function eventLines(event: FoundEvent, hasSeveralDatabases: boolean): string[] {
   const { time, key, businessKey, value, row, position, groups } = event;
   const details = [
-    ['key', textOf(key)],
-    ['business key', textOf(businessKey)],
+    ['record key', textOf(key)],
+    ['idempotency key', textOf(businessKey)],
     ...(value === undefined ? [] : [['value', textOf(value, 1_900)]]),
     ...(row?.code == null
       ? []
@@ -76,13 +76,21 @@ function eventLines(event: FoundEvent, hasSeveralDatabases: boolean): string[] {
           ],
         ]),
     ...groups.flatMap((outcome) =>
-      [...outcomeLines(outcome, event), ...skipLines(outcome, event), ...(outcome.calls ?? []).map(callLine)].map(
+      [...outcomeLines(outcome, event), ...skipLines(outcome, event), ...(outcome.calls ?? []).flatMap(callLines)].map(
         (line, index) => [index === 0 ? `group ${textOf(outcome.group)}` : '', line],
       ),
     ),
     ...(position !== null && groups.length === 0 ? [['group', 'none was found']] : []),
   ];
   return [`${time ?? 'no time'}  ${whereText(event)}`, ...alignedRows(details).map((line) => `  ${line}`)];
+}
+
+function callLines(call: RecordedCall): string[] {
+  if (call.failedResponse === undefined) return [callLine(call)];
+  const { status, excerpt } = call.failedResponse;
+  // The line breaks of indented JSON would be printed as escapes.
+  const body = textOf(excerpt.replace(/\s+/g, ' '), 1_200);
+  return [callLine(call), `last failed response: ${status} ${body}`.trimEnd()];
 }
 
 function whereText({ state, topic, row, position, replayOf, scheduledIn }: FoundEvent): string {

@@ -49,12 +49,13 @@ async function readCalls(
     const { namespace, key, found, topic, partition, offset } = own[0];
     return callSummaries(own)
       .sort((a, b) => a.atMs - b.atMs)
-      .map(({ name, outcome, atMs, result }) => ({
+      .map(({ name, outcome, atMs, result, failedResponse }) => ({
         ...{ namespace, groups: groupsOf(namespace), key, name, outcome, time: new Date(atMs).toISOString() },
         position: topic === null || partition === null || offset === null ? null : { topic, partition, offset },
         providerKey: callKeyOf(namespace, key, name),
         isUnsettled: found === true && outcome !== 'failed',
         ...(showsResults && { result }),
+        ...(showsResults && failedResponse && { failedResponse }),
       }));
   });
 }

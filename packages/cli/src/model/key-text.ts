@@ -18,5 +18,5 @@ export const skipCommand = (group: string, position: Position): string =>
 
 export function callLine(call: RecordedCall): string {
   const { name, time, result, storedKey, providerKey } = call;
-  return `call "${textOf(name)}" recorded at ${time}${result ? `: ${textOf(result, 1_200)}` : ''} for ${textOf(storedKey)}, provider key ${providerKey} (${callText(call)})`;
+  return `call "${textOf(name)}" recorded at ${time}${result ? `: ${textOf(result, 1_200)}` : ''} for ${textOf(storedKey)}, call key ${providerKey} (${callText(call)})`;
 }

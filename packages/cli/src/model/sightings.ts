@@ -100,6 +100,8 @@ export interface RecordedCall {
   readonly storedKey: JsonBytes;
   /** JSON, or `null` if the call returned nothing. Only if values were asked for. */
   readonly result?: string | null;
+  /** The last response for which `fetchJson` threw. It is present only if values were asked for, and the call has no result. */
+  readonly failedResponse?: { readonly status: number; readonly excerpt: string };
 }
 
 /** It has a position once its handler has committed. */

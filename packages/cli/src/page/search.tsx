@@ -39,7 +39,7 @@ export function SearchBox({ search, onRepeat }: { readonly search: URLSearchPara
         <input
           ref={input}
           type="search"
-          aria-label="Record key, business key or position"
+          aria-label="Record key, idempotency key or position"
           placeholder="order-42, or orders:0:17"
           autocomplete="off"
           autocapitalize="off"
@@ -114,7 +114,7 @@ export function Search({ search, topics, revision, onRepeat }: SearchProps): VNo
             <Events events={timeline.events} />
           ) : (
             <p class="empty">
-              No event with this record key or business key was found. The whole key must match, in the same letter
+              No event with this record key or idempotency key was found. The whole key must match, in the same letter
               case. A cancelled event leaves no trace.
             </p>
           )}

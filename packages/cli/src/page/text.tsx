@@ -54,9 +54,12 @@ export function Calls({ calls = [] }: { readonly calls: readonly RecordedCall[] 
     <>
       {calls.map((call, index) => (
         <div key={index} title={`For ${visible(call.storedKey)}`}>
-          Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />. It {callText(call)}. Provider
+          Call <code>{visible(call.name)}</code> was recorded at <Time iso={call.time} />. It {callText(call)}. Call
           key: <code>{call.providerKey}</code>
           {call.result && <Value bytes={call.result} />}
+          {call.failedResponse && (
+            <Value bytes={`Last failed response: ${call.failedResponse.status} ${call.failedResponse.excerpt}`} />
+          )}
         </div>
       ))}
     </>

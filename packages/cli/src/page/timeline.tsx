@@ -60,7 +60,7 @@ function Entry({ event }: { readonly event: FoundEvent }): VNode {
           <State state={state} /> <span>{visible(whereText(event), 700)}</span>
         </h3>
         <p class="muted">
-          Key <Key bytes={key} /> · business key <Key bytes={businessKey} />
+          Record key <Key bytes={key} /> · idempotency key <Key bytes={businessKey} />
         </p>
         {value !== undefined && <Value bytes={value} />}
         {row && state === 'failed' && (

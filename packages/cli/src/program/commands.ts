@@ -142,12 +142,12 @@ export function addCommands(program: Command, execute: Execute): void {
 
   withKeys(withSources(program.command('find')))
     .description('show what has happened to the events of a key, or at a position')
-    .argument('<key>', 'a record key, a business key, or TOPIC:PARTITION:OFFSET', readKey)
+    .argument('<key>', 'a record key, an idempotency key, or TOPIC:PARTITION:OFFSET', readKey)
     .option('--topic <names>', 'default: every topic', readList)
     .option('--since <time>', 'such as 2h or 2026-03-01T12:00Z; default: all records', (given) =>
       readTime(given, '--since'),
     )
-    .option('--values', 'show the values')
+    .option('--values', 'show the values, and the results and failed responses of calls')
     .option('--all-partitions', 'search for a position as a key too')
     .option('--limit <count>', 'how many of the newest events to show', readCount('--limit', maxLimit), defaultLimit)
     .action((key, flags, command) => execute(command, (session) => find(key, flags, kafkaFlagsOf(command), session)));
