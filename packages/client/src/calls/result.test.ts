@@ -14,12 +14,12 @@ it('keeps inherited defaults, and text in a String object', () => {
 });
 
 it.each([
-  ['text', 'x'.repeat(70_000)],
-  ['an array', Array(70_000)],
-  ['many objects', Array(300).fill(Array(300).fill({ id: 1 }))],
-  ['a typed array', new Uint8Array(70_000)],
-  ['a buffer', Object.assign(Buffer.alloc(70_000), { toJSON: expect.unreachable })],
-])('stops encoding at %s above the limit', (_, large) => {
+  ['text', 'x'.repeat(140_000)],
+  ['an array', Array(140_000)],
+  ['many objects', Array(300).fill(Array(300).fill({ description: 1 }))],
+  ['a typed array', new Uint8Array(140_000)],
+  ['a buffer', Object.assign(Buffer.alloc(140_000), { toJSON: expect.unreachable })],
+])('stops encoding at %s far above the limit', (_, large) => {
   for (const result of [large, { large, later: { toJSON: expect.unreachable } }])
     expect(() => recorded(result)).toThrow(/at least \d+ bytes, and the limit is 65536/);
 });

@@ -4,6 +4,8 @@ import { inheritedMembersOf, refuseLossy } from '../model/json.ts';
 import { LostResultError } from './errors.ts';
 
 const maxResultBytes = 65_536;
+/** A result up to this size is encoded in full, so that its error can say how much has to go. */
+const maxMeasuredBytes = 2 * maxResultBytes;
 
 type Replacer = (this: unknown, name: string, value: unknown) => unknown;
 
@@ -31,7 +33,7 @@ export function decodeResult(json: string | null): unknown {
 }
 
 /**
- * Wraps a replacer so that it throws as soon as the JSON is certain to exceed the limit. Writing all of a huge result would block the process
+ * Wraps a replacer so that it throws as soon as the JSON is far above the limit. Writing all of a huge result would block the process
  * for seconds, and take many times its memory. The count never exceeds the true size, so no result that fits is refused.
  */
 function withinLimit(replacer: Replacer): Replacer {
@@ -57,7 +59,7 @@ function refuseLargeBuffer(value: unknown): void {
 }
 
 function refuseAboveLimit(leastBytes: number): void {
-  if (leastBytes > maxResultBytes)
+  if (leastBytes > maxMeasuredBytes)
     throw new RangeError(`its JSON has at least ${leastBytes} bytes, and the limit is ${maxResultBytes}`);
 }
 
