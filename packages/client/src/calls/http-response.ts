@@ -20,13 +20,10 @@ const unsendable = /^UND_ERR_(INVALID_ARG|NOT_SUPPORTED)$/;
 /** The messages of `fetch` that name a header, and quote no value. */
 const refusedHeader = /^(?:invalid )?([\w-]{1,64}) header(?: not supported)?$/;
 /** The problems that `fetch` finds only while it sends the body, by their codes. The provider may have received a part. */
-const bodyProblems = new Map([
-  [
-    'UND_ERR_REQ_CONTENT_LENGTH_MISMATCH',
-    'its Content-Length header does not match its body, so leave that header out',
-  ],
-  ['ERR_INVALID_ARG_TYPE', 'fetch refuses a type in it, such as a stream of objects as the body'],
-]);
+const bodyProblems: Readonly<Record<string, string>> = {
+  UND_ERR_REQ_CONTENT_LENGTH_MISMATCH: 'its Content-Length header does not match its body, so leave that header out',
+  ERR_INVALID_ARG_TYPE: 'fetch refuses a type in it, such as a stream of objects as the body',
+};
 
 export interface HttpFailure {
   readonly message: string;
@@ -53,7 +50,7 @@ export function refusalByFetch(name: string, error: unknown, mayBeRedirected: bo
   const message = String(fieldOf(fieldOf(error, 'cause'), 'message'));
   if (message === 'bad port')
     return failureOfRequest(name, 'fetch blocks the port of its URL, so use another', !mayBeRedirected);
-  if (bodyProblems.has(code)) return failureOfRequest(name, bodyProblems.get(code)!, false);
+  if (Object.hasOwn(bodyProblems, code)) return failureOfRequest(name, bodyProblems[code]!, false);
   if (!unsendable.test(code)) return null;
   const header = refusedHeader.exec(message)?.[1];
   const what =
