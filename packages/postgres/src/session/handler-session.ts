@@ -254,14 +254,10 @@ export class HandlerSession implements RunnerSession {
     this.isOver = true;
   }
 
-  /** Reports a session-level advisory lock that the handler has taken and not released. Called when the handler has succeeded. */
-  reportKeptLock(): void {
+  /** Reports what matters only once the handler has succeeded: a lock that it has kept, and events that a rollback has dropped or spared. */
+  reportAfterSuccess(): void {
     if (this.#host.mayHoldSessionLocks && this.#runner.turns.hasAdvisoryLock)
       this.report('session-lock', 'pg_advisory_lock without an unlock');
-  }
-
-  /** Reports the events that a rollback has dropped or spared against the code's likely intent. Called when the handler has succeeded. */
-  reportEvents(): void {
     this.#runner.reportEvents();
   }
 

@@ -4,17 +4,6 @@ import type { PendingWrites } from './pending-writes.ts';
 import type { CallbackMark } from './sender.ts';
 import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
 
-/**
- * How far a statement of the application may have changed the Postgres role. We always assume that it has changed the role until the end of
- * the transaction, since any function can do that without the SQL text showing it. These flags cover changes that go further.
- */
-export interface SettingChanges {
-  /** Whether the change may outlast the transaction, as SET ROLE without LOCAL does. */
-  readonly mayOutlast: boolean;
-  /** Whether the statement may have changed the session's user, as SET SESSION AUTHORIZATION does. */
-  readonly mayChangeUser: boolean;
-}
-
 /** What a handler's session needs of its transaction. */
 export interface SessionHost {
   /** Identifies the database: all transactions on one pool have the same object here. */
@@ -43,8 +32,8 @@ export interface SessionHost {
    * Returns a promise that the request must await, or `undefined` if it can be sent at once.
    */
   before(statements: readonly ParsedStatement[]): Promise<void> | undefined;
-  /** Records how a statement of the handler may change the role. Called before each one is sent. */
-  noteStatement(changes: SettingChanges): void;
+  /** Called before each statement of the handler, which may change the role. `setting` is its text if it looks like a SET. */
+  noteStatement(setting: string | null): void;
   /**
    * Runs SQL on the handler's behalf, such as the SAVEPOINT for its BEGIN. Like the handler's own statements, it has no timeout. Resolves
    * to the rows of the last statement.

@@ -13,7 +13,7 @@ import {
 import { namesWatchedTable } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
 import type { Origin, Request, Sender } from './sender.ts';
-import type { SessionHost, SettingChanges } from './session-host.ts';
+import type { SessionHost } from './session-host.ts';
 import { SessionSettings, type Step } from './settings.ts';
 import {
   type Control,
@@ -40,11 +40,9 @@ export interface RunnerSession {
 
 const anySetting = /(?:^|;|\*\/|--.*\n)\s*(?:re)?set\s|\bset_config\b/i;
 const setConfig = /\bset_config\b/i;
-const sessionSetting = /\bset\s+(?:session\s+)?(?:role|authorization)\b|\breset\s|\bset_config\b/i;
 const sessionLock = /advisory_(?:un)?lock/i;
 /** Statements that take no snapshot. We send no query of our own ahead of them, since that would take the snapshot too early. */
 const beforeSnapshot = /^\s*(?:lock|set|savepoint|release|rollback)\b/i;
-const noChanges: SettingChanges = { mayOutlast: false, mayChangeUser: false };
 
 /**
  * Runs a request of the application once the queue has given it the connection. It first sends the savepoints and settings that the
@@ -297,11 +295,7 @@ export class StatementRunner {
     for (const { sql } of request.statements!) {
       const isSetting = (ordinary.test(sql) ? setConfig : anySetting).test(sql);
       hasSetting ||= isSetting;
-      this.#host.noteStatement(
-        isSetting
-          ? { mayOutlast: sessionSetting.test(sql), mayChangeUser: /session.authorization/i.test(sql) }
-          : noChanges,
-      );
+      this.#host.noteStatement(isSetting ? sql : null);
     }
     if (hasSetting) {
       this.#session.changesSettings = true;

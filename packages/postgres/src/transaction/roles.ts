@@ -1,6 +1,28 @@
 /** Our statements run as the role that began the transaction, whichever role the application has set since. */
 import { memoized, type Statement } from '../model/statement.ts';
-import type { SettingChanges } from '../session/session-host.ts';
+
+/**
+ * How far a statement of the application may have changed the Postgres role. We always assume that it has changed the role until the end of
+ * the transaction, since any function can do that without the SQL text showing it. These flags cover changes that go further.
+ */
+export interface SettingChanges {
+  /** Whether the change may outlast the transaction, as SET ROLE without LOCAL does. */
+  readonly mayOutlast: boolean;
+  /** Whether the statement may have changed the session's user, as SET SESSION AUTHORIZATION does. */
+  readonly mayChangeUser: boolean;
+}
+
+const sessionSetting = /\bset\s+(?:session\s+)?(?:role|authorization)\b|\breset\s|\bset_config\b/i;
+const noChanges: SettingChanges = { mayOutlast: false, mayChangeUser: false };
+
+/** Adds a statement to the changes so far. `setting` is its text if it looks like SET, RESET or `set_config`. */
+export function changesAfter(before: SettingChanges | null, setting: string | null): SettingChanges {
+  if (setting === null) return before ?? noChanges;
+  return {
+    mayOutlast: before?.mayOutlast || sessionSetting.test(setting),
+    mayChangeUser: before?.mayChangeUser || /session.authorization/i.test(setting),
+  };
+}
 
 const quoted = (role: string): string => (role === 'none' ? 'NONE' : `"${role.replaceAll('"', '""')}"`);
 const setLocalRole = memoized(

@@ -32,11 +32,11 @@ import { HandlerSession } from '../session/handler-session.ts';
 import { type ExplainedStatement, PendingWrites } from '../session/pending-writes.ts';
 import { ReadLog } from '../session/read-log.ts';
 import type { CallbackMark } from '../session/sender.ts';
-import type { SessionHost, SettingChanges } from '../session/session-host.ts';
+import type { SessionHost } from '../session/session-host.ts';
 import { type IsolationLevel, type SavepointAction, statementsOf } from '../session/transaction-control.ts';
 import { Beginning, beginStatements, type Opening } from './beginning.ts';
 import type { Handovers } from './handovers.ts';
-import { aroundOwn, restoreRole } from './roles.ts';
+import { aroundOwn, changesAfter, restoreRole, type SettingChanges } from './roles.ts';
 import { type Reopening, Suspension, selectLocks } from './suspension.ts';
 
 export interface Timeouts {
@@ -317,8 +317,7 @@ export class Transaction<Client> implements SessionHost {
     const session = this.#handler?.session;
     const failure = await this.#closeSession();
     if (failure !== null) throw failure;
-    session?.reportKeptLock();
-    session?.reportEvents();
+    session?.reportAfterSuccess();
     if (!isShared) return;
     // A savepoint outlives the handler that set it. This handler may therefore have rolled back to an earlier message's savepoint, and undone
     // that message's work.
@@ -469,11 +468,8 @@ export class Transaction<Client> implements SessionHost {
     return this.#connection?.outage ?? this.#endCause;
   }
 
-  noteStatement(changes: SettingChanges): void {
-    this.#changes = {
-      mayOutlast: changes.mayOutlast || this.#changes?.mayOutlast === true,
-      mayChangeUser: changes.mayChangeUser || this.#changes?.mayChangeUser === true,
-    };
+  noteStatement(setting: string | null): void {
+    this.#changes = changesAfter(this.#changes, setting);
   }
 
   async isolationLevel(): Promise<IsolationLevel> {
