@@ -47,10 +47,10 @@ it.each([
   ['after a pause commits', (announce) => ['BEGIN', write, pause, announce, 'COMMIT'], 1, []],
   ['after a pause outlives a rollback', (announce) => ['BEGIN', pause, announce, write, 'ROLLBACK'], 1, [spared]],
   [
-    'after a pause joins a savepoint',
+    'after a pause outlives a savepoint',
     (announce) => ['BEGIN', 'SAVEPOINT a', pause, announce, 'ROLLBACK TO a', 'COMMIT'],
-    0,
-    [dropped],
+    1,
+    [spared],
   ],
 ])('an event %s', async (_, steps, events, reports) => {
   expect(await outcomeOf(({ run, announce }) => run(...steps(announce)))).toEqual({ events, failure: null, reports });

@@ -298,7 +298,6 @@ export class HandlerSession implements RunnerSession {
         settle = reject;
         outcome = error;
       }
-      request.sender.pendingRequests--;
       const { turns } = this.#runner;
       if (turns.hasUnmarked)
         await this.#origins.deliver(turns.originAfter(request), settle.bind(null, outcome as never));
@@ -311,7 +310,6 @@ export class HandlerSession implements RunnerSession {
       this.#queue.leave(request);
     };
     request.origin = this.#origins.of(request.mark);
-    request.sender.pendingRequests++;
     const waiting = this.#queue.enter(request);
     void (waiting === undefined ? turn() : measured(waiting, request.mark).then(turn));
     return promise;

@@ -5,8 +5,7 @@
  * rows, and must be undone with them. But it may be a refusal that is meant to outlive the rollback, so a dropped event is reported.
  *
  * On a bare pool, code that has paused is of unknown origin: it may be a transaction's function, or run beside it. Its event stays with the
- * client through which it was published, and is reported if such a transaction rolls back. There is one exception. If the only such
- * transaction is idle inside a savepoint of its own, the event joins it, since ORMs nest transactions that way and then await the publish.
+ * client through which it was published, and is reported if such a transaction rolls back.
  *
  * Reports wait for the handler's success, because an event that a later failure undoes anyway is of no concern.
  */
@@ -39,25 +38,16 @@ export class ImpliedEvents {
     return this.#events.flatMap(({ finding: kind, what }) => (kind === null ? [] : { kind, what }));
   }
 
-  /** Returns the logical connection on which an event must be added. `open` has the open inner transactions, and `what` is for reports. */
-  place(publisher: Sender, origin: Origin | null, open: Iterable<Origin>, what: string): Sender {
+  /** Returns the logical connection on which an event must be added. `topic` is `null` for a `cancel`. */
+  place(publisher: Sender, origin: Origin | null, topic: string | null): Sender {
+    const what = topic === null ? 'a cancel' : `an event for "${topic}"`;
     let known = origin;
     while (known !== null && !known.hasTransaction) known = known.parent;
-    const found = (known?.mark === null ? null : this.#guess(origin, open)) ?? known?.sender ?? publisher;
+    const found = known?.sender ?? publisher;
     const canJoin =
       !isWithin(publisher, found) && isWithin(found, publisher.parent) && !this.#inner.ownerOf(found)?.modes.readOnly;
     this.#events.push({ what, madeAt: tick(), publisher, origin, owner: canJoin ? found : null, finding: null });
     return canJoin ? found : publisher;
-  }
-
-  #guess(origin: Origin | null, open: Iterable<Origin>): Sender | null {
-    let only: Sender | null = null;
-    for (const transaction of open) {
-      if (!transaction.hasTransaction || !mayBeIn(origin, transaction)) continue;
-      if (only !== null) return null;
-      only = transaction.sender;
-    }
-    return only?.pendingRequests === 0 && this.#inner.hasSavepoint(only) ? only : null;
   }
 
   /** Records that `transaction`, or the handler's own if that is `null`, has undone its work since the logical time `since`. */

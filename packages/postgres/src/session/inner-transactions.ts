@@ -125,13 +125,6 @@ export class InnerTransactions {
     return this.#open.findLast((inner) => inner.sender === sender);
   }
 
-  /** Whether the code has set a savepoint of its own in the transaction of this logical connection, and not released it. */
-  hasSavepoint(sender: Sender): boolean {
-    return [...this.#stack, ...this.#lifted].some(
-      (each) => each.owner?.sender === sender && !each.isBegin && !each.isReleased,
-    );
-  }
-
   /** Registers a new inner transaction. Its savepoint is not set yet: {@link stepTowards} returns the statement that sets it. */
   begin(sender: Sender, modes: Modes): InnerTransaction {
     const earlier = this.transactionOf(sender);

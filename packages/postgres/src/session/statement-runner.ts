@@ -71,12 +71,7 @@ export class StatementRunner {
   placeEvent(publisher: Sender, origin: Origin | null, topic: string | null): Sender {
     if (!this.#inner.hasOpen) return publisher;
     this.#impliedEvents ??= new ImpliedEvents(this.#inner);
-    return this.#impliedEvents.place(
-      publisher,
-      origin,
-      this.turns.open,
-      topic === null ? 'a cancel' : `an event for "${topic}"`,
-    );
+    return this.#impliedEvents.place(publisher, origin, topic);
   }
 
   reportEvents(): void {

@@ -103,11 +103,6 @@ export class Turns {
   #aborted: Turn | null = null;
   #unmarkedTurns = 0;
 
-  /** The open inner transactions and advisory locks. */
-  get open(): Iterable<Origin> {
-    return this.#turns.values();
-  }
-
   /** Whether an inner transaction or advisory lock is open whose code the async context does not show. */
   get hasUnmarked(): boolean {
     return this.#unmarkedTurns > 0;
@@ -120,7 +115,7 @@ export class Turns {
 
   /** Returns the origin of the code that awaits the response to `request`. */
   originAfter({ sender, statements, origin }: Request): Origin | null {
-    // The transaction of a publish may be a guess (see implied-events.ts), so it proves nothing about the publishing code.
+    // Code outside a transaction can name it in a publish, so that proves nothing about the publishing code.
     const own = statements === null ? null : this.around(sender);
     return own === null || isWithin(origin, own) ? origin : own;
   }
