@@ -61,6 +61,28 @@ it('an event of unknown origin fails the attempt if a rollback would undo it wit
   expect(outcome).toEqual({ events: 0, failure: 'TRANSACTION_MISUSED', reports: [] });
 });
 
+it.each([
+  ['ROLLBACK TO a', 'COMMIT'],
+  ['ROLLBACK TO a', 'ROLLBACK TO a', 'ROLLBACK'],
+  ['RELEASE a', 'ROLLBACK'],
+])('events of unknown origin are kept once beside a nested transaction that has written: %s, %s', async (...end) => {
+  const cancelled = [];
+  const outcome = await outcomeOf(async ({ run, announce, publish, cancel }) => {
+    const schedule = (idempotencyKey) => publish({ topic: 'invoices', value: 'a', delayMs: 3_600_000, idempotencyKey });
+    await schedule('old');
+    await run(
+      'BEGIN',
+      'SAVEPOINT a',
+      write,
+      pause,
+      () => Promise.all([announce(), schedule('new'), cancel('old')]),
+      ...end,
+    );
+    cancelled.push(await cancel('old'), await cancel('new'));
+  });
+  expect([outcome, cancelled]).toEqual([{ events: 1, failure: null, reports: [spared, spared] }, [false, true]]);
+});
+
 it('an event stays with its transaction while a schema validates it', async () => {
   const schema = z.object({}).refine(() => pause(true));
   const event = defineTopic('invoices', { events: { sent: schema } }).event('sent', {});

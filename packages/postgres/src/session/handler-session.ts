@@ -217,6 +217,7 @@ export class HandlerSession implements RunnerSession {
     const refusal = this.#refusalOf(sender);
     if (refusal !== null) return Promise.reject(refusal);
     const request = new Request(sender, this.#host.callerMark, null);
+    if (sender.keepsEvents) request.redo = work.bind(null, this.#host);
     this.reads?.end('a publish or cancel');
     return this.#enqueue(request, false, async () => {
       const preparing = this.#runner.prepare(request, null);

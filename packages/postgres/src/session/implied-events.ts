@@ -5,14 +5,15 @@
  * rows, and must be undone with them. But it may be a refusal that is meant to outlive the rollback, so a dropped event is reported.
  *
  * On a bare pool, code that has paused is of unknown origin: it may be a transaction's function, or run beside it. Its event stays with the
- * client through which it was published, and is reported if such a transaction rolls back.
+ * client through which it was published, and is reported if such a transaction rolls back. If that had written before, its rollback undoes
+ * the event too, and fails the attempt. Beside a nested transaction, released programs rely on success, so there the event is added again.
  *
  * Reports wait for the handler's success, because an event that a later failure undoes anyway is of no concern.
  */
 import type { Finding } from '../model/finding.ts';
 import type { InnerTransactions } from './inner-transactions.ts';
 import { markedAround } from './origins.ts';
-import { isWithin, type Origin, type Sender, tick } from './sender.ts';
+import { isWithin, type Origin, Sender, tick } from './sender.ts';
 
 interface ImpliedEvent {
   readonly what: string;
@@ -47,7 +48,8 @@ export class ImpliedEvents {
     const canJoin =
       !isWithin(publisher, found) && isWithin(found, publisher.parent) && !this.#inner.ownerOf(found)?.modes.readOnly;
     this.#events.push({ what, madeAt: tick(), publisher, origin, owner: canJoin ? found : null, finding: null });
-    return canJoin ? found : publisher;
+    if (canJoin) return found;
+    return known?.mark !== null && this.#inner.hasNested ? new Sender(publisher, true) : publisher;
   }
 
   /** Records that `transaction`, or the handler's own if that is `null`, has undone its work since the logical time `since`. */

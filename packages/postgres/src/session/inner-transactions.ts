@@ -85,6 +85,8 @@ interface Savepoint {
   hasOwnWork: boolean;
   /** Whether a rollback to the savepoint would undo work of another transaction. Such a rollback fails the attempt. */
   hasOtherWork: boolean;
+  /** The requests that must run again after a rollback to the savepoint. */
+  kept: Request[];
 }
 
 export class InnerTransactions {
@@ -110,6 +112,11 @@ export class InnerTransactions {
 
   get hasOpen(): boolean {
     return this.#open.length > 0;
+  }
+
+  /** Whether the code has set a savepoint in an inner transaction, as ORMs do for a nested one. */
+  get hasNested(): boolean {
+    return [...this.#stack, ...this.#lifted].some((each) => each.owner !== null && !each.isBegin && !each.isReleased);
   }
 
   get isUnused(): boolean {
@@ -212,7 +219,7 @@ export class InnerTransactions {
     const done = (): void => {
       this.#stack.splice(this.#stack.length - lifting.length, lifting.length, ...setting);
       this.#lifted = [...this.#lifted, ...lifting].filter((each) => !each.isReleased && !setting.includes(each));
-      for (const savepoint of setting) savepoint.hasOtherWork = false;
+      for (const savepoint of setting) Object.assign(savepoint, { hasOtherWork: false, kept: [] });
     };
     return { sql: statements.join('; '), done };
   }
@@ -229,7 +236,7 @@ export class InnerTransactions {
     const { isWork, settings } = request.footprint;
     const local = settings.filter(({ isLocal }) => isLocal);
     const isReadOnly = request.statements !== null && owner?.modes.readOnly === true;
-    if (isWork && !isReadOnly) this.noteWork(owner);
+    if (isWork && !isReadOnly) this.noteWork(owner, request);
     if (local.length === 0) return null;
     for (const savepoint of this.#stack) {
       // A rollback to a savepoint that the code set earlier must undo the new setting, so that savepoint must stay in place. If we released
@@ -252,9 +259,10 @@ export class InnerTransactions {
    * Records in every savepoint on the stack that a rollback to it would undo work of `owner`. A failed statement counts as work too, so that
    * the savepoint stays in place: only a rollback to it makes the transaction usable again.
    */
-  noteWork(owner: Owner): void {
-    for (const savepoint of this.#stack) {
+  noteWork(owner: Owner, request?: Request): void {
+    for (const [at, savepoint] of this.#stack.entries()) {
       if (covers(savepoint, owner)) savepoint.hasOwnWork = true;
+      else if (request?.redo && !this.#stack.slice(at).some((own) => covers(own, owner))) savepoint.kept.push(request);
       else savepoint.hasOtherWork = true;
     }
   }
@@ -291,7 +299,7 @@ export class InnerTransactions {
     if (!isReachable || savepoint.hasOtherWork) throw rolledBackShared();
     return {
       isSent: true,
-      undoesSince: savepoint.setAt,
+      undone: savepoint,
       done: () => stack.splice(index, Number.POSITIVE_INFINITY, { ...savepoint, hasOwnWork: false }),
     };
   }
@@ -308,7 +316,7 @@ export class InnerTransactions {
    * Returns the step that carries out an inner transaction's COMMIT or ROLLBACK. Its `sql` is empty if nothing needs to be sent.
    * @throws {StoreError} if a COMMIT leaves a nested transaction open, or a ROLLBACK may undo another transaction's work.
    */
-  end(inner: InnerTransaction, kind: 'commit' | 'rollback'): Step {
+  end(inner: InnerTransaction, kind: 'commit' | 'rollback'): Step & Pick<Savepoint, 'kept'> {
     const isOwn = (owner: Owner): boolean => isWithin(owner, inner);
     const index = this.#stack.findLastIndex((each) => isBeginOf(each, inner));
     const own = index < 0 ? [] : this.#stack.slice(index);
@@ -331,19 +339,20 @@ export class InnerTransactions {
         this.#commitSettings.add(inner);
       }
     };
-    return { sql: kind === 'rollback' && isOnTop ? `ROLLBACK TO SAVEPOINT ${name}; ${release}` : release, done };
+    if (kind === 'commit' || !isOnTop) return { sql: release, done, kept: [] };
+    return { sql: `ROLLBACK TO SAVEPOINT ${name}; ${release}`, done, kept: own[0]!.kept };
   }
 }
 
 interface SavepointStep {
   readonly isSent: boolean;
-  /** For a ROLLBACK TO, the logical time at which its savepoint was set. */
-  readonly undoesSince?: number;
+  /** For a ROLLBACK TO, its savepoint. */
+  readonly undone?: Savepoint;
   done(): unknown;
 }
 
 function newSavepoint(name: string, owner: Owner, isBegin: boolean): Savepoint {
-  return { name, owner, isBegin, setAt: tick(), isReleased: false, hasOwnWork: false, hasOtherWork: false };
+  return { name, owner, isBegin, setAt: tick(), isReleased: false, hasOwnWork: false, hasOtherWork: false, kept: [] };
 }
 
 function markReleased(savepoint: Savepoint): void {

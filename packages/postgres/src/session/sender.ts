@@ -35,8 +35,11 @@ export class Sender {
   rollbacks = 0;
   /** Whether the last statement on this connection ended an inner transaction. */
   hasJustEnded = false;
+  /** Whether this connection's events are added again after another transaction's rollback has undone them (see implied-events.ts). */
+  readonly keepsEvents: boolean;
 
-  constructor(parent: Sender | null = null) {
+  constructor(parent: Sender | null = null, keepsEvents = false) {
+    this.keepsEvents = keepsEvents;
     this.parent = parent;
   }
 }
@@ -117,6 +120,8 @@ export class Request {
    * handler has written or locked, and the attempt fails if so.
    */
   isBeforeCall: boolean;
+  /** Runs the request again, if its sender `keepsEvents`. */
+  redo: (() => Promise<unknown>) | null = null;
   #footprint: Footprint | undefined;
 
   /** If this request is one statement of a longer script, `whole` is the request for that script. */

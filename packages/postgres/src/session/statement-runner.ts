@@ -121,9 +121,9 @@ export class StatementRunner {
     this.#noteSettings(request);
     const result = await send();
     step?.done();
-    if (savepoint?.action === 'rollback to') this.#noteRollback(request, step?.undoesSince);
     if (usesLock) this.#afterSessionLock(request, result);
     this.#followSavepoints(statements);
+    if (savepoint?.action === 'rollback to') await this.#rolledBack(request, step?.undone?.setAt, step?.undone?.kept);
     return result;
   }
 
@@ -225,7 +225,7 @@ export class StatementRunner {
       return;
     }
     if (kind === 'rollback' && this.#inner.isInterrupted(inner)) await this.#moveTo(inner, log);
-    let step: Step;
+    let step: ReturnType<InnerTransactions['end']>;
     try {
       step = this.#inner.end(inner, kind);
     } catch (error) {
@@ -236,13 +236,14 @@ export class StatementRunner {
     }
     await this.#exec(step, log);
     sender.hasJustEnded = true;
-    if (kind === 'rollback') this.#noteRollback(request, inner.begunAt);
+    if (kind === 'rollback') await this.#rolledBack(request, inner.begunAt, step.kept);
     if (this.#inner.transactionOf(sender) === undefined) this.turns.end(sender);
     if (chain) await this.#begin(request, inner.modes, log);
   }
 
   /** `since` is the logical time from which the work of the request's transaction has been undone, if that is known. */
-  #noteRollback(request: Request, since: number | undefined): void {
+  async #rolledBack(request: Request, since: number | undefined, kept: readonly Request[] = []): Promise<void> {
+    for (const { redo } of kept) await redo!().catch((error: unknown) => this.#session.fail(error));
     this.turns.noteRollback();
     if (since === undefined || this.#impliedEvents === null) return;
     // After a ROLLBACK the transaction has left `#inner` already, so it is looked up in `turns`.
