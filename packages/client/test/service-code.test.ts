@@ -238,6 +238,69 @@ describe('D3: settings', () => {
     );
   });
 
+  /** Deferred triggers on `legs` and `tenant.legs` note `expression`, through tables that only one of the schemas has. */
+  async function observeAtCommit(expression) {
+    const service = await setUp();
+    await service.pool.query(`CREATE SCHEMA tenant; CREATE TABLE tenant.legs (LIKE legs); CREATE VIEW tenant.notes AS TABLE invoices;
+      CREATE FUNCTION observe() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        EXECUTE format('INSERT INTO %I VALUES ($1)', TG_ARGV[0]) USING NEW.run || ' ' || ${expression}; RETURN NULL; END $$;
+      CREATE CONSTRAINT TRIGGER observe AFTER INSERT ON legs INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION observe('invoices');
+      CREATE CONSTRAINT TRIGGER observe AFTER INSERT ON tenant.legs INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION observe('notes')`);
+    return { ...service, observed: () => service.one('SELECT array_agg(id ORDER BY id) FROM invoices') };
+  }
+
+  it('of an inner transaction can strengthen the commit’s durability, but not weaken it', async () => {
+    const { handle, transaction, observed } = await observeAtCommit("current_setting('synchronous_commit')");
+    const set = (level) => `SET LOCAL synchronous_commit = ${level}`;
+    const [write, pay] = ['INSERT INTO stock VALUES (0, 0)', "INSERT INTO legs VALUES ('ID', 1)"];
+    // A list is an inner transaction.
+    const programs = {
+      'a on': [[set('off'), write], [pay]],
+      'b on': [pay, [set('off'), write]],
+      'c on': [pay, [set('local')]],
+      'd on': [["SELECT set_config('synchronous_commit', 'false', true)", pay]],
+      'e on': [pay, ['SET synchronous_commit = off', write]],
+      'f remote_apply': [
+        [set('remote_apply'), pay],
+        [set('off'), write],
+      ],
+      'g remote_apply': [set('remote_apply'), pay, [set('on'), write]],
+      'h remote_apply': [
+        [set('off'), write],
+        [set('remote_apply'), pay],
+      ],
+      'i off': [set('off'), [pay]],
+      'j off': [[set('local'), write], set('off'), pay],
+    };
+    const names = Object.keys(programs);
+    await handle(names, async (name, { client }) => {
+      async function run(steps, on) {
+        for (const step of steps)
+          await (Array.isArray(step) ? transaction((tx) => run(step, tx)) : on.query(step.replace('ID', name[0])));
+      }
+      await run(programs[name], client);
+    });
+    expect(await observed()).toEqual(names);
+  });
+
+  it('let deferred triggers find the tables of a tenant’s schema, and those of later writes', async () => {
+    const { sendonce, transaction, add, observed } = await observeAtCommit("current_setting('search_path')");
+    const under = (path, work) => transaction((tx) => tx.query(`SET LOCAL search_path = ${path}`).then(() => work(tx)));
+    const afterwards = {
+      a: ({ publish }) => publish(order('a')),
+      b: () => transaction((tx) => add('b2', '1', tx)),
+      c: ({ client }) => add('c2', '1', client).then(() => under('reader', ignore)),
+    };
+    for (const [id, next] of Object.entries(afterwards))
+      await sendonce.transaction((context) =>
+        under('tenant', (tx) => add(`${id}1`, '1', tx)).then(() => next(context)),
+      );
+    expect(await observed()).toEqual([
+      'a1 tenant',
+      ...['b1', 'b2', 'c1', 'c2'].map((id) => `${id} tenant, "$user", public`),
+    ]);
+  });
+
   it('that two connections make alike are no conflict', async () => {
     const { sendonce, db, warnings } = await setUp();
     await sendonce.transaction(async () => {

@@ -28,6 +28,7 @@
  * This file sends nothing. It returns the statements to send as `Step`s, which statement-runner.ts runs.
  */
 import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
+import { durability } from '../model/setting-statements.ts';
 import { isWithin, type Request, type Sender, tick } from './sender.ts';
 import { CommitSettings, LocalSettings, type Step } from './settings.ts';
 import type { IsolationLevel, Modes, ParsedStatement } from './transaction-control.ts';
@@ -100,7 +101,7 @@ export class InnerTransactions {
    * releasing its savepoint does not undo SET LOCAL, so it stays listed until we have restored the old values.
    */
   #applied: InnerTransaction[] = [];
-  /** The settings that deferred triggers need. It is `null` until the handler or a committed inner transaction has changed a setting. */
+  /** The settings that deferred triggers need. It is `null` until the handler or an inner transaction has changed a setting. */
   #commitSettings: CommitSettings<InnerTransaction> | null = null;
   #lastOwner: Owner = null;
   #started = 0;
@@ -230,11 +231,12 @@ export class InnerTransactions {
    */
   record(owner: Owner, request: Request): Step | null {
     if (request.isAmbiguous && owner?.sender === request.sender) owner.isAmbiguous = true;
-    if (owner === null && this.#commitSettings !== null && request.statements !== null && request.footprint.isWork)
-      this.#commitSettings.noteOwnWork();
+    if (this.#commitSettings !== null && request.statements !== null && request.footprint.isWork)
+      this.#commitSettings.noteWork(owner === null);
     if (this.#stack.length === 0) return null;
     const { isWork, settings } = request.footprint;
-    const local = settings.filter(({ isLocal }) => isLocal);
+    // Even a plain SET of an inner transaction must not decide how durable the handler's commit is.
+    const local = settings.filter(({ name, isLocal }) => isLocal || name === durability);
     const isReadOnly = request.statements !== null && owner?.modes.readOnly === true;
     if (isWork && !isReadOnly) this.noteWork(owner, request);
     if (local.length === 0) return null;
@@ -246,6 +248,7 @@ export class InnerTransactions {
     }
     if (owner === null) return null;
     if (owner.settings === null) this.#applied.push(owner);
+    this.#commitSettings ??= new CommitSettings();
     owner.settings ??= new LocalSettings();
     return owner.settings.beforeSetting(local);
   }
@@ -334,10 +337,7 @@ export class InnerTransactions {
       if (kind === 'rollback') {
         this.#applied = this.#applied.filter((each) => !isOwn(each));
         this.#commitSettings?.remove(isOwn);
-      } else if (inner.settings !== null && own[0]?.hasOwnWork) {
-        this.#commitSettings ??= new CommitSettings();
-        this.#commitSettings.add(inner);
-      }
+      } else if (inner.settings !== null && own[0]?.hasOwnWork) this.#commitSettings!.add(inner);
     };
     if (kind === 'commit' || !isOnTop) return { sql: release, done, kept: [] };
     return { sql: `ROLLBACK TO SAVEPOINT ${name}; ${release}`, done, kept: own[0]!.kept };

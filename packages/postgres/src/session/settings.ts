@@ -6,6 +6,7 @@
  * When another transaction's statement is next, one query exchanges the values in Postgres with the ones that we keep. The same query
  * exchanges them back before the first transaction continues.
  */
+import { durability, exchangeSettings, readSettings, searchPath, setForCommit } from '../model/setting-statements.ts';
 import type { Row, Statement } from '../model/statement.ts';
 import type { Setting } from './footprint.ts';
 import type { Request, Sender } from './sender.ts';
@@ -35,24 +36,13 @@ export class LocalSettings {
   beforeSetting(settings: readonly Setting[]): Step | null {
     this.hasUnknown ||= settings.some(({ name }) => name === null);
     const names = settings.flatMap(({ name }) => (name === null || this.#held.has(name) ? [] : name));
-    if (names.length === 0) return null;
-    const done = this.#holdFirstColumns(names);
-    // We prefer SHOW, because a SELECT takes the transaction's snapshot. Above READ COMMITTED, reads after a later LOCK TABLE would then miss
-    // what was committed in between. But SHOW fails for a custom setting that was never set, so we use it only for built-in names (no dot).
-    if (names.length === 1 && /^[a-z_]+$/.test(names[0]!)) return { sql: `SHOW "${names[0]}"`, done };
-    return { sql: `SELECT ${names.map(selectCurrent).join(', ')}`, values: names, done };
+    return names.length === 0 ? null : { ...readSettings(names), done: this.#holdFirstColumns(names) };
   }
 
   /** Returns the statement that swaps the settings' current values in Postgres with the saved ones, or `null` if none are saved. */
   exchange(): Step | null {
     const names = [...this.#held.keys()];
-    if (names.length === 0) return null;
-    const setters = names.map((_, at) => `pg_catalog.set_config($${at + 1}, $${names.length + at + 1}, true)`);
-    return {
-      sql: `SELECT ${[...names.map(selectCurrent), ...setters].join(', ')}`,
-      values: [...names, ...this.#held.values()],
-      done: this.#holdFirstColumns(names),
-    };
+    return names.length === 0 ? null : { ...exchangeSettings(this.#held), done: this.#holdFirstColumns(names) };
   }
 
   #holdFirstColumns(names: readonly string[]): (rows: readonly Row[]) => void {
@@ -63,22 +53,22 @@ export class LocalSettings {
   }
 }
 
-function selectCurrent(_: string, at: number): string {
-  return `pg_catalog.current_setting($${at + 1}, true) AS value${at}`;
-}
-
 /**
  * Deferred triggers run when the handler's transaction commits, and not with the inner transaction that caused them. A trigger that checks a
  * tenant's rows would then find no tenant. So before the commit, each setting gets the value of the last transaction that wrote under it.
+ * The commit is everyone's, though: it gets the strongest durability, and later writes need the handler's own search path too.
  */
 export class CommitSettings<Writer extends { readonly settings: LocalSettings | null }> {
   /** The transactions that have written and committed, the oldest first, each with the settings that the handler has not taken back since. */
   #writers: { readonly writer: Writer; readonly names: Set<string> }[] = [];
   /** The settings that the handler has changed outside any inner transaction. */
   readonly #own = new Set<string>();
+  /** Whether SQL has written since the last writer that set a search path. */
+  #hasLaterWork = false;
 
   add(writer: Writer): void {
     this.#writers.push({ writer, names: new Set(writer.settings!.saved.keys()) });
+    if (writer.settings!.saved.has(searchPath)) this.#hasLaterWork = false;
   }
 
   /** Forgets the transactions that a rollback has undone. */
@@ -92,9 +82,10 @@ export class CommitSettings<Writer extends { readonly settings: LocalSettings | 
     this.#keep(names);
   }
 
-  /** Records that the handler has written outside any inner transaction, so that all the settings that it has changed keep its values. */
-  noteOwnWork(): void {
-    this.#keep(this.#own);
+  /** Records a write. After one outside any inner transaction, all the settings that the handler has changed keep its values. */
+  noteWork(isOwn: boolean): void {
+    this.#hasLaterWork = true;
+    if (isOwn) this.#keep(this.#own);
   }
 
   #keep(own: Iterable<string>): void {
@@ -103,15 +94,17 @@ export class CommitSettings<Writer extends { readonly settings: LocalSettings | 
 
   /** Returns the statement that sets the values, or `null` if none is needed. The settings of `applied` are in effect already. */
   restore(applied: readonly Writer[]): Step | null {
-    const last = new Map(
-      this.#writers.flatMap(({ writer, names }) => Array.from(names, (name) => [name, writer] as const)),
-    );
-    const values = [...last].flatMap(([name, writer]) =>
-      applied.includes(writer) ? [] : [[name, writer.settings!.saved.get(name)!]],
-    );
-    if (values.length === 0) return null;
-    const setters = values.map((_, at) => `pg_catalog.set_config($${2 * at + 1}, $${2 * at + 2}, true)`);
-    return { sql: `SELECT ${setters.join(', ')}`, values: values.flat() };
+    const values = new Map<string, string | null>();
+    for (const { writer, names } of this.#writers)
+      for (const name of names) {
+        if (applied.includes(writer)) values.delete(name);
+        else values.set(name, writer.settings!.saved.get(name)!);
+      }
+    // An applied transaction has saved the handler's values, and any other its own.
+    const saved = (name: string, by: readonly Writer[]) => by.flatMap((each) => each.settings!.saved.get(name) ?? []);
+    const durable = this.#writers.flatMap(({ writer, names }) => (names.has(durability) ? writer : []));
+    const ownPath = this.#hasLaterWork ? (saved(searchPath, applied)[0] ?? null) : undefined;
+    return setForCommit(values, saved(durability, [...applied, ...durable]), ownPath);
   }
 }
 
