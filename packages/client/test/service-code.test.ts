@@ -4,7 +4,7 @@ import { startPostgres } from '@sendonce/test-services/databases';
 import { Pool, Query } from 'pg';
 import Cursor from 'pg-cursor';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { currentContext, joined, outside } from '../src/index.ts';
+import { currentContext, joined, outside, UnprocessableError } from '../src/index.ts';
 import { order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
 import { barrier, openPg, startService, until } from './joined.testkit.ts';
@@ -369,6 +369,49 @@ describe('D3: a caught', () => {
       else if (runs.filter((run) => run === 'b1').length === 1) await stale().catch(decline);
     });
     expect([runs.sort(), await legs()]).toEqual([['a1', 'b1', 'b1'], ['a-stale']]);
+  });
+
+  const raise = (tx) => tx.query("DO $$ BEGIN RAISE serialization_failure USING MESSAGE = 'stale'; END $$");
+
+  it.each([
+    ['an UnprocessableError', () => new UnprocessableError('stale'), 1, ['UNPROCESSABLE']],
+    ['an UnprocessableError with its cause', (cause) => new UnprocessableError('no', { cause }), 1, ['UNPROCESSABLE']],
+    ['another error', () => Object.assign(new Error('a stale edit'), { code: 'OUTDATED' }), 2, ['OUTDATED']],
+    ['the same error', (error) => error, 3, []],
+    ['a wrapper', (cause) => new Error('query failed', { cause }), 3, []],
+  ])('40001 of the application may be followed by %s', async (_, errorFor, expectedRuns, deadLetters) => {
+    const { handle, transaction, kafka } = await setUp({ store: { maxAttempts: 2 } });
+    let runs = 0;
+    const handler = () => ++runs < 3 && transaction(raise).catch((error) => Promise.reject(errorFor(error)));
+    await handle('a', handler, { attempts: 1, deadLetterTopic: 'billing.dlq' });
+    const codes = kafka.records('billing.dlq').map(({ headers }) => String(headers['parked-error-code']));
+    expect([runs, codes]).toEqual([expectedRuns, deadLetters]);
+  });
+
+  it('40001 of the application lets a batch handler reject one event', async () => {
+    const { handle, transaction, add, legs, kafka } = await setUp();
+    const reject = (cause) => Promise.reject(new UnprocessableError('no', { cause }));
+    async function handleBatch(messages) {
+      for (const { value } of messages)
+        await (value.id === 'b' ? transaction(raise).catch(reject) : add(value.id, '1'));
+    }
+    await handle('abc', null, {
+      handle: undefined,
+      concurrency: undefined,
+      handleBatch,
+      deadLetterTopic: 'billing.dlq',
+    });
+    expect([await legs(), kafka.records('billing.dlq').length]).toEqual([['a1', 'c1'], 1]);
+  });
+
+  it('conflict of Postgres’s own runs the handler again even after an UnprocessableError', async () => {
+    const service = await setUp({ store: { isolationLevel: 'repeatable read' } });
+    const conflict = (tx) => conflicts['serialization failure'](tx, service);
+    const reject = () => Promise.reject(new UnprocessableError('no'));
+    let runs = 0;
+    const handler = (id) => (++runs === 1 ? service.transaction(conflict).catch(reject) : service.add(id, '1'));
+    await service.handle('a', handler, { deadLetterTopic: 'billing.dlq' });
+    expect(await service.legs()).toEqual(['a1']);
   });
 });
 

@@ -116,7 +116,8 @@ export class HandlerSession implements RunnerSession {
 
   /** Why the handler's work must not commit, or `null`. Final once {@link close} has resolved. */
   get failure(): unknown {
-    return this.#host.fault ?? (this.#failure && (this.#conflict ?? this.#failure)) ?? this.#runner.unfinished;
+    const conflict = this.#conflict !== null && !isRaisedByApplication(this.#conflict) ? this.#conflict : null;
+    return this.#host.fault ?? conflict ?? this.#failure ?? this.#runner.unfinished;
   }
 
   /**
@@ -319,10 +320,7 @@ export class HandlerSession implements RunnerSession {
   /**
    * Records a serialization failure or deadlock, so that the whole attempt runs again even if the handler catches the error. A retry by the
    * handler itself would run in a savepoint, and keep the snapshot and the locks that caused the conflict. So its later statements fail
-   * with a different error, which ends such a retry loop.
-   *
-   * The application's own functions raise the same SQLSTATEs, as for optimistic locking. Such an error says nothing about the snapshot, so
-   * the handler may catch it. It causes a retry only if the handler fails.
+   * with a different error, which ends such a retry loop. For a conflict that the application has raised, see transaction/conflicts.ts.
    */
   #noteConflict(conflict: unknown): void {
     this.#conflict = conflict;

@@ -35,6 +35,7 @@ import type { CallbackMark } from '../session/sender.ts';
 import type { SessionHost } from '../session/session-host.ts';
 import { type IsolationLevel, type SavepointAction, statementsOf } from '../session/transaction-control.ts';
 import { Beginning, beginStatements, type Opening } from './beginning.ts';
+import { decidingError } from './conflicts.ts';
 import type { Handovers } from './handovers.ts';
 import { aroundOwn, changesAfter, restoreRole, type SettingChanges } from './roles.ts';
 import { type Reopening, Suspension, selectLocks } from './suspension.ts';
@@ -73,6 +74,7 @@ interface Plan<Client> {
   readonly timeouts: Timeouts;
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
+  readonly maxAttempts: number;
   /** The isolation level to begin with, or `null` for the database's default. */
   readonly isolationLevel: IsolationLevel | null;
   readonly maxTransactionMs: number | null;
@@ -363,7 +365,7 @@ export class Transaction<Client> implements SessionHost {
       return result;
     } catch (caught) {
       await this.#closeSession();
-      const error = this.#retryCause ?? caught;
+      const error = this.#decidingError(caught);
       if (!willRestart(error)) await command('rollback to');
       throw error;
     }
@@ -447,7 +449,11 @@ export class Transaction<Client> implements SessionHost {
     if (this.#suspension?.failure) return this.#suspension.failure;
     if (this.#connection?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
     if (error instanceof StoreUnavailableError) return error;
-    return this.#connection?.outage ?? this.#retryCause ?? error;
+    return this.#connection?.outage ?? this.#decidingError(error);
+  }
+
+  #decidingError(thrown: unknown): unknown {
+    return decidingError(thrown, this.#retryCause, this.attempt >= this.#plan.maxAttempts);
   }
 
   #requireConnection(): Connection<Client> {

@@ -1,11 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { RunningItems } from '@sendonce/kafka-protocol/common';
 import { explain } from '../model/classification.ts';
-import { wantsRetry } from '../model/sql-state.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { SqlDatabase } from '../session/connection.ts';
 import { IsolationLevelRequired } from '../session/inner-transactions.ts';
 import { type IsolationLevel, isStricter } from '../session/transaction-control.ts';
+import { isConflict } from './conflicts.ts';
 import { Handovers } from './handovers.ts';
 import { type Activity, type Timeouts, Transaction } from './transaction.ts';
 
@@ -42,7 +42,7 @@ export class RerunRequested extends Error {
 
 /** Whether the error means that the work must run again in a new transaction. */
 export function wantsRestart(error: unknown): boolean {
-  return error instanceof RerunRequested || error instanceof IsolationLevelRequired || wantsRetry(error);
+  return error instanceof RerunRequested || error instanceof IsolationLevelRequired || isConflict(error);
 }
 
 /**
@@ -90,6 +90,7 @@ export class Transactions<Client> {
 
   async #run<T>(timeouts: RunOptions, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
     const { database } = this;
+    const handovers = this.#handovers;
     const { maxAttempts, maxTransactionMs } = this.#rules;
     let { isolationLevel } = this.#rules;
     // A handler that was started by another handler takes no pool slot, since it could wait for ever for the slot that its caller holds. It
@@ -97,7 +98,7 @@ export class Transactions<Client> {
     const takesSlot = timeouts.takesPoolSlot && !Attempt.find(({ session }) => session?.holdsSlotOf(database));
     const slots = takesSlot ? database.limiter : undefined;
     for (let attempt = 1; ; attempt++) {
-      const plan = { database, slots, handovers: this.#handovers, timeouts, attempt, isolationLevel, maxTransactionMs };
+      const plan = { database, slots, handovers, timeouts, attempt, maxAttempts, isolationLevel, maxTransactionMs };
       const transaction = new Transaction(plan);
       const forget = this.#open.add(transaction);
       try {
@@ -109,7 +110,7 @@ export class Transactions<Client> {
         }
         const isRaised =
           error instanceof IsolationLevelRequired && isStricter(error.level, isolationLevel ?? 'read committed');
-        if (!isRaised && (!wantsRetry(error) || attempt >= maxAttempts)) throw error;
+        if (!isRaised && (!isConflict(error) || attempt >= maxAttempts)) throw error;
         timeouts.onRetry(attempt, error);
         if (isRaised) isolationLevel = error.level;
         // Jitter, so that two transactions that conflicted do not collide again.
