@@ -104,6 +104,15 @@ export function itJoins(newDatabase, open) {
     expect(said('SENDONCE_EVENT_IN_ROLLBACK')).toEqual([expect.stringMatching(/and with it an event.*"invoices"/)]);
   });
 
+  it('uses no attempt for a conflict that a trigger raises and the library passes on', async () => {
+    const { handle, add, pool, legs } = await startService(newDatabase, open, joined, { store: { maxAttempts: 1 } });
+    await pool.query(`CREATE FUNCTION stale() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE serialization_failure; END';
+      CREATE TRIGGER stale BEFORE INSERT ON legs FOR EACH ROW WHEN (NEW.leg = '1') EXECUTE FUNCTION stale()`);
+    let runs = 0;
+    await handle('a', (id) => add(id, String(++runs)), { attempts: 1, deadLetterTopic: 'billing.dlq' });
+    expect(await legs()).toEqual(['a2']);
+  });
+
   it('keeps apart handlers and other code that resume in the same tick', async () => {
     const { handle, add, has, addAll = add, legs } = await startService(newDatabase, open);
     const [written, read] = [barrier(5), barrier(5)];
