@@ -254,6 +254,31 @@ describe('H2: with holdKeys', () => {
     });
   });
 
+  it('a key that has failed for long gets its turn during a later outage with the same code', async () => {
+    const { group, send, consume } = setUp();
+    let [isRepaired, isHandled] = [false, false];
+    await group.play(async () => {
+      await send('first-1');
+      await consume({
+        handle({ key }: ConsumerMessage) {
+          if (isRepaired && String(key) === 'first') {
+            isHandled = true;
+            return;
+          }
+          const error = new Error('down');
+          markAsOutage(error, 0);
+          throw error;
+        },
+      });
+      await group.pause(60_000);
+      await send(...healthy(100));
+      await group.pause(1_000);
+      isRepaired = true;
+      await group.pause(40_000);
+      expect(isHandled).toBe(true);
+    });
+  });
+
   it.each(['refuses', 'does not acknowledge'])('a dead letter that Kafka %s holds only its key', async (how) => {
     const { group, handled, send, consume } = setUp();
     const accepted = Promise.withResolvers<void>();

@@ -3,8 +3,10 @@
  * retry per key and backoff: hundreds of keys make that many times its normal load.
  *
  * Retries that are due therefore queue by their error's code, and only a few of each code start in a second. They serve as probes: as soon
- * as one message gets through, the whole queue starts, so the keys recover no later than they would have by their own backoffs. The message
- * with the fewest failures goes first, so that a key with a passing error of the same code does not wait for a whole round.
+ * as one message gets through, the whole queue starts, so the keys recover no later than they would have by their own backoffs.
+ *
+ * Keys can share a code without sharing its cause, so the turns alternate. One goes to the message with the fewest failures, so that a passing
+ * error does not wait for a whole round. The next goes to the longest waiter, so that an old failure does not starve behind newer ones.
  */
 import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
 
@@ -50,16 +52,22 @@ export class RetryPacer {
     for (const retry of queue.due) retry.start();
   }
 
-  #startNext(code: string, due: Set<DueRetry>): void {
-    let next: DueRetry | undefined;
-    // Among equals, the one that came last is chosen.
-    for (const retry of due) if (retry.failures <= (next?.failures ?? retry.failures)) next = retry;
+  #startNext(code: string, due: Set<DueRetry>, isTurnOfOldest = true): void {
+    const next = isTurnOfOldest ? due.values().next().value : leastFailed(due);
     if (next === undefined) {
       this.#queues.delete(code);
       return;
     }
     due.delete(next);
-    this.#queues.set(code, { due, timer: this.#runtime.schedule(intervalMs, () => this.#startNext(code, due)) });
+    const timer = this.#runtime.schedule(intervalMs, () => this.#startNext(code, due, !isTurnOfOldest));
+    this.#queues.set(code, { due, timer });
     next.start();
   }
+}
+
+/** Among equals, the retry that came last is chosen. */
+function leastFailed(due: ReadonlySet<DueRetry>): DueRetry | undefined {
+  let least: DueRetry | undefined;
+  for (const retry of due) if (retry.failures <= (least?.failures ?? retry.failures)) least = retry;
+  return least;
 }
