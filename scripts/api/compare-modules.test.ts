@@ -47,9 +47,16 @@ const breaking: readonly (readonly [string, string])[] = [
     'type XOf<T> = { a: 1 } & T; export type XB = XOf<{ b: 1; «→d: 1» }>; export function X(o: XOf<{ c: 1 }>): void',
     'XB.d is now required',
   ],
+  [
+    'interface XOld { a: 1 } interface XNew extends XOld { b: 1 } export type XCall = <T>(work: (c: «XOld→XNew») => T) => T; export function X(): XCall',
+    'XOld.b is now required',
+  ],
+  ['export type XGet = () => { a: 1; «→b: 1» }; export function X(): XGet', 'XGet().b is now required'],
 ];
 
 const compatible: readonly string[] = [
+  'export type XCall = (work: (c: { a: 1; «→b?: 1» }) => void, «→more?: 1») => void; export function X(): XCall',
+  'export type XHandler = (c: { a: 1; «→b: 1» }) => void; export function X(handle: XHandler): void',
   'export const X: unique symbol',
   '«→export function X(): void»',
   'export function X(): «never→string»',

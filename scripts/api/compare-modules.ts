@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { API, type Symbol as Declared, type Project, SymbolFlags } from 'typescript/unstable/sync';
+import { API, type Symbol as Declared, type Project, SymbolFlags, type Type } from 'typescript/unstable/sync';
 import { repositoryRoot } from '../workspaces.ts';
 import { type Break, TypeComparison } from './compare-types.ts';
 
@@ -44,7 +44,7 @@ function compareModules(project: Project, modules: readonly ModulePair[]): Break
   const { checker } = project;
   const comparison = new TypeComparison(checker);
   const breaks: Break[] = [];
-  const types: (() => Break[])[] = [];
+  const types: [released: Type, current: Type, name: string][] = [];
   for (const module of modules) {
     const currentExports = exportsOf(project, module.current);
     for (const [name, released] of exportsOf(project, module.released)) {
@@ -59,13 +59,12 @@ function compareModules(project: Project, modules: readonly ModulePair[]): Break
           ...comparison.ofValues(checker.getTypeOfSymbol(released)!, checker.getTypeOfSymbol(current)!, name),
         );
       if (released.flags & SymbolFlags.Type)
-        types.push(() =>
-          comparison.ofTypes(checker.getDeclaredTypeOfSymbol(released), checker.getDeclaredTypeOfSymbol(current), name),
-        );
+        types.push([checker.getDeclaredTypeOfSymbol(released), checker.getDeclaredTypeOfSymbol(current), name]);
     }
   }
   // Last, because the values show in which direction each type is used.
-  return [...breaks, ...types.flatMap((compare) => compare())];
+  breaks.push(...types.flatMap((pair) => comparison.ofTypes(...pair)));
+  return [...breaks, ...types.flatMap((pair) => comparison.ofImplementations(...pair))];
 }
 
 export function exportsOf({ checker, program }: Project, file: string): Map<string, Declared> {

@@ -30,6 +30,7 @@ interface Property {
   readonly type: Type;
 }
 
+const nowRequired = 'is now required';
 const opposite = (direction: Direction): Direction => (direction === 'input' ? 'output' : 'input');
 const fewest = (results: Break[][]): Break[] | undefined => results.sort((one, other) => one.length - other.length)[0];
 const isOptional = (member: Declared): boolean => (member.flags & SymbolFlags.Optional) !== 0;
@@ -97,6 +98,15 @@ export class TypeComparison {
     if (members.some(isObject) && (isUsed(released) || members.every(isUsed))) return [];
     const directions = this.#directionsOfAliased(released) ?? (['input', 'output'] as const);
     return [...directions].flatMap((direction) => this.#compare(released, current, direction, name));
+  }
+
+  /**
+   * Programs also implement an exported function type that they only receive from us, as a test's fake `Call` does. Such a function must supply
+   * every required member of its result and of its callbacks' arguments.
+   */
+  ofImplementations(released: Type, current: Type, name: string): Break[] {
+    if (this.#checker.getSignaturesOfType(released, SignatureKind.Call).length === 0) return [];
+    return this.#compare(released, current, 'input', name).filter(({ problem }) => problem === nowRequired);
   }
 
   /** `type Narrow = Ours<1>` is used as `Ours` is. Inside an intersection it loses its own name. */
@@ -299,7 +309,7 @@ export class TypeComparison {
       if (now === undefined && isWidened && !isOptional(old!.symbol)) continue;
       if (now === undefined) breaks.push({ at: member, problem: 'was removed' });
       else if (direction === 'input' && !isOptional(now.symbol) && (old === undefined || isOptional(old.symbol)))
-        breaks.push({ at: member, problem: 'is now required' });
+        breaks.push({ at: member, problem: nowRequired });
       else if (old !== undefined) breaks.push(...this.#compare(old.type, now.type, direction, member));
     }
     for (const { keyType, valueType } of checker.getIndexInfosOfType(released)) {
