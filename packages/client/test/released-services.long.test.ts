@@ -12,7 +12,7 @@ import { numbered, programs, traitsOf } from './generated-services.testkit.ts';
 import { kinds } from './generated-services-orms.testkit.ts';
 import { rightResultOf, startServices, today, usePrisma } from './generated-services-suite.testkit.ts';
 
-const commits = ['b19a2fe1', '8577f06d'];
+const commits = ['b19a2fe1', '8577f06d', '4fa77225'];
 const numRuns = Number(process.env.PROPERTY_RUNS ?? 6);
 const newDatabase = useDatabases();
 const checkouts = [];
@@ -35,7 +35,7 @@ const conflicts = {
   // The event may be a refusal that must outlive the rollback, as it did on 8577f06d.
   'a rollback drops an event that named no transaction': ({ rollsBackImpliedEvent }, { isRight, warnings }) =>
     rollsBackImpliedEvent && isRight && String(warnings) === 'dropped-event',
-  // b19a2fe1 took such an event for a savepoint's, and 8577f06d for that of parallel code.
+  // b19a2fe1 and 4fa77225 took such an event for a savepoint's, and 8577f06d for that of parallel code.
   'a bare pool hides the origin of an event after a pause': ({ mayHideEvent, kind }, { failure, warnings }) =>
     mayHideEvent && kind === 'bare pool' && (failure !== null || warnings.length > 0),
   // No waiting time is right for both. Which of them a staggered program meets depends on timing, in the releases too.
