@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { findBreaks } from './compare-modules.ts';
-import { linesOf, removedNames } from './releases.ts';
+import { linesOf, removedNames, withoutComments } from './releases.ts';
 
 /** Declarations in which `«released→current»` marks what changed, and the expected problem. `X` becomes a name of its own in each. */
 const breaking: readonly (readonly [string, string])[] = [
@@ -114,4 +114,8 @@ test('removed run-time exports, entry points and scripts are breaks, except for 
   const released = { core: ['a', 'b'], 'core.testing': [], 'npm run': ['release', 'bench:a', 'chaos:b'] };
   const breaks = removedNames(released, { core: ['a', 'c'], 'npm run': [] });
   expect(breaks.map(({ at }) => at)).toEqual(['core b', 'core.testing', 'npm run release']);
+});
+
+test('a recorded release keeps a declaration that shares a line with its docstring', () => {
+  expect(withoutComments('/** A. */ type A = 1;\n\n/**\n * B.\n */\ntype B = 2;\n')).toBe('type A = 1;\ntype B = 2;\n');
 });

@@ -38,12 +38,15 @@ async function currentNames(): Promise<Names> {
 
 export const recordedRelease = (): string => readdirSync(releasesFolder)[0]!;
 
+/** Removes docstrings and blank lines. A declaration may follow its docstring on the same line. */
+export const withoutComments = (text: string): string => text.replace(/^ *\/\*\*[\s\S]*?\*\/[ \n]?|^\s*\n/gm, '');
+
 /** The built API as a release records it: declarations without comments, by file name. */
 function currentDeclarations(): Files {
   const entries = entryPoints();
   return new Map(
     entries.map((entry) => {
-      let text = extract(entry).replace(/^ *\/\*\*[\s\S]*?\*\/\n|^\s*\n/gm, '');
+      let text = withoutComments(extract(entry));
       // Each package refers to the others of its own release.
       for (const { specifier } of entries) text = text.replaceAll(`'${specifier}'`, `'./${baseName(specifier)}.js'`);
       return [`${baseName(entry.specifier)}.d.ts`, text];
