@@ -18,7 +18,16 @@ declare interface CompressionCodec {
     decompress(bytes: Uint8Array, maxBytes: number): Uint8Array;
 }
 export declare function describe(given: unknown): string;
+export declare function duration(byDefault?: number, { minMs, maxMs }?: DurationBounds): FieldReader<number>;
+declare interface DurationBounds {
+    readonly minMs?: number | undefined;
+    readonly maxMs?: number | undefined;
+}
+export declare function fail(field: string, expected: string, given: unknown): never;
 export declare type FieldReader<T> = (given: unknown, field: string) => T;
+export declare type FieldReaders<T> = {
+    readonly [K in keyof T]-?: FieldReader<T[K]>;
+};
 export declare const flag: FieldReader<boolean>;
 export declare function flagFromText(given: unknown): unknown;
 export declare function isPlainObject(given: unknown): given is Record<string, unknown>;
@@ -51,7 +60,14 @@ declare interface LoggedError {
 }
 export declare const logger: FieldReader<AnyLogger | undefined>;
 export declare const longestTimerMs: number;
+export declare function number(byDefault: number, { min, max }?: NumberBounds): FieldReader<number>;
+declare interface NumberBounds {
+    readonly min?: number | undefined;
+    readonly max?: number | undefined;
+}
+export declare function numberFromText(given: unknown): unknown;
 export declare function oneOf<const T extends string>(choices: readonly T[], byDefault: T): FieldReader<T>;
+export declare function optional<T>(read: FieldReader<T>): FieldReader<T | undefined>;
 export declare function readOptions<T>(what: string, given: unknown, readers: FieldReaders<T>): T;
 export declare type Resolved<T> = {
     readonly [K in keyof T]-?: Exclude<T[K], undefined>;
@@ -70,5 +86,6 @@ declare type TimerHandle = unknown;
 export declare function tlsFromText<T extends object>(given: T): T;
 export declare function unquoted(text: string): string;
 export declare function wholeNumber(byDefault: number | undefined, { min, max }?: NumberBounds): FieldReader<number>;
+export declare function withDefault<T>(byDefault: T, read: FieldReader<T>): FieldReader<T>;
 export declare function withMethods<T>(...methods: readonly (keyof T & string)[]): FieldReader<T>;
 export { }
