@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { findBreaks } from './compare-modules.ts';
-import { linesOf, removedNames } from './releases.ts';
+import { linesOf, removedNames, withoutComments } from './releases.ts';
 
 /** Declarations in which `«released→current»` marks what changed, and the expected problem. `X` becomes a name of its own in each. */
 const breaking: readonly (readonly [string, string])[] = [
@@ -47,9 +47,16 @@ const breaking: readonly (readonly [string, string])[] = [
     'type XOf<T> = { a: 1 } & T; export type XB = XOf<{ b: 1; «→d: 1» }>; export function X(o: XOf<{ c: 1 }>): void',
     'XB.d is now required',
   ],
+  [
+    'interface XOld { a: 1 } interface XNew extends XOld { b: 1 } export type XCall = <T>(work: (c: «XOld→XNew») => T) => T; export function X(): XCall',
+    'XOld.b is now required',
+  ],
+  ['export type XGet = () => { a: 1; «→b: 1» }; export function X(): XGet', 'XGet().b is now required'],
 ];
 
 const compatible: readonly string[] = [
+  'export type XCall = (work: (c: { a: 1; «→b?: 1» }) => void, «→more?: 1») => void; export function X(): XCall',
+  'export type XHandler = (c: { a: 1; «→b: 1» }) => void; export function X(handle: XHandler): void',
   'export const X: unique symbol',
   '«→export function X(): void»',
   'export function X(): «never→string»',
@@ -107,4 +114,8 @@ test('removed run-time exports, entry points and scripts are breaks, except for 
   const released = { core: ['a', 'b'], 'core.testing': [], 'npm run': ['release', 'bench:a', 'chaos:b'] };
   const breaks = removedNames(released, { core: ['a', 'c'], 'npm run': [] });
   expect(breaks.map(({ at }) => at)).toEqual(['core b', 'core.testing', 'npm run release']);
+});
+
+test('a recorded release keeps a declaration that shares a line with its docstring', () => {
+  expect(withoutComments('/** A. */ type A = 1;\n\n/**\n * B.\n */\ntype B = 2;\n')).toBe('type A = 1;\ntype B = 2;\n');
 });

@@ -4,7 +4,7 @@ import { startPostgres } from '@sendonce/test-services/databases';
 import { Pool, Query } from 'pg';
 import Cursor from 'pg-cursor';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { currentContext, joined, outside } from '../src/index.ts';
+import { currentContext, joined, outside, UnprocessableError } from '../src/index.ts';
 import { order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
 import { barrier, openPg, startService, until } from './joined.testkit.ts';
@@ -238,6 +238,69 @@ describe('D3: settings', () => {
     );
   });
 
+  /** Deferred triggers on `legs` and `tenant.legs` note `expression`, through tables that only one of the schemas has. */
+  async function observeAtCommit(expression) {
+    const service = await setUp();
+    await service.pool.query(`CREATE SCHEMA tenant; CREATE TABLE tenant.legs (LIKE legs); CREATE VIEW tenant.notes AS TABLE invoices;
+      CREATE FUNCTION observe() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+        EXECUTE format('INSERT INTO %I VALUES ($1)', TG_ARGV[0]) USING NEW.run || ' ' || ${expression}; RETURN NULL; END $$;
+      CREATE CONSTRAINT TRIGGER observe AFTER INSERT ON legs INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION observe('invoices');
+      CREATE CONSTRAINT TRIGGER observe AFTER INSERT ON tenant.legs INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION observe('notes')`);
+    return { ...service, observed: () => service.one('SELECT array_agg(id ORDER BY id) FROM invoices') };
+  }
+
+  it('of an inner transaction can strengthen the commit’s durability, but not weaken it', async () => {
+    const { handle, transaction, observed } = await observeAtCommit("current_setting('synchronous_commit')");
+    const set = (level) => `SET LOCAL synchronous_commit = ${level}`;
+    const [write, pay] = ['INSERT INTO stock VALUES (0, 0)', "INSERT INTO legs VALUES ('ID', 1)"];
+    // A list is an inner transaction.
+    const programs = {
+      'a on': [[set('off'), write], [pay]],
+      'b on': [pay, [set('off'), write]],
+      'c on': [pay, [set('local')]],
+      'd on': [["SELECT set_config('synchronous_commit', 'false', true)", pay]],
+      'e on': [pay, ['SET synchronous_commit = off', write]],
+      'f remote_apply': [
+        [set('remote_apply'), pay],
+        [set('off'), write],
+      ],
+      'g remote_apply': [set('remote_apply'), pay, [set('on'), write]],
+      'h remote_apply': [
+        [set('off'), write],
+        [set('remote_apply'), pay],
+      ],
+      'i off': [set('off'), [pay]],
+      'j off': [[set('local'), write], set('off'), pay],
+    };
+    const names = Object.keys(programs);
+    await handle(names, async (name, { client }) => {
+      async function run(steps, on) {
+        for (const step of steps)
+          await (Array.isArray(step) ? transaction((tx) => run(step, tx)) : on.query(step.replace('ID', name[0])));
+      }
+      await run(programs[name], client);
+    });
+    expect(await observed()).toEqual(names);
+  });
+
+  it('let deferred triggers find the tables of a tenant’s schema, and those of later writes', async () => {
+    const { sendonce, transaction, add, observed } = await observeAtCommit("current_setting('search_path')");
+    const under = (path, work) => transaction((tx) => tx.query(`SET LOCAL search_path = ${path}`).then(() => work(tx)));
+    const afterwards = {
+      a: ({ publish }) => publish(order('a')),
+      b: () => transaction((tx) => add('b2', '1', tx)),
+      c: ({ client }) => add('c2', '1', client).then(() => under('reader', ignore)),
+    };
+    for (const [id, next] of Object.entries(afterwards))
+      await sendonce.transaction((context) =>
+        under('tenant', (tx) => add(`${id}1`, '1', tx)).then(() => next(context)),
+      );
+    expect(await observed()).toEqual([
+      'a1 tenant',
+      ...['b1', 'b2', 'c1', 'c2'].map((id) => `${id} tenant, "$user", public`),
+    ]);
+  });
+
   it('that two connections make alike are no conflict', async () => {
     const { sendonce, db, warnings } = await setUp();
     await sendonce.transaction(async () => {
@@ -306,6 +369,49 @@ describe('D3: a caught', () => {
       else if (runs.filter((run) => run === 'b1').length === 1) await stale().catch(decline);
     });
     expect([runs.sort(), await legs()]).toEqual([['a1', 'b1', 'b1'], ['a-stale']]);
+  });
+
+  const raise = (tx) => tx.query("DO $$ BEGIN RAISE serialization_failure USING MESSAGE = 'stale'; END $$");
+
+  it.each([
+    ['an UnprocessableError', () => new UnprocessableError('stale'), 1, ['UNPROCESSABLE']],
+    ['an UnprocessableError with its cause', (cause) => new UnprocessableError('no', { cause }), 1, ['UNPROCESSABLE']],
+    ['another error', () => Object.assign(new Error('a stale edit'), { code: 'OUTDATED' }), 2, ['OUTDATED']],
+    ['the same error', (error) => error, 3, []],
+    ['a wrapper', (cause) => new Error('query failed', { cause }), 3, []],
+  ])('40001 of the application may be followed by %s', async (_, errorFor, expectedRuns, deadLetters) => {
+    const { handle, transaction, kafka } = await setUp({ store: { maxAttempts: 2 } });
+    let runs = 0;
+    const handler = () => ++runs < 3 && transaction(raise).catch((error) => Promise.reject(errorFor(error)));
+    await handle('a', handler, { attempts: 1, deadLetterTopic: 'billing.dlq' });
+    const codes = kafka.records('billing.dlq').map(({ headers }) => String(headers['parked-error-code']));
+    expect([runs, codes]).toEqual([expectedRuns, deadLetters]);
+  });
+
+  it('40001 of the application lets a batch handler reject one event', async () => {
+    const { handle, transaction, add, legs, kafka } = await setUp();
+    const reject = (cause) => Promise.reject(new UnprocessableError('no', { cause }));
+    async function handleBatch(messages) {
+      for (const { value } of messages)
+        await (value.id === 'b' ? transaction(raise).catch(reject) : add(value.id, '1'));
+    }
+    await handle('abc', null, {
+      handle: undefined,
+      concurrency: undefined,
+      handleBatch,
+      deadLetterTopic: 'billing.dlq',
+    });
+    expect([await legs(), kafka.records('billing.dlq').length]).toEqual([['a1', 'c1'], 1]);
+  });
+
+  it('conflict of Postgres’s own runs the handler again even after an UnprocessableError', async () => {
+    const service = await setUp({ store: { isolationLevel: 'repeatable read' } });
+    const conflict = (tx) => conflicts['serialization failure'](tx, service);
+    const reject = () => Promise.reject(new UnprocessableError('no'));
+    let runs = 0;
+    const handler = (id) => (++runs === 1 ? service.transaction(conflict).catch(reject) : service.add(id, '1'));
+    await service.handle('a', handler, { deadLetterTopic: 'billing.dlq' });
+    expect(await service.legs()).toEqual(['a1']);
   });
 });
 

@@ -47,10 +47,10 @@ it.each([
   ['after a pause commits', (announce) => ['BEGIN', write, pause, announce, 'COMMIT'], 1, []],
   ['after a pause outlives a rollback', (announce) => ['BEGIN', pause, announce, write, 'ROLLBACK'], 1, [spared]],
   [
-    'after a pause joins a savepoint',
+    'after a pause outlives a savepoint',
     (announce) => ['BEGIN', 'SAVEPOINT a', pause, announce, 'ROLLBACK TO a', 'COMMIT'],
-    0,
-    [dropped],
+    1,
+    [spared],
   ],
 ])('an event %s', async (_, steps, events, reports) => {
   expect(await outcomeOf(({ run, announce }) => run(...steps(announce)))).toEqual({ events, failure: null, reports });
@@ -59,6 +59,28 @@ it.each([
 it('an event of unknown origin fails the attempt if a rollback would undo it with a write', async () => {
   const outcome = await outcomeOf(({ run, announce }) => run('BEGIN', write, pause, announce, 'ROLLBACK'));
   expect(outcome).toEqual({ events: 0, failure: 'TRANSACTION_MISUSED', reports: [] });
+});
+
+it.each([
+  ['ROLLBACK TO a', 'COMMIT'],
+  ['ROLLBACK TO a', 'ROLLBACK TO a', 'ROLLBACK'],
+  ['RELEASE a', 'ROLLBACK'],
+])('events of unknown origin are kept once beside a nested transaction that has written: %s, %s', async (...end) => {
+  const cancelled = [];
+  const outcome = await outcomeOf(async ({ run, announce, publish, cancel }) => {
+    const schedule = (idempotencyKey) => publish({ topic: 'invoices', value: 'a', delayMs: 3_600_000, idempotencyKey });
+    await schedule('old');
+    await run(
+      'BEGIN',
+      'SAVEPOINT a',
+      write,
+      pause,
+      () => Promise.all([announce(), schedule('new'), cancel('old')]),
+      ...end,
+    );
+    cancelled.push(await cancel('old'), await cancel('new'));
+  });
+  expect([outcome, cancelled]).toEqual([{ events: 1, failure: null, reports: [spared, spared] }, [false, true]]);
 });
 
 it('an event stays with its transaction while a schema validates it', async () => {

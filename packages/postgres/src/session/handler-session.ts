@@ -117,7 +117,8 @@ export class HandlerSession implements RunnerSession {
 
   /** Why the handler's work must not commit, or `null`. Final once {@link close} has resolved. */
   get failure(): unknown {
-    return this.#host.fault ?? (this.#failure && (this.#conflict ?? this.#failure)) ?? this.#runner.unfinished;
+    const conflict = this.#conflict !== null && !isRaisedByApplication(this.#conflict) ? this.#conflict : null;
+    return this.#host.fault ?? conflict ?? this.#failure ?? this.#runner.unfinished;
   }
 
   /**
@@ -218,6 +219,7 @@ export class HandlerSession implements RunnerSession {
     const refusal = this.#refusalOf(sender);
     if (refusal !== null) return Promise.reject(refusal);
     const request = new Request(sender, this.#host.callerMark, null);
+    if (sender.keepsEvents) request.redo = work.bind(null, this.#host);
     this.reads?.end('a publish or cancel');
     return this.#enqueue(request, false, async () => {
       const preparing = this.#runner.prepare(request, null);
@@ -255,14 +257,10 @@ export class HandlerSession implements RunnerSession {
     this.isOver = true;
   }
 
-  /** Reports a session-level advisory lock that the handler has taken and not released. Called when the handler has succeeded. */
-  reportKeptLock(): void {
+  /** Reports what matters only once the handler has succeeded: a lock that it has kept, and events that a rollback has dropped or spared. */
+  reportAfterSuccess(): void {
     if (this.#host.mayHoldSessionLocks && this.#runner.turns.hasAdvisoryLock)
       this.report('session-lock', 'pg_advisory_lock without an unlock');
-  }
-
-  /** Reports the events that a rollback has dropped or spared against the code's likely intent. Called when the handler has succeeded. */
-  reportEvents(): void {
     this.#runner.reportEvents();
   }
 
@@ -303,7 +301,6 @@ export class HandlerSession implements RunnerSession {
         settle = reject;
         outcome = error;
       }
-      request.sender.pendingRequests--;
       const { turns } = this.#runner;
       if (turns.hasUnmarked)
         await this.#origins.deliver(turns.originAfter(request), settle.bind(null, outcome as never));
@@ -316,7 +313,6 @@ export class HandlerSession implements RunnerSession {
       this.#queue.leave(request);
     };
     request.origin = this.#origins.of(request.mark);
-    request.sender.pendingRequests++;
     const waiting = this.#queue.enter(request);
     void (waiting === undefined ? turn() : measured(waiting, request.mark).then(turn));
     return promise;
@@ -325,10 +321,7 @@ export class HandlerSession implements RunnerSession {
   /**
    * Records a serialization failure or deadlock, so that the whole attempt runs again even if the handler catches the error. A retry by the
    * handler itself would run in a savepoint, and keep the snapshot and the locks that caused the conflict. So its later statements fail
-   * with a different error, which ends such a retry loop.
-   *
-   * The application's own functions raise the same SQLSTATEs, as for optimistic locking. Such an error says nothing about the snapshot, so
-   * the handler may catch it. It causes a retry only if the handler fails.
+   * with a different error, which ends such a retry loop. For a conflict that the application has raised, see transaction/conflicts.ts.
    */
   #noteConflict(conflict: unknown): void {
     this.#conflict = conflict;

@@ -28,6 +28,7 @@
  * This file sends nothing. It returns the statements to send as `Step`s, which statement-runner.ts runs.
  */
 import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
+import { durability } from '../model/setting-statements.ts';
 import { isWithin, type Request, type Sender, tick } from './sender.ts';
 import { CommitSettings, LocalSettings, type Step } from './settings.ts';
 import type { IsolationLevel, Modes, ParsedStatement } from './transaction-control.ts';
@@ -85,6 +86,8 @@ interface Savepoint {
   hasOwnWork: boolean;
   /** Whether a rollback to the savepoint would undo work of another transaction. Such a rollback fails the attempt. */
   hasOtherWork: boolean;
+  /** The requests that must run again after a rollback to the savepoint. */
+  kept: Request[];
 }
 
 export class InnerTransactions {
@@ -98,7 +101,7 @@ export class InnerTransactions {
    * releasing its savepoint does not undo SET LOCAL, so it stays listed until we have restored the old values.
    */
   #applied: InnerTransaction[] = [];
-  /** The settings that deferred triggers need. It is `null` until the handler or a committed inner transaction has changed a setting. */
+  /** The settings that deferred triggers need. It is `null` until the handler or an inner transaction has changed a setting. */
   #commitSettings: CommitSettings<InnerTransaction> | null = null;
   #lastOwner: Owner = null;
   #started = 0;
@@ -112,6 +115,11 @@ export class InnerTransactions {
     return this.#open.length > 0;
   }
 
+  /** Whether the code has set a savepoint in an inner transaction, as ORMs do for a nested one. */
+  get hasNested(): boolean {
+    return [...this.#stack, ...this.#lifted].some((each) => each.owner !== null && !each.isBegin && !each.isReleased);
+  }
+
   get isUnused(): boolean {
     return this.#started === 0;
   }
@@ -123,13 +131,6 @@ export class InnerTransactions {
   /** Returns the open inner transaction that a COMMIT on this logical connection would end, if any. */
   transactionOf(sender: Sender): InnerTransaction | undefined {
     return this.#open.findLast((inner) => inner.sender === sender);
-  }
-
-  /** Whether the code has set a savepoint of its own in the transaction of this logical connection, and not released it. */
-  hasSavepoint(sender: Sender): boolean {
-    return [...this.#stack, ...this.#lifted].some(
-      (each) => each.owner?.sender === sender && !each.isBegin && !each.isReleased,
-    );
   }
 
   /** Registers a new inner transaction. Its savepoint is not set yet: {@link stepTowards} returns the statement that sets it. */
@@ -219,7 +220,7 @@ export class InnerTransactions {
     const done = (): void => {
       this.#stack.splice(this.#stack.length - lifting.length, lifting.length, ...setting);
       this.#lifted = [...this.#lifted, ...lifting].filter((each) => !each.isReleased && !setting.includes(each));
-      for (const savepoint of setting) savepoint.hasOtherWork = false;
+      for (const savepoint of setting) Object.assign(savepoint, { hasOtherWork: false, kept: [] });
     };
     return { sql: statements.join('; '), done };
   }
@@ -230,13 +231,14 @@ export class InnerTransactions {
    */
   record(owner: Owner, request: Request): Step | null {
     if (request.isAmbiguous && owner?.sender === request.sender) owner.isAmbiguous = true;
-    if (owner === null && this.#commitSettings !== null && request.statements !== null && request.footprint.isWork)
-      this.#commitSettings.noteOwnWork();
+    if (this.#commitSettings !== null && request.statements !== null && request.footprint.isWork)
+      this.#commitSettings.noteWork(owner === null);
     if (this.#stack.length === 0) return null;
     const { isWork, settings } = request.footprint;
-    const local = settings.filter(({ isLocal }) => isLocal);
+    // Even a plain SET of an inner transaction must not decide how durable the handler's commit is.
+    const local = settings.filter(({ name, isLocal }) => isLocal || name === durability);
     const isReadOnly = request.statements !== null && owner?.modes.readOnly === true;
-    if (isWork && !isReadOnly) this.noteWork(owner);
+    if (isWork && !isReadOnly) this.noteWork(owner, request);
     if (local.length === 0) return null;
     for (const savepoint of this.#stack) {
       // A rollback to a savepoint that the code set earlier must undo the new setting, so that savepoint must stay in place. If we released
@@ -246,6 +248,7 @@ export class InnerTransactions {
     }
     if (owner === null) return null;
     if (owner.settings === null) this.#applied.push(owner);
+    this.#commitSettings ??= new CommitSettings();
     owner.settings ??= new LocalSettings();
     return owner.settings.beforeSetting(local);
   }
@@ -259,9 +262,10 @@ export class InnerTransactions {
    * Records in every savepoint on the stack that a rollback to it would undo work of `owner`. A failed statement counts as work too, so that
    * the savepoint stays in place: only a rollback to it makes the transaction usable again.
    */
-  noteWork(owner: Owner): void {
-    for (const savepoint of this.#stack) {
+  noteWork(owner: Owner, request?: Request): void {
+    for (const [at, savepoint] of this.#stack.entries()) {
       if (covers(savepoint, owner)) savepoint.hasOwnWork = true;
+      else if (request?.redo && !this.#stack.slice(at).some((own) => covers(own, owner))) savepoint.kept.push(request);
       else savepoint.hasOtherWork = true;
     }
   }
@@ -298,7 +302,7 @@ export class InnerTransactions {
     if (!isReachable || savepoint.hasOtherWork) throw rolledBackShared();
     return {
       isSent: true,
-      undoesSince: savepoint.setAt,
+      undone: savepoint,
       done: () => stack.splice(index, Number.POSITIVE_INFINITY, { ...savepoint, hasOwnWork: false }),
     };
   }
@@ -315,7 +319,7 @@ export class InnerTransactions {
    * Returns the step that carries out an inner transaction's COMMIT or ROLLBACK. Its `sql` is empty if nothing needs to be sent.
    * @throws {StoreError} if a COMMIT leaves a nested transaction open, or a ROLLBACK may undo another transaction's work.
    */
-  end(inner: InnerTransaction, kind: 'commit' | 'rollback'): Step {
+  end(inner: InnerTransaction, kind: 'commit' | 'rollback'): Step & Pick<Savepoint, 'kept'> {
     const isOwn = (owner: Owner): boolean => isWithin(owner, inner);
     const index = this.#stack.findLastIndex((each) => isBeginOf(each, inner));
     const own = index < 0 ? [] : this.#stack.slice(index);
@@ -333,24 +337,22 @@ export class InnerTransactions {
       if (kind === 'rollback') {
         this.#applied = this.#applied.filter((each) => !isOwn(each));
         this.#commitSettings?.remove(isOwn);
-      } else if (inner.settings !== null && own[0]?.hasOwnWork) {
-        this.#commitSettings ??= new CommitSettings();
-        this.#commitSettings.add(inner);
-      }
+      } else if (inner.settings !== null && own[0]?.hasOwnWork) this.#commitSettings!.add(inner);
     };
-    return { sql: kind === 'rollback' && isOnTop ? `ROLLBACK TO SAVEPOINT ${name}; ${release}` : release, done };
+    if (kind === 'commit' || !isOnTop) return { sql: release, done, kept: [] };
+    return { sql: `ROLLBACK TO SAVEPOINT ${name}; ${release}`, done, kept: own[0]!.kept };
   }
 }
 
 interface SavepointStep {
   readonly isSent: boolean;
-  /** For a ROLLBACK TO, the logical time at which its savepoint was set. */
-  readonly undoesSince?: number;
+  /** For a ROLLBACK TO, its savepoint. */
+  readonly undone?: Savepoint;
   done(): unknown;
 }
 
 function newSavepoint(name: string, owner: Owner, isBegin: boolean): Savepoint {
-  return { name, owner, isBegin, setAt: tick(), isReleased: false, hasOwnWork: false, hasOtherWork: false };
+  return { name, owner, isBegin, setAt: tick(), isReleased: false, hasOwnWork: false, hasOtherWork: false, kept: [] };
 }
 
 function markReleased(savepoint: Savepoint): void {

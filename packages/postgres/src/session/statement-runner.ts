@@ -13,7 +13,7 @@ import {
 import { namesWatchedTable } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
 import type { Origin, Request, Sender } from './sender.ts';
-import type { SessionHost, SettingChanges } from './session-host.ts';
+import type { SessionHost } from './session-host.ts';
 import { SessionSettings, type Step } from './settings.ts';
 import {
   type Control,
@@ -40,11 +40,9 @@ export interface RunnerSession {
 
 const anySetting = /(?:^|;|\*\/|--.*\n)\s*(?:re)?set\s|\bset_config\b/i;
 const setConfig = /\bset_config\b/i;
-const sessionSetting = /\bset\s+(?:session\s+)?(?:role|authorization)\b|\breset\s|\bset_config\b/i;
 const sessionLock = /advisory_(?:un)?lock/i;
 /** Statements that take no snapshot. We send no query of our own ahead of them, since that would take the snapshot too early. */
 const beforeSnapshot = /^\s*(?:lock|set|savepoint|release|rollback)\b/i;
-const noChanges: SettingChanges = { mayOutlast: false, mayChangeUser: false };
 
 /**
  * Runs a request of the application once the queue has given it the connection. It first sends the savepoints and settings that the
@@ -73,12 +71,7 @@ export class StatementRunner {
   placeEvent(publisher: Sender, origin: Origin | null, topic: string | null): Sender {
     if (!this.#inner.hasOpen) return publisher;
     this.#impliedEvents ??= new ImpliedEvents(this.#inner);
-    return this.#impliedEvents.place(
-      publisher,
-      origin,
-      this.turns.open,
-      topic === null ? 'a cancel' : `an event for "${topic}"`,
-    );
+    return this.#impliedEvents.place(publisher, origin, topic);
   }
 
   reportEvents(): void {
@@ -128,9 +121,9 @@ export class StatementRunner {
     this.#noteSettings(request);
     const result = await send();
     step?.done();
-    if (savepoint?.action === 'rollback to') this.#noteRollback(request, step?.undoesSince);
     if (usesLock) this.#afterSessionLock(request, result);
     this.#followSavepoints(statements);
+    if (savepoint?.action === 'rollback to') await this.#rolledBack(request, step?.undone?.setAt, step?.undone?.kept);
     return result;
   }
 
@@ -232,7 +225,7 @@ export class StatementRunner {
       return;
     }
     if (kind === 'rollback' && this.#inner.isInterrupted(inner)) await this.#moveTo(inner, log);
-    let step: Step;
+    let step: ReturnType<InnerTransactions['end']>;
     try {
       step = this.#inner.end(inner, kind);
     } catch (error) {
@@ -243,13 +236,14 @@ export class StatementRunner {
     }
     await this.#exec(step, log);
     sender.hasJustEnded = true;
-    if (kind === 'rollback') this.#noteRollback(request, inner.begunAt);
+    if (kind === 'rollback') await this.#rolledBack(request, inner.begunAt, step.kept);
     if (this.#inner.transactionOf(sender) === undefined) this.turns.end(sender);
     if (chain) await this.#begin(request, inner.modes, log);
   }
 
   /** `since` is the logical time from which the work of the request's transaction has been undone, if that is known. */
-  #noteRollback(request: Request, since: number | undefined): void {
+  async #rolledBack(request: Request, since: number | undefined, kept: readonly Request[] = []): Promise<void> {
+    for (const { redo } of kept) await redo!().catch((error: unknown) => this.#session.fail(error));
     this.turns.noteRollback();
     if (since === undefined || this.#impliedEvents === null) return;
     // After a ROLLBACK the transaction has left `#inner` already, so it is looked up in `turns`.
@@ -297,11 +291,7 @@ export class StatementRunner {
     for (const { sql } of request.statements!) {
       const isSetting = (ordinary.test(sql) ? setConfig : anySetting).test(sql);
       hasSetting ||= isSetting;
-      this.#host.noteStatement(
-        isSetting
-          ? { mayOutlast: sessionSetting.test(sql), mayChangeUser: /session.authorization/i.test(sql) }
-          : noChanges,
-      );
+      this.#host.noteStatement(isSetting ? sql : null);
     }
     if (hasSetting) {
       this.#session.changesSettings = true;

@@ -32,11 +32,12 @@ import { HandlerSession } from '../session/handler-session.ts';
 import { type ExplainedStatement, PendingWrites } from '../session/pending-writes.ts';
 import { ReadLog } from '../session/read-log.ts';
 import type { CallbackMark } from '../session/sender.ts';
-import type { SessionHost, SettingChanges } from '../session/session-host.ts';
+import type { SessionHost } from '../session/session-host.ts';
 import { type IsolationLevel, type SavepointAction, statementsOf } from '../session/transaction-control.ts';
 import { Beginning, beginStatements, type Opening } from './beginning.ts';
+import { decidingError } from './conflicts.ts';
 import type { Handovers } from './handovers.ts';
-import { aroundOwn, restoreRole } from './roles.ts';
+import { aroundOwn, changesAfter, restoreRole, type SettingChanges } from './roles.ts';
 import { type Reopening, Suspension, selectLocks } from './suspension.ts';
 
 export interface Timeouts {
@@ -73,6 +74,7 @@ interface Plan<Client> {
   readonly timeouts: Timeouts;
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
+  readonly maxAttempts: number;
   /** The isolation level to begin with, or `null` for the database's default. */
   readonly isolationLevel: IsolationLevel | null;
   readonly maxTransactionMs: number | null;
@@ -317,8 +319,7 @@ export class Transaction<Client> implements SessionHost {
     const session = this.#handler?.session;
     const failure = await this.#closeSession();
     if (failure !== null) throw failure;
-    session?.reportKeptLock();
-    session?.reportEvents();
+    session?.reportAfterSuccess();
     if (!isShared) return;
     // A savepoint outlives the handler that set it. This handler may therefore have rolled back to an earlier message's savepoint, and undone
     // that message's work.
@@ -364,7 +365,7 @@ export class Transaction<Client> implements SessionHost {
       return result;
     } catch (caught) {
       await this.#closeSession();
-      const error = this.#retryCause ?? caught;
+      const error = this.#decidingError(caught);
       if (!willRestart(error)) await command('rollback to');
       throw error;
     }
@@ -448,7 +449,11 @@ export class Transaction<Client> implements SessionHost {
     if (this.#suspension?.failure) return this.#suspension.failure;
     if (this.#connection?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
     if (error instanceof StoreUnavailableError) return error;
-    return this.#connection?.outage ?? this.#retryCause ?? error;
+    return this.#connection?.outage ?? this.#decidingError(error);
+  }
+
+  #decidingError(thrown: unknown): unknown {
+    return decidingError(thrown, this.#retryCause, this.attempt >= this.#plan.maxAttempts);
   }
 
   #requireConnection(): Connection<Client> {
@@ -469,11 +474,8 @@ export class Transaction<Client> implements SessionHost {
     return this.#connection?.outage ?? this.#endCause;
   }
 
-  noteStatement(changes: SettingChanges): void {
-    this.#changes = {
-      mayOutlast: changes.mayOutlast || this.#changes?.mayOutlast === true,
-      mayChangeUser: changes.mayChangeUser || this.#changes?.mayChangeUser === true,
-    };
+  noteStatement(setting: string | null): void {
+    this.#changes = changesAfter(this.#changes, setting);
   }
 
   async isolationLevel(): Promise<IsolationLevel> {
