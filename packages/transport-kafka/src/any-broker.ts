@@ -14,7 +14,8 @@ export interface AnyBrokerOptions {
   readonly links: ControlLinks;
   readonly clock: Runtime;
   readonly requestTimeoutMs: number;
-  createLink(address: BrokerAddress): BrokerLink;
+  /** Creates a link that closes when the signal aborts. */
+  createLinkUntil(signal: AbortSignal, address: BrokerAddress): BrokerLink;
   /** @throws {TransportError} if the transport is closed. */
   assertOpen(): void;
 }
@@ -56,8 +57,7 @@ export class AnyBroker {
       this.#links.avoid(latest);
       latest = await this.#links.connected(signal);
       signal.throwIfAborted();
-      const link = this.#options.createLink(latest.brokerAddress);
-      signal.addEventListener('abort', () => link.close());
+      const link = this.#options.createLinkUntil(signal, latest.brokerAddress);
       return await this.send({ ...spec, mayWait: true }, undefined, link);
     });
     if (isFromCopy) {

@@ -34,8 +34,7 @@ export class BrokerLinks {
 
   /** @throws {TransportError} if the broker's address is unknown. */
   to(brokerId: number, connection: string): BrokerLink {
-    const links = this.#links.get(brokerId) ?? new Map<string, BrokerLink>();
-    const known = links.get(connection);
+    const known = this.existing(brokerId, connection);
     if (known !== undefined) return known;
     const address = this.#addresses.get(brokerId);
     if (!address) {
@@ -45,6 +44,7 @@ export class BrokerLinks {
       });
     }
     const link = this.#createLink(address, connection);
+    const links = this.#links.get(brokerId) ?? new Map<string, BrokerLink>();
     this.#links.set(brokerId, links.set(connection, link));
     return link;
   }

@@ -13,17 +13,18 @@ import {
   TransportError,
   withoutPauses,
 } from '@sendonce/kafka-protocol/common';
-import type {
-  ClusterMetadata,
-  MetadataOptions,
-  PartitionResult,
-  ProduceRequest,
-  ProducerIdentity,
-  ProtocolRequestOptions,
-  ProtocolResponse,
-  ProtocolTransport,
+import {
+  type ClusterMetadata,
+  leadsAll,
+  type MetadataOptions,
+  type PartitionResult,
+  type ProduceRequest,
+  type ProducerIdentity,
+  type ProtocolRequestOptions,
+  type ProtocolResponse,
+  type ProtocolTransport,
+  topicsOf,
 } from '@sendonce/kafka-protocol/transport';
-import { leadsAll, topicsOf } from '@sendonce/kafka-protocol/transport';
 import { AnyBroker } from './any-broker.ts';
 import { BrokerLinks, produceConnection } from './broker-links.ts';
 import { ApiCall, submit } from './connection/api-call.ts';
@@ -94,7 +95,7 @@ export class KafkaTransport implements ProtocolTransport {
       links: this.#controlLinks,
       clock: this.#clock,
       requestTimeoutMs: options.requestTimeoutMs,
-      createLink: (address) => this.#createLink(address),
+      createLinkUntil: (signal, address) => this.#createLinkUntil(signal, address),
       assertOpen: () => this.#assertOpen(),
     });
     this.#unresponsive = new UnresponsiveLinks(this.#brokerLinks, this.#controlLinks, this.#anyBroker, this.#clock);
@@ -174,8 +175,7 @@ export class KafkaTransport implements ProtocolTransport {
     return {
       send: (onCopyDue) => this.#send(brokerId, produceConnection, { ...spec, onCopyDue }, request.timeoutMs),
       sendCopy: async (signal) => {
-        const own = this.#createLink(link.brokerAddress, produceConnection);
-        signal.addEventListener('abort', () => own.close());
+        const own = this.#createLinkUntil(signal, link.brokerAddress, produceConnection);
         return await submit(own, { ...spec, mayWait: true }, request.timeoutMs);
       },
       isLeader: async () => leadsAll(brokerId, request, await this.#metadata(topicsOf(request), false)),
@@ -270,6 +270,13 @@ export class KafkaTransport implements ProtocolTransport {
       onRequest: this.#options.onRequest,
       onUnresponsive: () => this.#unresponsive.check(link),
     });
+    return link;
+  }
+
+  /** Creates the link of one copy of a request, which closes when the signal aborts. */
+  #createLinkUntil(signal: AbortSignal, address: BrokerAddress, connection?: string): BrokerLink {
+    const link = this.#createLink(address, connection);
+    signal.addEventListener('abort', () => link.close());
     return link;
   }
 

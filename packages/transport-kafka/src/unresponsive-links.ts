@@ -2,14 +2,12 @@ import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { AnyBroker } from './any-broker.ts';
 import { type BrokerLinks, produceConnection } from './broker-links.ts';
 import type { BrokerLink } from './connection/broker-link.ts';
+import { standstillMs } from './connection/setup-race.ts';
 import type { ControlLinks } from './control-links.ts';
 import { metadataRequest } from './protocol/metadata.ts';
 
 // A frozen broker and an overloaded one look alike to their client, but the cluster stops listing the frozen one. So while a
 // broker is unresponsive, the transport asks for that list, and otherwise lets each request wait for its timeout.
-
-/** A response is quick if it takes less time than a link needs to count as unresponsive. */
-const quickMs = 2_000;
 
 /** Looks for a reason to give up on a link whose broker responds on none of its connections. */
 export class UnresponsiveLinks {
@@ -59,6 +57,6 @@ export class UnresponsiveLinks {
     if (other === undefined) return;
     const sentMs = this.#clock.monotonicMs();
     await this.#anyBroker.send({ ...metadataRequest([], false), mayWait: true }, undefined, other);
-    if (this.#clock.monotonicMs() - sentMs < quickMs) unresponsive.giveWay('but responded on another connection');
+    if (this.#clock.monotonicMs() - sentMs < standstillMs) unresponsive.giveWay('but responded on another connection');
   }
 }

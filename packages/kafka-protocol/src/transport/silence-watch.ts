@@ -98,9 +98,11 @@ export class SilenceWatch<Connection extends WatchedConnection> {
     this.#copiedAfterMs = this.#silenceMs;
   }
 
-  /** Notes that a request has used its whole timeout. */
+  /** Notes that a request has used its whole timeout, and stops polling. */
   timedOut(): void {
-    if (this.#copiedAfterMs === 0) return;
+    const wasCopied = this.#copiedAfterMs > 0;
+    this.stop();
+    if (!wasCopied) return;
     this.#timeout.succeeded(0);
     this.#timeout.backOff(afterCopiesTimedOutMs);
   }

@@ -90,11 +90,10 @@ export class BrokerLink {
 
   /** Fails the calls of a silent connection, because another link has got a response. */
   giveWay(how: string): void {
-    const connection = this.#connection;
-    if (connection !== null && this.isSilent) this.#dropSilent(connection, how);
+    if (this.isSilent) this.#dropSilent(how);
   }
 
-  /** Fails the calls of the connection on which a copied call waits. */
+  /** Fails the calls of a silent connection, even those that are allowed their whole timeout. */
   giveUp(how: string, hasCopyResponded = false): void {
     if (hasCopyResponded) this.#silence.copyResponded();
     this.#silence.stop();
@@ -351,7 +350,6 @@ export class BrokerLink {
     );
     for (const call of connection.overdue(nowMs)) this.#events?.timedOut(call);
     this.#silence.timedOut();
-    this.#silence.stop();
     connection.close(bystander, ({ deadlineMs }) => (deadlineMs <= nowMs ? this.#timeoutError('maybe') : bystander));
   }
 
@@ -377,18 +375,17 @@ export class BrokerLink {
   #onSilent(connection: Connection): void {
     const { name } = this.#state;
     // During a session renewal, the replacement has already shown that the broker responds.
-    if (name === 'draining' && !this.#copyInstead(connection))
-      this.#dropSilent(connection, 'but responded on another connection');
+    if (name === 'draining' && !this.#copyInstead(connection)) this.#dropSilent('but responded on another connection');
     if (name !== 'ready') return;
     const { replies } = connection;
     this.#go({ name: 'probing', connection, replies });
     void this.#track(this.#openProbe(connection));
   }
 
-  #dropSilent(connection: Connection, how: string): void {
-    if (connection.mayBeThrottled) return;
-    this.#silence.retried();
-    connection.close(this.#silentError('REQUEST_TIMEOUT', how));
+  #dropSilent(how: string): void {
+    if (this.#connection?.mayBeThrottled) return;
+    this.#silence.backOff();
+    this.giveUp(how);
   }
 
   /** Asks for a copy of the silent call, if it is a retry that allows one. Its connection is then kept. */
@@ -425,16 +422,10 @@ export class BrokerLink {
       // The old connection closed while the probe was opening.
       this.#scheduleRenewal(fresh);
       this.#use(fresh);
-    } else if (!this.isSilent) {
+    } else if (!this.isSilent || suspect.mayBeThrottled || this.#copyInstead(suspect)) {
       fresh.close(closedError());
+      if (this.isSilent && suspect.mayBeThrottled) this.#silence.backOff();
       if (this.#state.name === 'probing') this.#use(suspect);
-    } else if (suspect.mayBeThrottled) {
-      fresh.close(closedError());
-      this.#silence.backOff();
-      this.#use(suspect);
-    } else if (this.#copyInstead(suspect)) {
-      fresh.close(closedError());
-      this.#use(suspect);
     } else {
       this.#silence.retried();
       this.#scheduleRenewal(fresh);

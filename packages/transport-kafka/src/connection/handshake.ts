@@ -24,7 +24,8 @@ const needed: readonly (readonly [Api, VersionRange])[] = [
   [initProducerId, producerIdVersions],
 ];
 
-function request<Q extends Fields, R extends Fields, T>(
+/** Sends a request on a connection that no link uses yet. The caller limits the wait. */
+export function request<Q extends Fields, R extends Fields, T>(
   connection: Connection,
   spec: RequestSpec<Q, R, T>,
 ): Promise<T> {

@@ -1,7 +1,7 @@
 import { ProtocolError, type Runtime, scheduleLastCall, TransportError } from '@sendonce/kafka-protocol/common';
 import { paddedRequest } from '../protocol/api-versions.ts';
-import { ApiCall } from './api-call.ts';
 import type { Connection } from './connection.ts';
+import { request } from './handshake.ts';
 
 // The operating system accepts megabytes at once, so nothing shows whether a large, silent request is still crossing a narrow link.
 // The probe connection therefore sends a sample. If a quarter of the request's size crosses in an eighth of the silence, the request
@@ -43,8 +43,7 @@ export async function checkLinkSpeed(
   const onAbort = (): void => probe.close(signal.reason as TransportError);
   signal.addEventListener('abort', onAbort);
   try {
-    const sample = paddedRequest(Math.ceil(shareOfSize * requestBytes));
-    await new Promise((resolve, reject) => probe.send(new ApiCall(sample, resolve, reject)));
+    await request(probe, paddedRequest(Math.ceil(shareOfSize * requestBytes)));
   } catch (error) {
     // A broker without ApiVersions v3 cannot be sent a sample.
     if (!(error instanceof ProtocolError)) throw error;

@@ -4,7 +4,8 @@ import type { Connection } from './connection.ts';
 // A setup that stands still has either lost a response or met a slow broker. Waiting serves the second case and starting
 // again the first, so both happen: another attempt joins the first one, and whichever finishes first is used.
 
-const checkEveryMs = 2_000;
+/** A setup without progress for this long counts as standing still. */
+export const standstillMs = 2_000;
 /** Another attempt starts after this many checks without progress. */
 const checksPerAttempt = 2;
 const maxAttempts = 3;
@@ -33,7 +34,7 @@ export async function raceSetups({ clock, signal, attempt, onProgress, onStandst
   };
   const scheduleCheck = (count: number): void => {
     cancelCheck();
-    cancelCheck = scheduleLastCall(clock, checkEveryMs, () => {
+    cancelCheck = scheduleLastCall(clock, standstillMs, () => {
       scheduleCheck(count + 1);
       if (count % checksPerAttempt === 0 && attempts.length < maxAttempts) start().catch(() => {});
       onStandstill();

@@ -2,17 +2,18 @@ import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { ProtocolError, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
 import { type Resolved, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
-import type {
-  ClusterMetadata,
-  MetadataOptions,
-  PartitionResult,
-  ProduceRequest,
-  ProducerIdentity,
-  ProtocolRequestOptions,
-  ProtocolResponse,
-  ProtocolTransport,
+import {
+  type ClusterMetadata,
+  leadsAll,
+  type MetadataOptions,
+  type PartitionResult,
+  type ProduceRequest,
+  type ProducerIdentity,
+  type ProtocolRequestOptions,
+  type ProtocolResponse,
+  type ProtocolTransport,
+  topicsOf,
 } from '@sendonce/kafka-protocol/transport';
-import { leadsAll, topicsOf } from '@sendonce/kafka-protocol/transport';
 import type { Broker } from '../broker/broker.ts';
 import { ClientConnection, type ClientConnectionOptions } from '../broker/client-connection.ts';
 import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';
