@@ -2,16 +2,16 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fetchOnce, run } from '../downloads.ts';
 
-/** The suites run on this version. Some also run on 3.9, because brokers' rules differ before 4.0. */
+/** The suites run on this version. Some also run on 3.9 or 3.5, because brokers' rules differ before 4.0 and before 3.6. */
 export const defaultKafkaVersion = '4.4.0';
 /** The version that our protocol tables and the test broker model. Only the tests that compare them with Kafka use it. */
 export const modelledKafkaVersion = '4.1.1';
 
-export type KafkaVersion = typeof defaultKafkaVersion | typeof modelledKafkaVersion | '3.9.1';
+export type KafkaVersion = typeof defaultKafkaVersion | typeof modelledKafkaVersion | '3.9.1' | '3.5.2';
 
 // The jars come without a logging back end; without one a broker that can't start says nothing.
 const loggingBackEnd = (version: KafkaVersion): string =>
-  version === '3.9.1' ? 'org.slf4j:slf4j-reload4j:1.7.36' : 'org.apache.logging.log4j:log4j-slf4j-impl:2.24.3';
+  version.startsWith('3.') ? 'org.slf4j:slf4j-reload4j:1.7.36' : 'org.apache.logging.log4j:log4j-slf4j-impl:2.24.3';
 
 function projectFile(dependencies: readonly string[]): string {
   const elements = dependencies.map((coordinates) => {
