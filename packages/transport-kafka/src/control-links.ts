@@ -1,6 +1,7 @@
 import { type Runtime, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
 import { type BrokerLink, closedError } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
+import { SilentSetupError } from './connection/connection-setup.ts';
 
 /** Broker addresses from the latest metadata and from the bootstrap list. */
 export interface AddressBook {
@@ -187,6 +188,11 @@ export class ControlLinks {
     }
     return link;
   }
+}
+
+/** Whether a search failed although one of its addresses may only have lost a response. */
+export function hadSilentSetup({ cause }: TransportError): boolean {
+  return cause instanceof AggregateError && cause.errors.some((error) => error instanceof SilentSetupError);
 }
 
 function noBrokerReachable(failures: ReadonlyMap<string, TransportError>, elapsedMs: number): TransportError {

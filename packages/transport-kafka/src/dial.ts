@@ -25,8 +25,10 @@ export interface DialOptions {
   readonly socketFactory?: SocketFactory | undefined;
   /** Includes the TLS handshake. Without it, only the signal ends the attempt. */
   readonly connectionTimeoutMs: number | undefined;
+  /** How long the address may take to accept the TCP connection. The DNS lookup does not count. */
+  readonly acceptTimeoutMs?: number | undefined;
   readonly clock: Runtime;
-  /** Called when the TCP connection is open and TLS follows. */
+  /** Called when the TCP connection is open, and again before TLS is added. */
   readonly onProgress?: (() => void) | undefined;
 }
 
@@ -42,13 +44,26 @@ const keepAliveDelayMs = 60_000;
  */
 export async function dial(address: BrokerAddress, options: DialOptions, signal: AbortSignal): Promise<Dialled> {
   signal.throwIfAborted();
-  const { connectionTimeoutMs, ssl, clock, onProgress } = options;
+  const { connectionTimeoutMs, acceptTimeoutMs, ssl, clock, onProgress } = options;
   const connected = Promise.withResolvers<void>();
   const plain = openTcp(address, options, connected.resolve);
   const timeout = new AbortController();
   const limit = AbortSignal.any([signal, timeout.signal]);
-  const cancelTimeout =
-    connectionTimeoutMs === undefined ? null : scheduleLastCall(clock, connectionTimeoutMs, () => timeout.abort());
+  const startTimeout = (ms: number | undefined): (() => void) =>
+    ms === undefined
+      ? () => {}
+      : scheduleLastCall(clock, ms, () => timeout.abort(new Error(`timed out after ${ms} ms`)));
+  const cancelTimeout = startTimeout(connectionTimeoutMs);
+  let cancelAcceptTimeout = (): void => {};
+  const onAttempt = (): void => {
+    cancelAcceptTimeout = startTimeout(acceptTimeoutMs);
+  };
+  // A factory may call `onConnect` much later than this event, after its own TLS handshake or tunnel.
+  plain.socket.once('connect', () => {
+    cancelAcceptTimeout();
+    onProgress?.();
+  });
+  plain.socket.once('connectionAttempt', onAttempt);
   try {
     await untilReady(plain.socket, connected.promise, limit);
     if (!ssl || isTlsSocket(plain.socket)) return plain;
@@ -64,9 +79,11 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
   } catch (error) {
     reset(plain.tcpSocket);
     signal.throwIfAborted();
-    throw limit.aborted ? new Error(`timed out after ${connectionTimeoutMs} ms`) : error;
+    throw limit.aborted ? limit.reason : error;
   } finally {
-    cancelTimeout?.();
+    plain.socket.off('connectionAttempt', onAttempt);
+    cancelAcceptTimeout();
+    cancelTimeout();
   }
 }
 

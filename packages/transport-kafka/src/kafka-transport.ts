@@ -31,7 +31,7 @@ import { ApiCall, submit } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
 import { canReset } from './connection/reset.ts';
-import { ControlLinks } from './control-links.ts';
+import { ControlLinks, hadSilentSetup } from './control-links.ts';
 import { Logins } from './logins.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
 import { produceWithCopies, type RetryRoute } from './produce-retry.ts';
@@ -215,7 +215,7 @@ export class KafkaTransport implements ProtocolTransport {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
       const isRetry = this.#anyBroker.hasTimedOut;
       try {
-        await this.#controlLinks.connected(signal);
+        await this.#connectToAny(signal);
         await this.#metadata([], false);
         return;
       } catch (error) {
@@ -224,6 +224,16 @@ export class KafkaTransport implements ProtocolTransport {
         const isFirstTimeout = this.#anyBroker.hasTimedOut && !isRetry;
         if ((others <= 0 && !isFirstTimeout) || !isItsOwn || signal?.aborted) throw error;
       }
+    }
+  }
+
+  /** Callers need not retry a start, so one lost response must not fail it, unless the user has asked for a quick failure. */
+  async #connectToAny(signal?: AbortSignal): Promise<void> {
+    try {
+      await this.#controlLinks.connected(signal);
+    } catch (error) {
+      if (this.#options.limitsHandshake || !isKafkaOutage(error) || !hadSilentSetup(error)) throw error;
+      await this.#controlLinks.connected(signal);
     }
   }
 
@@ -263,7 +273,9 @@ export class KafkaTransport implements ProtocolTransport {
       runtime,
       clock: this.#clock,
       clientId: this.#options.clientId,
+      reportsAcceptance: this.#options.connectionOpener === undefined,
       ...setupTimeouts(this.#options),
+      probeTimeouts: setupTimeouts({ ...this.#options, limitsHandshake: false }),
       usesSasl: mayAuthenticate,
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,

@@ -78,8 +78,9 @@ export interface KafkaTransportOptions {
    */
   readonly socketFactory?: SocketFactory | undefined;
   /**
-   * Timeout for opening a socket, including the TLS handshake.
-   * @defaultValue none: TCP and TLS each get `requestTimeoutMs`
+   * Timeout for opening a socket, including TLS, and for each request of the handshake that follows. With `sasl`, those requests also
+   * get `authenticationTimeoutMs` or 5 s.
+   * @defaultValue none: each step gets `requestTimeoutMs`, but the first TCP connection must be accepted within 5 s
    */
   readonly connectionTimeoutMs?: number | undefined;
   /**
@@ -122,7 +123,7 @@ export interface KafkaTransportOptions {
   readonly runtime?: Runtime | undefined;
 
   /**
-   * kafkajs alias of `connectionTimeoutMs`.
+   * kafkajs alias of `connectionTimeoutMs`. As in kafkajs, it covers only the socket and TLS.
    * @defaultValue the value of `connectionTimeoutMs`
    * @deprecated Use `connectionTimeoutMs`.
    */
@@ -179,6 +180,8 @@ export interface ResolvedOptions {
   readonly unencryptedCredentialsTo: readonly string[];
   readonly socketFactory: SocketFactory | undefined;
   readonly connectionTimeoutMs: number | undefined;
+  /** Whether `connectionTimeoutMs` also covers the requests of the handshake, which it does not under kafkajs's name. */
+  readonly limitsHandshake: boolean;
   readonly authenticationTimeoutMs: number | undefined;
   readonly reauthenticationThresholdMs: number;
   readonly requestTimeoutMs: number;
@@ -262,6 +265,7 @@ export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions 
     unencryptedCredentialsTo: read.unencryptedCredentialsTo ?? [],
     socketFactory,
     connectionTimeoutMs: eitherName(read, 'connectionTimeoutMs', 'connectionTimeout'),
+    limitsHandshake: read.connectionTimeoutMs !== undefined,
     authenticationTimeoutMs: eitherName(read, 'authenticationTimeoutMs', 'authenticationTimeout'),
     reauthenticationThresholdMs: eitherName(read, 'reauthenticationThresholdMs', 'reauthenticationThreshold') ?? 10_000,
     requestTimeoutMs: eitherName(read, 'requestTimeoutMs', 'requestTimeout') ?? defaultRequestTimeoutMs,

@@ -17,6 +17,9 @@ import { currentSsl, type SslOption, verificationCheck } from './tls-options.ts'
 // TLS and SASL are handled here. Node can reset only TCP sockets, and bytes received before authentication must be
 // validated. Unencrypted credentials go only to named hosts, because metadata decides where a client connects.
 
+/** A wrong address or a firewall fails a start after this long. Once an address has worked, the transport waits out an outage instead. */
+const firstAcceptTimeoutMs = 5_000;
+
 /** The options of one connection. */
 interface OpenOptions extends DialOptions {
   readonly clientId: string;
@@ -29,12 +32,14 @@ export type SocketOpenerOptions = Omit<OpenOptions, 'ssl'> & { readonly ssl: Ssl
 /** Opens connections with Node's TCP and TLS, and authenticates if `sasl` is set. */
 export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): ConnectionOpener {
   const checkVerified = verificationCheck(options.ssl);
+  let acceptTimeoutMs = options.connectionTimeoutMs === undefined ? firstAcceptTimeoutMs : undefined;
   return {
     open: async (address, signal, onProgress) => {
       let ssl: DialOptions['ssl'] = true;
       try {
         ssl = await currentSsl(options.ssl, signal);
-        const opened = await open(address, { ...options, ssl, onProgress }, texts, signal);
+        const opened = await open(address, { ...options, ssl, acceptTimeoutMs, onProgress }, texts, signal);
+        acceptTimeoutMs = undefined;
         checkVerified(opened.socket);
         return opened;
       } catch (thrown) {

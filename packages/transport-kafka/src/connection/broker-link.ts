@@ -3,7 +3,7 @@ import { SilenceWatch } from '@sendonce/kafka-protocol/transport';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
 import { addressText, type BrokerAddress, LoginError, type OpenConnection } from './connection-opener.ts';
-import { type SetupOptions, setUpConnection } from './connection-setup.ts';
+import { type SetupOptions, type SetupTimeouts, setUpConnection } from './connection-setup.ts';
 import { guardedRuntime } from './guarded-runtime.ts';
 import { checkLinkSpeed, NarrowLinkError } from './link-speed.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
@@ -23,6 +23,8 @@ export interface LinkOptions extends SetupOptions {
   readonly usesSasl: boolean;
   /** How long before a SASL session expires its replacement is opened at the latest. */
   readonly reauthenticationThresholdMs: number;
+  /** Replaces the timeouts of a probe's setup. Its failure drops a connection that may only be slow, so it is not meant to fail fast. */
+  readonly probeTimeouts?: SetupTimeouts | undefined;
   /** Called every two seconds while the broker responds on no connection of this link. */
   readonly onUnresponsive?: (() => void) | undefined;
   readonly onRequest?: ((event: RequestEvent) => void) | undefined;
@@ -189,16 +191,21 @@ export class BrokerLink {
     this.#pump();
   }
 
-  async #open(check?: (fresh: Connection, signal: AbortSignal) => Promise<void>): Promise<Connection> {
+  async #open(
+    timeouts?: SetupTimeouts,
+    check?: (fresh: Connection, signal: AbortSignal) => Promise<void>,
+  ): Promise<Connection> {
     const abort = new AbortController();
     this.#abort = abort;
-    const { clock, onUnresponsive } = this.#options;
+    const { clock, onUnresponsive, reportsAcceptance = false } = this.#options;
+    const setup = { ...this.#options, ...timeouts };
     const wrap = (opened: OpenConnection): Connection => this.#wrap(opened);
     try {
       const fresh = await raceSetups({
         clock,
         signal: abort.signal,
-        attempt: (own, onProgress) => setUpConnection(this.#options, { clock, abort: own, wrap, onProgress }),
+        reportsAcceptance,
+        attempt: (own, onProgress) => setUpConnection(setup, { clock, abort: own, wrap, onProgress }),
         onProgress: () => {
           if (this.#state.name === 'opening') this.#restartTimeouts();
         },
@@ -397,11 +404,11 @@ export class BrokerLink {
   }
 
   async #openProbe(suspect: Connection): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, probeTimeouts } = this.#options;
     const startedMs = clock.monotonicMs();
     let fresh: Connection;
     try {
-      fresh = await this.#open(async (probe, signal) => {
+      fresh = await this.#open(probeTimeouts, async (probe, signal) => {
         if (!this.isSilent || suspect.mayBeThrottled) return;
         const { silenceMs } = this.#silence;
         const requestBytes = suspect.oldestCall?.requestBytes ?? 0;

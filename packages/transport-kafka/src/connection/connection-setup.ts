@@ -6,13 +6,18 @@ import { negotiateVersions, requestClusterId } from './handshake.ts';
 // Setting up a connection takes up to nine round trips: TCP, TLS, SASL, ApiVersions and Metadata. One timeout for all of
 // them would lock the client out of a broker that is merely slow, so each step has its own.
 
-export interface SetupOptions {
-  readonly address: BrokerAddress;
-  readonly opener: ConnectionOpener;
+export interface SetupTimeouts {
   /** The timeout of each step of the opener. */
   readonly openTimeoutMs: number;
   /** The timeout of each request that follows. */
   readonly handshakeTimeoutMs: number;
+}
+
+export interface SetupOptions extends SetupTimeouts {
+  readonly address: BrokerAddress;
+  readonly opener: ConnectionOpener;
+  /** Whether the opener reports progress as soon as the address accepts the TCP connection. A user's opener need not. */
+  readonly reportsAcceptance?: boolean | undefined;
   /** Whether each connection first learns its broker's cluster ID, which calls with a `clusterId` must match. */
   readonly checksCluster?: boolean | undefined;
 }
@@ -22,22 +27,27 @@ export interface SetupPorts {
   /** Ends the attempt. A timeout aborts it too. */
   readonly abort: AbortController;
   readonly wrap: (opened: OpenConnection) => Connection;
-  /** A step has ended. */
+  /** A step has ended. It is never called after an abort. */
   readonly onProgress: () => void;
 }
 
+/** A setup timed out after the address may have accepted the connection, so perhaps only a response was lost. */
+export class SilentSetupError extends TransportError {}
+
 /** Opens a connection and negotiates API versions. It rejects with a `TransportError`, and then leaves nothing open. */
 export async function setUpConnection(
-  { address, opener, openTimeoutMs, handshakeTimeoutMs, checksCluster }: SetupOptions,
+  { address, opener, reportsAcceptance, openTimeoutMs, handshakeTimeoutMs, checksCluster }: SetupOptions,
   { clock, abort, wrap, onProgress }: SetupPorts,
 ): Promise<Connection> {
   const { signal } = abort;
   const name = addressText(address);
+  let mayBeAccepted = !reportsAcceptance;
   const startTimeout = (timeoutMs: number): (() => void) =>
-    scheduleLastCall(clock, timeoutMs, () => abort.abort(timeoutError(name, timeoutMs)));
+    scheduleLastCall(clock, timeoutMs, () => abort.abort(timeoutError(name, timeoutMs, mayBeAccepted)));
   let cancelTimeout: (() => void) | null = startTimeout(openTimeoutMs);
   const nextStep = (timeoutMs: number): void => {
     if (cancelTimeout === null) return;
+    mayBeAccepted = true;
     cancelTimeout();
     cancelTimeout = startTimeout(timeoutMs);
     onProgress();
@@ -75,8 +85,9 @@ export async function setUpConnection(
   }
 }
 
-function timeoutError(address: string, timeoutMs: number): TransportError {
-  return new TransportError(`Connection setup with ${address} timed out after ${timeoutMs} ms.`, {
+function timeoutError(address: string, timeoutMs: number, mayBeAccepted: boolean): TransportError {
+  const Kind = mayBeAccepted ? SilentSetupError : TransportError;
+  return new Kind(`Connection setup with ${address} timed out after ${timeoutMs} ms.`, {
     sent: 'no',
     code: 'CONNECTION_FAILED',
   });

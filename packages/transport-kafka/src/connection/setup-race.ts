@@ -1,19 +1,21 @@
 import { type Runtime, scheduleLastCall, TransportError } from '@sendonce/kafka-protocol/common';
 import type { Connection } from './connection.ts';
 
-// A setup that stands still has either lost a response or met a slow broker. Waiting serves the second case and starting
-// again the first, so both happen: another attempt joins the first one, and whichever finishes first is used.
+// An attempt that the address has not accepted costs the broker nothing, and the operating system repeats it ever more rarely. So further
+// attempts join it. An accepted one costs the broker a TLS handshake and a login, during which its other connections are silent. If that
+// silence caused more attempts, many clients together would keep the broker down. So the first attempt that is accepted goes on alone.
 
 /** A setup without progress for this long counts as standing still. */
 export const standstillMs = 2_000;
 /** Another attempt starts after this many checks without progress. */
 const checksPerAttempt = 2;
-const maxAttempts = 3;
 
 export interface SetupRace {
   readonly clock: Runtime;
   /** Ends all attempts. */
   readonly signal: AbortSignal;
+  /** Whether an attempt reports progress as soon as the address accepts it. Otherwise there is only one attempt. */
+  readonly reportsAcceptance: boolean;
   readonly attempt: (abort: AbortController, onProgress: () => void) => Promise<Connection>;
   /** A step of any attempt has ended. */
   readonly onProgress: () => void;
@@ -21,14 +23,14 @@ export interface SetupRace {
   readonly onStandstill: () => void;
 }
 
-/** Resolves with the first connection that is ready. Only the first attempt's failure rejects, since a limit may refuse the others. */
-export async function raceSetups({ clock, signal, attempt, onProgress, onStandstill }: SetupRace): Promise<Connection> {
+/** Settles like the first attempt that is accepted. Until then only the first attempt's failure rejects, since a limit may refuse the others. */
+export async function raceSetups(race: SetupRace): Promise<Connection> {
+  const { clock, signal, reportsAcceptance, attempt, onProgress, onStandstill } = race;
   const result = Promise.withResolvers<Connection>();
   const attempts: AbortController[] = [];
+  let accepted: AbortController | null = null;
   let cancelCheck = (): void => {};
-  let isOver = false;
   const end = (reason: unknown): void => {
-    isOver = true;
     cancelCheck();
     for (const abort of attempts) abort.abort(reason);
   };
@@ -36,32 +38,32 @@ export async function raceSetups({ clock, signal, attempt, onProgress, onStandst
     cancelCheck();
     cancelCheck = scheduleLastCall(clock, standstillMs, () => {
       scheduleCheck(count + 1);
-      if (count % checksPerAttempt === 0 && attempts.length < maxAttempts) start().catch(() => {});
+      if (count % checksPerAttempt === 0 && reportsAcceptance && accepted === null) void start();
       onStandstill();
     });
   };
   const start = async (): Promise<void> => {
     const abort = new AbortController();
     attempts.push(abort);
-    const connection = await attempt(abort, () => {
-      if (isOver) return;
-      scheduleCheck(1);
-      onProgress();
-    });
-    if (isOver) {
-      connection.close(unneededError());
-      throw abort.signal.reason;
+    try {
+      const connection = await attempt(abort, () => {
+        accepted = abort;
+        for (const other of attempts) if (other !== abort) other.abort(unneededError());
+        scheduleCheck(1);
+        onProgress();
+      });
+      attempts.length = 0;
+      cancelCheck();
+      result.resolve(connection);
+    } catch (error) {
+      if (abort !== (accepted ?? attempts[0])) return;
+      result.reject(error);
+      end(error);
     }
-    attempts.splice(attempts.indexOf(abort), 1);
-    result.resolve(connection);
-    end(unneededError());
   };
   signal.addEventListener('abort', () => end(signal.reason), { once: true });
   scheduleCheck(1);
-  start().catch((error: unknown) => {
-    result.reject(error);
-    end(error);
-  });
+  void start();
   const connection = await result.promise;
   // The link may have been closed since the winner's own last check.
   if (signal.aborted) connection.close(signal.reason as TransportError);
@@ -70,5 +72,5 @@ export async function raceSetups({ clock, signal, attempt, onProgress, onStandst
 }
 
 function unneededError(): TransportError {
-  return new TransportError('Another connection was ready first.', { sent: 'no', code: 'CONNECTION_FAILED' });
+  return new TransportError('Another connection was accepted first.', { sent: 'no', code: 'CONNECTION_FAILED' });
 }

@@ -1,0 +1,130 @@
+import { createProducer, type Producer } from '@sendonce/producer-core';
+import type { ConnectionOpener } from '@sendonce/transport-kafka';
+import { describe, expect, test, vi } from 'vitest';
+import { payment, SharedBroker } from './testkit/shared-broker.testkit.ts';
+
+const unreachable = (connecting: Promise<unknown>): Promise<void> =>
+  expect(connecting).rejects.toMatchObject({ code: 'NO_BROKER_REACHABLE' });
+
+describe('fifty producers that share a broker which needs 400 ms for each login', () => {
+  const clients = 50;
+
+  async function sendThree(producer: Producer): Promise<void> {
+    for (let count = 0; count < 3; count++) await producer.send(payment);
+  }
+
+  test('recover from losing their connections with about one new connection each', async () => {
+    const broker = new SharedBroker();
+    const producers: Producer[] = [];
+    while (producers.length < clients) producers.push(await broker.producer());
+    broker.loginMs = 400;
+    await broker.resetConnections();
+    const seconds = await broker.secondsOf(Promise.allSettled(producers.map(sendThree)));
+    expect(broker.accepted.length).toBeLessThanOrEqual(1.5 * clients);
+    expect(seconds).toBeLessThanOrEqual(30);
+    expect(broker.cluster.records('payments')).toHaveLength(4 * clients);
+  });
+
+  test('start together with their two connections and at most two probes each', async () => {
+    const broker = new SharedBroker();
+    broker.loginMs = 400;
+    const start = () => createProducer({ transport: broker.transport(), runtime: broker.runtime, logger: () => {} });
+    await broker.runtime.runUntilSettled(Promise.all(Array.from({ length: clients }, () => start().then(sendThree))));
+    expect(broker.accepted.length).toBeLessThanOrEqual(4 * clients);
+    expect(broker.cluster.records('payments')).toHaveLength(3 * clients);
+  });
+});
+
+describe('a running producer', () => {
+  test('reconnects within four seconds once an address stops dropping packets', async () => {
+    const broker = new SharedBroker();
+    const producer = await broker.producer();
+    broker.acceptMs = Number.POSITIVE_INFINITY;
+    await broker.resetConnections();
+    broker.runtime.schedule(17_000, () => {
+      broker.acceptMs = 0;
+    });
+    expect(await broker.secondsOf(producer.send(payment))).toBe(20);
+  });
+
+  test('logs in once, although several of its slow attempts would be accepted', async () => {
+    const broker = new SharedBroker();
+    const producer = await broker.producer();
+    Object.assign(broker, { acceptMs: 9_000, loginMs: 10_000 });
+    await broker.resetConnections();
+    expect(await broker.secondsOf(producer.send(payment))).toBe(19);
+    expect(broker.accepted).toHaveLength(1);
+  });
+
+  test('sends after the timeout of a setup whose response is lost', async () => {
+    const broker = new SharedBroker();
+    const producer = await broker.producer();
+    await broker.resetConnections();
+    broker.cluster.faults.loseReply({ api: 'apiVersions' });
+    expect(await broker.secondsOf(producer.send(payment))).toBe(30);
+  });
+
+  test('keeps its connection to a broker that stalls for longer than connectionTimeoutMs', async () => {
+    const broker = new SharedBroker();
+    const transport = broker.transport({ connectionTimeoutMs: 1_000 });
+    const producer = await broker.producer({ transport, idempotence: false });
+    broker.cluster.faults.delay({ api: 'produce' }, { replyMs: 10_000 });
+    broker.loginMs = 10_000;
+    expect(await broker.secondsOf(producer.send(payment))).toBe(10);
+    expect(broker.cluster.records('payments')).toHaveLength(2);
+  });
+});
+
+describe('a start', () => {
+  const sasl = { mechanism: 'scram-sha-256', username: 'billing', password: 'made-up' } as const;
+
+  test.each([
+    [{}, 5],
+    [{ sasl }, 5],
+    [{ connectionTimeoutMs: 20_000 }, 20],
+    [{ connectionTimeout: 2_000 }, 2],
+  ])('with %j fails after %d s where packets are dropped, and leaves nothing behind', async (options, seconds) => {
+    const broker = new SharedBroker();
+    broker.acceptMs = Number.POSITIVE_INFINITY;
+    expect(await broker.secondsOf(unreachable(broker.transport(options).connect()))).toBe(seconds);
+    await broker.runtime.advance(1);
+    expect(broker.runtime.pendingTasks).toBe(0);
+  });
+
+  test.each([
+    [{}, 60],
+    [{ connectionTimeoutMs: 2_000 }, 2],
+    [{ connectionTimeoutMs: 2_000, sasl }, 7],
+  ])('with %j fails after %d s where the address accepts and stays silent', async (options, seconds) => {
+    const broker = new SharedBroker();
+    broker.loginMs = 600_000;
+    expect(await broker.secondsOf(unreachable(broker.transport(options).connect()))).toBe(seconds);
+  });
+
+  test.each([
+    ['a DNS lookup', { lookupMs: 12_000 }, {}],
+    ['a socket factory’s own handshake', { factoryMs: 12_000 }, {}],
+    ['a broker, under KafkaJS’s connectionTimeout,', { loginMs: 12_000 }, { connectionTimeout: 1_000 }],
+  ])('waits for %s that takes 12 s, on one connection', async (_, slowness, options) => {
+    const broker = Object.assign(new SharedBroker(), slowness);
+    expect(await broker.secondsOf(broker.transport(options).connect())).toBeOneOf([12, 13]);
+    expect(broker.accepted).toHaveLength(1);
+  });
+
+  test('calls a connectionOpener only once while it waits, since that may be logging in', async () => {
+    const broker = new SharedBroker();
+    const open = vi.fn<ConnectionOpener['open']>(() => new Promise(() => {}));
+    void broker.transport({ socketFactory: undefined, connectionOpener: { open } }).connect();
+    await broker.runtime.advance(29_000);
+    expect(open).toHaveBeenCalledOnce();
+  });
+
+  test.each([1, 2, 3, 4])('and a transaction succeed if ApiVersions response %d is lost', async (nth) => {
+    const broker = new SharedBroker();
+    const fault = broker.cluster.faults.loseReply({ api: 'apiVersions', nth });
+    const options = { transport: broker.transport(), runtime: broker.runtime, logger: () => {} };
+    const producer = await broker.runtime.runUntilSettled(createProducer({ ...options, transactionalId: 'billing-1' }));
+    await broker.runtime.runUntilSettled(producer.transaction((tx) => tx.send(payment)));
+    expect(fault.timesTriggered).toBe(1);
+  });
+});
