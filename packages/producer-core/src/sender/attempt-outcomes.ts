@@ -49,8 +49,7 @@ export class AttemptOutcomes {
     const wasSent = error.sent !== 'no';
     stats.attemptsLost++;
     if (wasSent) this.#ports.outages.disruptedAtMs = nowMs;
-    // Under the same epoch, Redpanda would take a late copy for the first batch of the next transaction.
-    if (wasSent) this.#ports.transaction?.requireNewEpoch();
+    if (wasSent) this.#ports.transaction?.attemptLost(attempt);
     if (observer.watchesAttempts) {
       const outcome: AttemptOutcome = {
         endedAtMs: nowMs,
@@ -97,6 +96,7 @@ export class AttemptOutcomes {
       deferred.add(() => observer.attemptEnded(attempt, outcome));
     }
     stats.responded(row.action);
+    if (row.effect === 'stored') this.#ports.transaction?.attemptStored(attempt);
     if (!partition.attemptEnded(attempt, true)) return nothing;
     // A broker that wrote the batch and then does not know the topic has lost that log with the topic.
     if (row.effect === 'maybe') noteInDoubt(attempt, attempt.ofFormerTopic || row.action === 'unknown-topic');

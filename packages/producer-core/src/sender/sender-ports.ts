@@ -3,6 +3,7 @@ import type { ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-proto
 import type { MetadataRefresher } from '../metadata/metadata-refresher.ts';
 import type { Outages } from '../observe/outages.ts';
 import type { ResolvedOptions } from '../options.ts';
+import type { ProduceAttempt } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import type { SettlementPorts } from './settlement.ts';
@@ -33,7 +34,9 @@ export interface TransactionRules {
   requestSent(response: Promise<unknown>): void;
   // See rule X3.
   /** A request may still arrive, and must not affect the next transaction. */
-  requireNewEpoch(): void;
+  attemptLost(attempt: ProduceAttempt): void;
+  /** The leader has the attempt's batch. */
+  attemptStored(attempt: ProduceAttempt): void;
   /** The cluster was replaced, and the new one knows nothing of the open transaction. */
   clusterChanged(): void;
   // See rule X1.

@@ -12,6 +12,7 @@ import {
   endTxnRequest,
   initProducerIdRequest,
   transactionVersionIn,
+  verifiesBatches,
 } from './requests.ts';
 import { fencedError, isFence, isNothingOpen, isTimeoutRefused, noIdentityError } from './transaction-failures.ts';
 import { TransactionalIdentity } from './transactional-identity.ts';
@@ -48,6 +49,8 @@ export class CoordinatedSession {
   requestFields: ProduceTransaction;
   /** The transaction timeout that the coordinator granted with the current epoch. */
   timeoutMs: number;
+  /** Whether the brokers refuse a batch that arrives after its transaction has ended. */
+  refusesLateBatches = false;
   readonly #options: ResolvedOptions;
   readonly #coordinators: Coordinators;
   readonly #observer: Observer;
@@ -161,6 +164,7 @@ export class CoordinatedSession {
     const isOld = response.action !== 'done' && response.error instanceof ProtocolError;
     if (response.action !== 'done' && !isOld) throw noIdentityError(this.transactionalId, this.#options, response);
     const version = response.action === 'done' ? transactionVersionIn(response.body) : 1;
+    this.refusesLateBatches = version === 2 || (response.action === 'done' && verifiesBatches(response.body));
     this.#versionCheckedAtMs = this.#now();
     if (version === this.requestFields.version) return;
     this.requestFields = { transactionalId: this.transactionalId, version };

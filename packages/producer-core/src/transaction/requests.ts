@@ -170,6 +170,11 @@ export function transactionVersionIn({ finalizedFeatures }: ValueOf<typeof apiVe
     : 1;
 }
 
+/** Whether leaders refuse a batch outside its transaction (KIP-890, Kafka 3.6). They ask the coordinator with AddPartitionsToTxn v4. */
+export function verifiesBatches({ apiKeys }: ValueOf<typeof apiVersions.response>): boolean {
+  return apiKeys.some(({ apiKey, maxVersion }) => apiKey === addPartitionsToTxn.key && maxVersion >= 4);
+}
+
 function byTopic<T extends { readonly topic: string }>(positions: readonly T[]): readonly [string, readonly T[]][] {
   return [...Map.groupBy(positions, ({ topic }) => topic)];
 }

@@ -1,5 +1,5 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
-import { type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { addPartitionsToTxn, type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { TransportError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolRequestOptions, ProtocolResponse, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { expect, onTestFinished } from 'vitest';
@@ -99,7 +99,10 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
     switch (name) {
       case 'ApiVersions': {
         const level = this.transactionVersion;
-        return { finalizedFeatures: [{ name: 'transaction.version', minVersionLevel: 0, maxVersionLevel: level }] };
+        return {
+          apiKeys: [{ apiKey: addPartitionsToTxn.key, maxVersion: 5 }],
+          finalizedFeatures: [{ name: 'transaction.version', minVersionLevel: 0, maxVersionLevel: level }],
+        };
       }
       case 'FindCoordinator':
         return { coordinators: [{ key: body.key, nodeId: 1, host: '127.0.0.1', port: 9_092, errorCode }] };

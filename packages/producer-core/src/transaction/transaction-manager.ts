@@ -2,12 +2,14 @@ import type { ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import { ProducerClosedError, TransactionError } from '../errors.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
+import type { ProduceAttempt } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import { internalError } from '../sender/failures.ts';
 import type { TransactionRules } from '../sender/sender-ports.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import type { CoordinatedSession, End, Gone } from './coordinated-session.ts';
+import { LateBatches } from './late-batches.ts';
 import { OpenTransaction } from './open-transaction.ts';
 import {
   abortOnlyError,
@@ -57,6 +59,8 @@ export class TransactionManager implements TransactionRules {
   readonly #deadlines: DeadlineQueue;
   readonly #observer: Observer;
   readonly #limit = new CallbackDeadline(() => this.#cutOff(overdueError(this.#id, this.#session.timeoutMs)));
+  readonly #lateBatches = new LateBatches();
+  readonly #stopped = new AbortController();
   #state: TransactionState = 'idle';
   #open: OpenTransaction | null = null;
   /** The commit or abort that is under way, or was the last. */
@@ -95,7 +99,17 @@ export class TransactionManager implements TransactionRules {
     this.#session.measure(response);
   }
 
-  requireNewEpoch(): void {
+  attemptLost(attempt: ProduceAttempt): void {
+    // Under the same epoch, Redpanda would take a late copy for the first batch of the next transaction.
+    this.#requireNewEpoch();
+    if (!this.#session.refusesLateBatches) this.#lateBatches.lost(attempt);
+  }
+
+  attemptStored(attempt: ProduceAttempt): void {
+    this.#lateBatches.stored(attempt);
+  }
+
+  #requireNewEpoch(): void {
     // Version 2 bumps the epoch anyway.
     if (this.requestFields.version === 1) this.#session.identity.epochBumpRequired = true;
   }
@@ -110,7 +124,7 @@ export class TransactionManager implements TransactionRules {
     if (target !== this.#open || !this.#is('open', 'settling')) return;
     this.#moveTo('abortOnly');
     // Dropped batches leave sequence gaps, and requests in flight may arrive after EndTxn.
-    this.requireNewEpoch();
+    this.#requireNewEpoch();
     this.#open!.markAbortOnly(error);
     this.#records.drop(error);
   }
@@ -232,12 +246,21 @@ export class TransactionManager implements TransactionRules {
   async #abort(open: OpenTransaction, reason: Error): Promise<void> {
     // Under the same epoch, a request still in flight could be written after the abort marker.
     if (this.#is('abortOnly')) await Promise.all([this.#records.quiet(), open.offsetCommitsDone]);
+    const waitMs = this.#lateBatchWaitMs(open);
+    // The pause rejects only when the producer stops, which leaves the abort to the coordinator.
+    if (waitMs > 0) await this.#deadlines.pause(waitMs, this.#stopped.signal).catch(() => {});
     if (this.#is('abortOnly') && open.isKnown) {
       this.#moveTo('ending');
       const end = await this.#end(open, 'abort', this.#options.requestTimeoutMs);
       if (end.do === 'gone') await this.#learnWhy();
     }
     this.#over(open, reason);
+  }
+
+  /** The wait ends with the transaction's timeout, since these brokers permanently fence a producer that exceeds it. */
+  #lateBatchWaitMs(open: OpenTransaction): number {
+    const { requestTimeoutMs, runtime } = this.#options;
+    return Math.min(this.#lateBatches.lastSentAtMs + requestTimeoutMs, open.untilMs) - runtime.monotonicMs();
   }
 
   async #end(open: OpenTransaction, how: 'commit' | 'abort', forMs: number): Promise<End> {
@@ -290,6 +313,7 @@ export class TransactionManager implements TransactionRules {
     const isUnknown = error instanceof TransactionError && error.outcome === 'unknown';
     open.outcome = error === null ? 'committed' : isUnknown ? 'unknown' : 'aborted';
     this.#open = null;
+    this.#lateBatches.clear();
     const endedAtMs = this.#options.runtime.monotonicMs();
     this.#observer.transactionEnded(open.view, { endedAtMs, outcome: open.outcome, error });
     if (!this.#is('stopped')) this.#moveTo(this.#unfinished === null ? 'idle' : 'unclear');
@@ -318,6 +342,7 @@ export class TransactionManager implements TransactionRules {
     if (this.#is('stopped')) return;
     this.#moveTo('stopped');
     this.#stoppedBy ??= error;
+    this.#stopped.abort(error);
     this.#open?.markAbortOnly(error);
     this.#open?.cutOff(stoppedError(this.#id, error));
   }

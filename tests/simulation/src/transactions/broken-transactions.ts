@@ -79,7 +79,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     seedsMax: 100,
     patches: [
       ...onRedpanda('{ holdBack: 500 }'),
-      { file: outcomes, find: 'if (wasSent) this.#ports.transaction?.requireNewEpoch();', replace: '' },
+      { file: outcomes, find: 'if (wasSent) this.#ports.transaction?.attemptLost(attempt);', replace: '' },
     ],
   },
   {
