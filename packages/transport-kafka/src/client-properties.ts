@@ -15,6 +15,7 @@ const replacements: readonly (readonly [RegExp, string])[] = [
   [/^(ssl.|enablessl)/, '`ssl`, with options of tls.connect'],
   [/^requesttimeoutms$/, '`requestTimeoutMs`'],
   [/^socketconnectionsetuptimeoutms$/, '`connectionTimeoutMs`'],
+  [/^connectionsmaxidlems$/, '`connectionMaxIdleMs`'],
   [/^allowautocreatetopics$/, '`allowAutoTopicCreation`'],
   [/^groupid$/, '`groupId` of createConsumer'],
   [/^sessiontimeoutms$/, '`sessionTimeoutMs` of createConsumer'],

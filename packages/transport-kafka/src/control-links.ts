@@ -58,17 +58,18 @@ export class ControlLinks {
   /** Returns the preferred link if it is connected, otherwise the first candidate that connects. */
   async connected(signal?: AbortSignal): Promise<BrokerLink> {
     signal?.throwIfAborted();
+    const stale = this.#preferred?.closeIfStale() ? this.#preferred : null;
     if (this.#preferred?.isConnected) return this.#preferred;
-    this.#search ??= this.#find().finally(() => {
+    this.#search ??= this.#find(stale).finally(() => {
       this.#search = null;
     });
     return await this.#search;
   }
 
   /** An authentication failure ends the search, since every broker would record another failed login. */
-  async #find(): Promise<BrokerLink> {
+  async #find(stale: BrokerLink | null): Promise<BrokerLink> {
     const startedMs = this.#runtime.monotonicMs();
-    const candidates = await this.#candidates();
+    const candidates = await this.#candidates(stale);
     const failures = new Map<string, TransportError>();
     const opening = new Set<BrokerLink>();
     const found = Promise.withResolvers<BrokerLink>();
@@ -161,15 +162,18 @@ export class ControlLinks {
    * Interleaves metadata and bootstrap addresses, so that bad metadata cannot crowd out the bootstrap list. Recently
    * failed addresses go last in each list. A broker that is still connected is at most second: it responded, if only
    * with a retriable error.
+   *
+   * A `stale` link was only idle. Its address goes first, and the `brokers` function is not called, since nothing has failed.
    */
-  async #candidates(): Promise<BrokerAddress[]> {
+  async #candidates(stale: BrokerLink | null): Promise<BrokerAddress[]> {
     const tried = new Map([...this.#links.keys()].map((address, turn) => [address, turn]));
     const turnOf = (address: BrokerAddress) => tried.get(addressText(address)) ?? -1;
     const inTurn = (addresses: readonly BrokerAddress[]) => [...addresses].sort((a, b) => turnOf(a) - turnOf(b));
     const known = inTurn(this.#book.known()).slice(0, knownPerSearch);
-    this.#bootstrap = await this.#book.bootstrap();
+    if (stale === null) this.#bootstrap = await this.#book.bootstrap();
     const bootstrap = inTurn(this.#bootstrap);
     const candidates = new Map<string, BrokerAddress>();
+    if (stale !== null) candidates.set(stale.address, stale.brokerAddress);
     for (let i = 0; i < Math.max(known.length, bootstrap.length); i++) {
       for (const address of [known[i], bootstrap[i]]) if (address) candidates.set(addressText(address), address);
     }

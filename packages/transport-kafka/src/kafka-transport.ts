@@ -276,6 +276,7 @@ export class KafkaTransport implements ProtocolTransport {
       reportsAcceptance: this.#options.connectionOpener === undefined,
       ...setupTimeouts(this.#options),
       probeTimeouts: setupTimeouts({ ...this.#options, limitsHandshake: false }),
+      maxIdleMs: this.#options.connectionMaxIdleMs,
       usesSasl: mayAuthenticate,
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,

@@ -84,6 +84,12 @@ export interface KafkaTransportOptions {
    */
   readonly connectionTimeoutMs?: number | undefined;
   /**
+   * A connection that has been idle for this long is replaced before its next request (`connections.max.idle.ms`), since a load
+   * balancer may have dropped it silently. `Infinity` turns that off.
+   * @defaultValue `180000`
+   */
+  readonly connectionMaxIdleMs?: number | undefined;
+  /**
    * Time for each step of SASL authentication, in addition to `connectionTimeoutMs` or 5 s.
    * @defaultValue none: each step gets `requestTimeoutMs`
    */
@@ -182,6 +188,7 @@ export interface ResolvedOptions {
   readonly connectionTimeoutMs: number | undefined;
   /** Whether `connectionTimeoutMs` also covers the requests of the handshake, which it does not under kafkajs's name. */
   readonly limitsHandshake: boolean;
+  readonly connectionMaxIdleMs: number;
   readonly authenticationTimeoutMs: number | undefined;
   readonly reauthenticationThresholdMs: number;
   readonly requestTimeoutMs: number;
@@ -221,6 +228,7 @@ const readers = {
   unencryptedCredentialsTo: optional(readHosts),
   socketFactory: optional(callback<SocketFactory>('that creates a socket')),
   connectionTimeoutMs: timer(1),
+  connectionMaxIdleMs: duration(180_000, { minMs: 1, maxMs: Number.POSITIVE_INFINITY }),
   authenticationTimeoutMs: timer(1),
   reauthenticationThresholdMs: timer(0),
   requestTimeoutMs: timer(1),
@@ -266,6 +274,7 @@ export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions 
     socketFactory,
     connectionTimeoutMs: eitherName(read, 'connectionTimeoutMs', 'connectionTimeout'),
     limitsHandshake: read.connectionTimeoutMs !== undefined,
+    connectionMaxIdleMs: read.connectionMaxIdleMs,
     authenticationTimeoutMs: eitherName(read, 'authenticationTimeoutMs', 'authenticationTimeout'),
     reauthenticationThresholdMs: eitherName(read, 'reauthenticationThresholdMs', 'reauthenticationThreshold') ?? 10_000,
     requestTimeoutMs: eitherName(read, 'requestTimeoutMs', 'requestTimeout') ?? defaultRequestTimeoutMs,

@@ -23,6 +23,8 @@ export interface LinkOptions extends SetupOptions {
   readonly usesSasl: boolean;
   /** How long before a SASL session expires its replacement is opened at the latest. */
   readonly reauthenticationThresholdMs: number;
+  /** A connection that has been idle for this long is not used again. */
+  readonly maxIdleMs?: number | undefined;
   /** Replaces the timeouts of a probe's setup. Its failure drops a connection that may only be slow, so it is not meant to fail fast. */
   readonly probeTimeouts?: SetupTimeouts | undefined;
   /** Called every two seconds while the broker responds on no connection of this link. */
@@ -102,8 +104,18 @@ export class BrokerLink {
     this.#connection?.close(this.#silentError('REQUEST_TIMEOUT', how));
   }
 
+  /** Closes a connection that a load balancer may have dropped silently for being idle, and returns whether it did. */
+  closeIfStale(): boolean {
+    const connection = this.#connection;
+    const { maxIdleMs = Number.POSITIVE_INFINITY } = this.#options;
+    if (connection === null || this.#waiting.length > 0 || connection.idleMs < maxIdleMs) return false;
+    connection.close(closedError());
+    return true;
+  }
+
   /** Sends the call as soon as a connection is open and writable. */
   submit(call: Call, timeoutMs: number): void {
+    this.closeIfStale();
     const state = this.#state;
     if (state.name === 'closed') {
       call.fail(state.error);
@@ -130,6 +142,7 @@ export class BrokerLink {
   /** Resolves once connected; rejects with the connection error. */
   connect(): Promise<void> {
     if (this.#state.name === 'closed') return Promise.reject(this.#state.error);
+    this.closeIfStale();
     if (this.#connection) return Promise.resolve();
     return this.#opening ?? this.#track(this.#openFirst());
   }

@@ -71,6 +71,8 @@ export class Connection {
   #replies = 0;
   #receivedBytes = 0;
   #bytesSinceProgress = 0;
+  /** When a call last ended. The handshake sets it first. */
+  #activeAtMs = 0;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
@@ -107,6 +109,11 @@ export class Connection {
   /** Whether it can be closed without failing a call. */
   get isIdle(): boolean {
     return this.#inFlight.length === 0 && this.#pendingWrites.length === 0;
+  }
+
+  /** How long it has been idle. That includes pauses of the process, which a load balancer counts too. */
+  get idleMs(): number {
+    return this.isIdle && !this.isThrottled ? this.#options.runtime.monotonicMs() - this.#activeAtMs : 0;
   }
 
   get canSend(): boolean {
@@ -273,6 +280,7 @@ export class Connection {
     return (error) => {
       // On failure, the socket's 'close' event fails the calls.
       if (error || this.#closedWith) return;
+      this.#activeAtMs = this.#options.runtime.monotonicMs();
       for (const call of this.#pendingWrites.splice(0, count)) call.onWritten();
       this.#options.onProgress();
     };
@@ -314,6 +322,7 @@ export class Connection {
     const throttleTimeMs = call.onResponse(frame, ownsBytes);
     this.#inFlight.shift();
     this.#replies++;
+    this.#activeAtMs = this.#options.runtime.monotonicMs();
     this.#options.events?.completed(call, frame.length);
     if (throttleTimeMs > 0) this.#throttle(throttleTimeMs);
     this.#options.onNextTurn();

@@ -152,3 +152,15 @@ test('a properties file over 1 MB is refused', () => {
   expect(read(padded(1_000_000)).brokers).toBe(brokers);
   expect(() => read(padded(1_000_001))).toThrow('file names a file of more than 1 MB');
 });
+
+test.for<[string, number | undefined]>([
+  ['120000', 120_000],
+  ['120000 ', 120_000],
+  ['9223372036854775807', 2 ** 63],
+  ['-1', Number.POSITIVE_INFINITY],
+  ['0', Number.POSITIVE_INFINITY],
+  ['{{ IDLE }}', undefined],
+  ['', undefined],
+])('connections.max.idle.ms=%s is read as %s', ([value, expected]) => {
+  expect(read(`${servers}connections.max.idle.ms=${value}`).connectionMaxIdleMs).toBe(expected);
+});

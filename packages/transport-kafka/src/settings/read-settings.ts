@@ -62,10 +62,17 @@ export function readKafkaSettings(sources: KafkaSettingsSources = {}): KafkaTran
     ...withoutUnset({
       clientId: clientId && unquoted(clientId.read()),
       requestTimeoutMs: timeout && !overrides.requestTimeout ? duration()(timeout.read(), timeout.label) : undefined,
+      connectionMaxIdleMs: settings.MAX_IDLE && maxIdleMsOf(settings.MAX_IDLE),
       ...security,
     }),
     ...overrides,
   };
+}
+
+/** Java's client turns the limit off with -1, and librdkafka with 0. */
+function maxIdleMsOf(setting: Setting): number {
+  const ms = Number(setting.read());
+  return ms > 0 ? ms : Number.POSITIVE_INFINITY;
 }
 
 const isBlank = (value: string): boolean => unquoted(value) === '';

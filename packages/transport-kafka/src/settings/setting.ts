@@ -20,6 +20,7 @@ export const variableNames = [
 export type SettingName =
   | (typeof variableNames)[number]
   | 'REQUEST_TIMEOUT'
+  | 'MAX_IDLE'
   | 'SSL_CRL'
   | 'SSL_KEYSTORE'
   | 'SSL_KEYSTORE_PASSWORD'
