@@ -13,6 +13,7 @@ import { RetryTopicReaders } from './consuming/retry-topic-readers.ts';
 import type { Databases } from './database/open.ts';
 import { type ClientHealth, type ClientState, healthOf } from './health.ts';
 import { untilIdle } from './idle.ts';
+import { StartWaits } from './kafka/start-waits.ts';
 import { ensureTopics, readTopics, type Topics } from './kafka/topics.ts';
 import type { Cancel, KeyStore, Publish } from './model/context.ts';
 import type { Log } from './model/log.ts';
@@ -45,6 +46,7 @@ export class RunningClient implements Client {
   readonly #stopWatchingPool: (() => void) | undefined;
   readonly #consumers: RunningConsumer[] = [];
   readonly #retryTopicReaders = new RetryTopicReaders();
+  readonly #startWaits: StartWaits;
   /** Resolves when the topics whose creation is waiting for Kafka to return have been created. */
   #creatingTopics: Promise<unknown> = Promise.resolve();
   /** The transports of running `consume` and `ensureTopics` calls. They may be waiting for brokers, so `close` closes them. */
@@ -62,6 +64,7 @@ export class RunningClient implements Client {
     this.producer = producer;
     this.outbox = postgres?.outbox ?? null;
     this.relay = relay;
+    this.#startWaits = new StartWaits(producer);
     this.#keyStore = redisProbe !== null ? 'redis' : postgres !== null ? 'postgres' : 'none';
     this.#findings = new Findings(log, settings.rerunHandlers, settings.telemetry?.countOverlap);
     this.#stopWatchingPool = settings.postgres && beforePoolEnds(settings.postgres, () => this.#handOver());
@@ -93,6 +96,7 @@ export class RunningClient implements Client {
       publisher: this.#publisher,
       findings: this.#findings,
       ensureTopics: this.#ensureRetryTopics,
+      limitWait: this.#startWaits.limit,
       adapt,
     };
     const running = await this.#retryTopicReaders.admit(options, () =>
@@ -120,10 +124,13 @@ export class RunningClient implements Client {
 
   readonly #ensureTopics: ConsumeParts['ensureTopics'] = async (names, plan) => {
     const { settings, log } = this.#deps;
-    const ensure = (waitMs: number): Promise<void> =>
-      this.#withTransport((transport) => ensureTopics(transport, plan, waitMs, log).finally(() => transport.close()));
+    const ensure = (waitMs: number, limitWait?: StartWaits['limit']): Promise<void> =>
+      this.#withTransport((transport) =>
+        ensureTopics(transport, plan, waitMs, log, limitWait).finally(() => transport.close()),
+      );
     try {
-      await ensure(settings.waitForBrokersMs ?? 0);
+      if (settings.waitForBrokersMs === undefined) await ensure(0, this.#startWaits.limit);
+      else await ensure(settings.waitForBrokersMs);
     } catch (error) {
       // With an outbox, a service must be able to start and accept events while Kafka is down.
       if (settings.waitForBrokersMs !== undefined || !isKafkaOutage(error)) throw error;

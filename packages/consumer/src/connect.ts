@@ -7,6 +7,8 @@ import { Condition } from './time/condition.ts';
 export interface StartOptions {
   /** Whether the consumer starts even if no broker is reachable. Once started, it retries every request, and reports the outage itself. */
   readonly startsDuringOutage?: boolean;
+  /** With `startsDuringOutage`, this may report an outage before the transport does. The attempt to connect goes on. */
+  readonly limitWait?: (connecting: Promise<void>) => Promise<void>;
 }
 
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
@@ -17,13 +19,14 @@ const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
  */
 export async function connect(
   { transport, waitForBrokersMs, runtime }: ResolvedOptions,
-  { startsDuringOutage = false }: StartOptions,
+  { startsDuringOutage = false, limitWait }: StartOptions,
   observer: Observer,
 ): Promise<void> {
   const attempts = new StartAttempts({ who: 'The consumer', waitForBrokersMs, backoff }, runtime);
   while (true) {
     try {
-      return await transport.connect();
+      const connecting = transport.connect();
+      return await (startsDuringOutage && limitWait ? limitWait(connecting) : connecting);
     } catch (error) {
       if (startsDuringOutage && isKafkaOutage(error)) return;
       const { pauseMs, warning } = attempts.after(error);

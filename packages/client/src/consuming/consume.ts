@@ -37,6 +37,8 @@ export interface ConsumeParts {
   readonly guard: ClusterGuard | null;
   readonly log: Log;
   ensureTopics(names: readonly string[], plan: TopicPlan): Promise<void>;
+  /** Ends the wait for a first connection while Kafka is silent. */
+  readonly limitWait: (connecting: Promise<void>) => Promise<void>;
   /** Lets `@sendonce/nestjs` wrap the deduplicator and the failure policy, so that it can reply to a request once its outcome is known. */
   adapt<Options extends Pick<ConsumerOptions, 'transport'>>(options: Options): Options;
 }
@@ -89,7 +91,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
         onFailure,
       }),
       settings.rerunHandlers ? withReruns(run, options.groupId, parts.findings) : run,
-      { startsDuringOutage: (rest.waitForBrokersMs ?? waitForBrokersMs) === undefined },
+      { startsDuringOutage: (rest.waitForBrokersMs ?? waitForBrokersMs) === undefined, limitWait: parts.limitWait },
     );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);

@@ -68,6 +68,7 @@ export async function ensureTopics(
   plan: TopicPlan,
   waitForBrokersMs: number,
   log: Log,
+  limitWait = (connecting: Promise<void>): Promise<void> => connecting,
 ): Promise<void> {
   const attempts = new StartAttempts({ who: 'ensureTopics', waitForBrokersMs, backoff }, platformRuntime);
   const created = new Set<string>();
@@ -76,7 +77,7 @@ export async function ensureTopics(
   while (true) {
     let pending: readonly string[];
     try {
-      await transport.connect();
+      await limitWait(transport.connect());
       if (topics === undefined) {
         topics = await plan(transport);
         for (const [topic, { caveat }] of Object.entries(topics)) if (caveat) warnOfUnknownSettings(topic, caveat, log);

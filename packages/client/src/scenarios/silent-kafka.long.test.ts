@@ -1,0 +1,45 @@
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { expect, it, onTestFinished } from 'vitest';
+import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
+
+const db = usePGlite();
+
+it('a service starts while Kafka accepts connections and stays silent, and catches up when it responds', async () => {
+  const listening = await createMemoryCluster({ brokers: 1 }).listen();
+  onTestFinished(() => listening.close());
+  const waiting: Socket[] = [];
+  let serve = (client: Socket): void => void waiting.push(client);
+  const proxy = createServer((client) => serve(client.on('error', () => {})));
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void proxy.close());
+  // No timeout of the transport ends during this test, so only the client can end the waits.
+  const kafka = { brokers: `127.0.0.1:${(proxy.address() as AddressInfo).port}`, requestTimeoutMs: 3_600_000 };
+
+  const { sendonce, warnings } = await start({ postgres: db, kafka });
+  await sendonce.ensureTopics({ orders: {}, invoices: {}, 'billing.dlq': {} });
+  await sendonce.consume({ ...billing, deadLetterTopic: 'billing.dlq', retryDelaysMs: [1_000] });
+  await sendonce.publish(order('a'));
+  expect(warnings()).toContain('SENDONCE_WAITING_FOR_BROKERS');
+
+  serve = (client) => {
+    const broker = connect(Number(listening.brokers[0]!.split(':')[1]), '127.0.0.1').on('error', () => {});
+    client.pipe(broker).pipe(client);
+  };
+  for (const client of waiting) serve(client);
+  await expect.poll(() => idsIn(db, 'invoices'), { timeout: 60_000 }).toEqual(['a']);
+}, 120_000);
+
+it('ensureTopics waits for a slow connection while the producer can send', async () => {
+  const { sendonce, kafka, warnings } = await start({ postgres: db });
+  const transport = kafka.transport.bind(kafka);
+  kafka.transport = () => {
+    const slow = transport();
+    const connecting = new Promise((resolve) => setTimeout(resolve, 11_000)).then(slow.connect.bind(slow));
+    return Object.assign(slow, { connect: () => connecting });
+  };
+  await sendonce.ensureTopics({ refunds: {} });
+  expect(kafka.records('refunds')).toEqual([]);
+  expect(warnings()).toEqual([]);
+}, 60_000);
