@@ -14,24 +14,25 @@ import {
   withoutPauses,
   withResolvers,
 } from '@sendonce/kafka-protocol/common';
-import type {
-  ClusterMetadata,
-  MetadataOptions,
-  PartitionResult,
-  ProduceRequest,
-  ProducerIdentity,
-  ProtocolRequestOptions,
-  ProtocolResponse,
-  ProtocolTransport,
+import {
+  type ClusterMetadata,
+  leadsAll,
+  type MetadataOptions,
+  type PartitionResult,
+  type ProduceRequest,
+  type ProducerIdentity,
+  type ProtocolRequestOptions,
+  type ProtocolResponse,
+  type ProtocolTransport,
+  topicsOf,
 } from '@sendonce/kafka-protocol/transport';
-import { leadsAll, topicsOf } from '@sendonce/kafka-protocol/transport';
 import { AnyBroker } from './any-broker.ts';
 import { BrokerLinks, produceConnection } from './broker-links.ts';
 import { ApiCall, submit } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
 import { canReset } from './connection/reset.ts';
-import { ControlLinks } from './control-links.ts';
+import { ControlLinks, hadSilentSetup } from './control-links.ts';
 import { Logins } from './logins.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
 import { produceWithCopies, type RetryRoute } from './produce-retry.ts';
@@ -95,7 +96,7 @@ export class KafkaTransport implements ProtocolTransport {
       links: this.#controlLinks,
       clock: this.#clock,
       requestTimeoutMs: options.requestTimeoutMs,
-      createLink: (address) => this.#createLink(address),
+      createLinkUntil: (signal, address) => this.#createLinkUntil(signal, address),
       assertOpen: () => this.#assertOpen(),
     });
     this.#unresponsive = new UnresponsiveLinks(this.#brokerLinks, this.#controlLinks, this.#anyBroker, this.#clock);
@@ -175,8 +176,7 @@ export class KafkaTransport implements ProtocolTransport {
     return {
       send: (onCopyDue) => this.#send(brokerId, produceConnection, { ...spec, onCopyDue }, request.timeoutMs),
       sendCopy: async (signal) => {
-        const own = this.#createLink(link.brokerAddress, produceConnection);
-        signal.addEventListener('abort', () => own.close());
+        const own = this.#createLinkUntil(signal, link.brokerAddress, produceConnection);
         return await submit(own, { ...spec, mayWait: true }, request.timeoutMs);
       },
       isLeader: async () => leadsAll(brokerId, request, await this.#metadata(topicsOf(request), false)),
@@ -216,7 +216,7 @@ export class KafkaTransport implements ProtocolTransport {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
       const isRetry = this.#anyBroker.hasTimedOut;
       try {
-        await this.#controlLinks.connected(signal);
+        await this.#connectToAny(signal);
         await this.#metadata([], false);
         return;
       } catch (error) {
@@ -225,6 +225,16 @@ export class KafkaTransport implements ProtocolTransport {
         const isFirstTimeout = this.#anyBroker.hasTimedOut && !isRetry;
         if ((others <= 0 && !isFirstTimeout) || !isItsOwn || signal?.aborted) throw error;
       }
+    }
+  }
+
+  /** Callers need not retry a start, so one lost response must not fail it, unless the user has asked for a quick failure. */
+  async #connectToAny(signal?: AbortSignal): Promise<void> {
+    try {
+      await this.#controlLinks.connected(signal);
+    } catch (error) {
+      if (this.#options.limitsHandshake || !isKafkaOutage(error) || !hadSilentSetup(error)) throw error;
+      await this.#controlLinks.connected(signal);
     }
   }
 
@@ -264,13 +274,23 @@ export class KafkaTransport implements ProtocolTransport {
       runtime,
       clock: this.#clock,
       clientId: this.#options.clientId,
+      reportsAcceptance: this.#options.connectionOpener === undefined,
       ...setupTimeouts(this.#options),
+      probeTimeouts: setupTimeouts({ ...this.#options, limitsHandshake: false }),
+      maxIdleMs: this.#options.connectionMaxIdleMs,
       usesSasl: mayAuthenticate,
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
       onUnresponsive: () => this.#unresponsive.check(link),
     });
+    return link;
+  }
+
+  /** Creates the link of one copy of a request, which closes when the signal aborts. */
+  #createLinkUntil(signal: AbortSignal, address: BrokerAddress, connection?: string): BrokerLink {
+    const link = this.#createLink(address, connection);
+    signal.addEventListener('abort', () => link.close());
     return link;
   }
 

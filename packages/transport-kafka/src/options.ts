@@ -78,10 +78,17 @@ export interface KafkaTransportOptions {
    */
   readonly socketFactory?: SocketFactory | undefined;
   /**
-   * Timeout for opening a socket, including the TLS handshake.
-   * @defaultValue none: TCP and TLS each get `requestTimeoutMs`
+   * Timeout for opening a socket, including TLS, and for each request of the handshake that follows. With `sasl`, those requests also
+   * get `authenticationTimeoutMs` or 5 s.
+   * @defaultValue none: each step gets `requestTimeoutMs`, but the first TCP connection must be accepted within 5 s
    */
   readonly connectionTimeoutMs?: number | undefined;
+  /**
+   * A connection that has been idle for this long is replaced before its next request (`connections.max.idle.ms`), since a load
+   * balancer may have dropped it silently. `Infinity` turns that off.
+   * @defaultValue `180000`
+   */
+  readonly connectionMaxIdleMs?: number | undefined;
   /**
    * Time for each step of SASL authentication, in addition to `connectionTimeoutMs` or 5 s.
    * @defaultValue none: each step gets `requestTimeoutMs`
@@ -122,7 +129,7 @@ export interface KafkaTransportOptions {
   readonly runtime?: Runtime | undefined;
 
   /**
-   * kafkajs alias of `connectionTimeoutMs`.
+   * kafkajs alias of `connectionTimeoutMs`. As in kafkajs, it covers only the socket and TLS.
    * @defaultValue the value of `connectionTimeoutMs`
    * @deprecated Use `connectionTimeoutMs`.
    */
@@ -179,6 +186,9 @@ export interface ResolvedOptions {
   readonly unencryptedCredentialsTo: readonly string[];
   readonly socketFactory: SocketFactory | undefined;
   readonly connectionTimeoutMs: number | undefined;
+  /** Whether `connectionTimeoutMs` also covers the requests of the handshake, which it does not under kafkajs's name. */
+  readonly limitsHandshake: boolean;
+  readonly connectionMaxIdleMs: number;
   readonly authenticationTimeoutMs: number | undefined;
   readonly reauthenticationThresholdMs: number;
   readonly requestTimeoutMs: number;
@@ -218,6 +228,7 @@ const readers = {
   unencryptedCredentialsTo: optional(readHosts),
   socketFactory: optional(callback<SocketFactory>('that creates a socket')),
   connectionTimeoutMs: timer(1),
+  connectionMaxIdleMs: duration(180_000, { minMs: 1, maxMs: Number.POSITIVE_INFINITY }),
   authenticationTimeoutMs: timer(1),
   reauthenticationThresholdMs: timer(0),
   requestTimeoutMs: timer(1),
@@ -262,6 +273,8 @@ export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions 
     unencryptedCredentialsTo: read.unencryptedCredentialsTo ?? [],
     socketFactory,
     connectionTimeoutMs: eitherName(read, 'connectionTimeoutMs', 'connectionTimeout'),
+    limitsHandshake: read.connectionTimeoutMs !== undefined,
+    connectionMaxIdleMs: read.connectionMaxIdleMs,
     authenticationTimeoutMs: eitherName(read, 'authenticationTimeoutMs', 'authenticationTimeout'),
     reauthenticationThresholdMs: eitherName(read, 'reauthenticationThresholdMs', 'reauthenticationThreshold') ?? 10_000,
     requestTimeoutMs: eitherName(read, 'requestTimeoutMs', 'requestTimeout') ?? defaultRequestTimeoutMs,

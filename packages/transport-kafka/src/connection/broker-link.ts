@@ -3,7 +3,7 @@ import { SilenceWatch } from '@sendonce/kafka-protocol/transport';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
 import { addressText, type BrokerAddress, LoginError, type OpenConnection } from './connection-opener.ts';
-import { type SetupOptions, setUpConnection } from './connection-setup.ts';
+import { type SetupOptions, type SetupTimeouts, setUpConnection } from './connection-setup.ts';
 import { guardedRuntime } from './guarded-runtime.ts';
 import { checkLinkSpeed, NarrowLinkError } from './link-speed.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
@@ -23,6 +23,10 @@ export interface LinkOptions extends SetupOptions {
   readonly usesSasl: boolean;
   /** How long before a SASL session expires its replacement is opened at the latest. */
   readonly reauthenticationThresholdMs: number;
+  /** A connection that has been idle for this long is not used again. */
+  readonly maxIdleMs?: number | undefined;
+  /** Replaces the timeouts of a probe's setup. Its failure drops a connection that may only be slow, so it is not meant to fail fast. */
+  readonly probeTimeouts?: SetupTimeouts | undefined;
   /** Called every two seconds while the broker responds on no connection of this link. */
   readonly onUnresponsive?: (() => void) | undefined;
   readonly onRequest?: ((event: RequestEvent) => void) | undefined;
@@ -90,19 +94,28 @@ export class BrokerLink {
 
   /** Fails the calls of a silent connection, because another link has got a response. */
   giveWay(how: string): void {
-    const connection = this.#connection;
-    if (connection !== null && this.isSilent) this.#dropSilent(connection, how);
+    if (this.isSilent) this.#dropSilent(how);
   }
 
-  /** Fails the calls of the connection on which a copied call waits. */
+  /** Fails the calls of a silent connection, even those that are allowed their whole timeout. */
   giveUp(how: string, hasCopyResponded = false): void {
     if (hasCopyResponded) this.#silence.copyResponded();
     this.#silence.stop();
     this.#connection?.close(this.#silentError('REQUEST_TIMEOUT', how));
   }
 
+  /** Closes a connection that a load balancer may have dropped silently for being idle, and returns whether it did. */
+  closeIfStale(): boolean {
+    const connection = this.#connection;
+    const { maxIdleMs = Number.POSITIVE_INFINITY } = this.#options;
+    if (connection === null || this.#waiting.length > 0 || connection.idleMs < maxIdleMs) return false;
+    connection.close(closedError());
+    return true;
+  }
+
   /** Sends the call as soon as a connection is open and writable. */
   submit(call: Call, timeoutMs: number): void {
+    this.closeIfStale();
     const state = this.#state;
     if (state.name === 'closed') {
       call.fail(state.error);
@@ -129,6 +142,7 @@ export class BrokerLink {
   /** Resolves once connected; rejects with the connection error. */
   connect(): Promise<void> {
     if (this.#state.name === 'closed') return Promise.reject(this.#state.error);
+    this.closeIfStale();
     if (this.#connection) return Promise.resolve();
     return this.#opening ?? this.#track(this.#openFirst());
   }
@@ -190,16 +204,21 @@ export class BrokerLink {
     this.#pump();
   }
 
-  async #open(check?: (fresh: Connection, signal: AbortSignal) => Promise<void>): Promise<Connection> {
+  async #open(
+    timeouts?: SetupTimeouts,
+    check?: (fresh: Connection, signal: AbortSignal) => Promise<void>,
+  ): Promise<Connection> {
     const abort = new AbortController();
     this.#abort = abort;
-    const { clock, onUnresponsive } = this.#options;
+    const { clock, onUnresponsive, reportsAcceptance = false } = this.#options;
+    const setup = { ...this.#options, ...timeouts };
     const wrap = (opened: OpenConnection): Connection => this.#wrap(opened);
     try {
       const fresh = await raceSetups({
         clock,
         signal: abort.signal,
-        attempt: (own, onProgress) => setUpConnection(this.#options, { clock, abort: own, wrap, onProgress }),
+        reportsAcceptance,
+        attempt: (own, onProgress) => setUpConnection(setup, { clock, abort: own, wrap, onProgress }),
         onProgress: () => {
           if (this.#state.name === 'opening') this.#restartTimeouts();
         },
@@ -351,7 +370,6 @@ export class BrokerLink {
     );
     for (const call of connection.overdue(nowMs)) this.#events?.timedOut(call);
     this.#silence.timedOut();
-    this.#silence.stop();
     connection.close(bystander, ({ deadlineMs }) => (deadlineMs <= nowMs ? this.#timeoutError('maybe') : bystander));
   }
 
@@ -377,18 +395,17 @@ export class BrokerLink {
   #onSilent(connection: Connection): void {
     const { name } = this.#state;
     // During a session renewal, the replacement has already shown that the broker responds.
-    if (name === 'draining' && !this.#copyInstead(connection))
-      this.#dropSilent(connection, 'but responded on another connection');
+    if (name === 'draining' && !this.#copyInstead(connection)) this.#dropSilent('but responded on another connection');
     if (name !== 'ready') return;
     const { replies } = connection;
     this.#go({ name: 'probing', connection, replies });
     void this.#track(this.#openProbe(connection));
   }
 
-  #dropSilent(connection: Connection, how: string): void {
-    if (connection.mayBeThrottled) return;
-    this.#silence.retried();
-    connection.close(this.#silentError('REQUEST_TIMEOUT', how));
+  #dropSilent(how: string): void {
+    if (this.#connection?.mayBeThrottled) return;
+    this.#silence.backOff();
+    this.giveUp(how);
   }
 
   /** Asks for a copy of the silent call, if it is a retry that allows one. Its connection is then kept. */
@@ -400,11 +417,11 @@ export class BrokerLink {
   }
 
   async #openProbe(suspect: Connection): Promise<void> {
-    const { clock } = this.#options;
+    const { clock, probeTimeouts } = this.#options;
     const startedMs = clock.monotonicMs();
     let fresh: Connection;
     try {
-      fresh = await this.#open(async (probe, signal) => {
+      fresh = await this.#open(probeTimeouts, async (probe, signal) => {
         if (!this.isSilent || suspect.mayBeThrottled) return;
         const { silenceMs } = this.#silence;
         const requestBytes = suspect.oldestCall?.requestBytes ?? 0;
@@ -425,16 +442,10 @@ export class BrokerLink {
       // The old connection closed while the probe was opening.
       this.#scheduleRenewal(fresh);
       this.#use(fresh);
-    } else if (!this.isSilent) {
+    } else if (!this.isSilent || suspect.mayBeThrottled || this.#copyInstead(suspect)) {
       fresh.close(closedError());
+      if (this.isSilent && suspect.mayBeThrottled) this.#silence.backOff();
       if (this.#state.name === 'probing') this.#use(suspect);
-    } else if (suspect.mayBeThrottled) {
-      fresh.close(closedError());
-      this.#silence.backOff();
-      this.#use(suspect);
-    } else if (this.#copyInstead(suspect)) {
-      fresh.close(closedError());
-      this.#use(suspect);
     } else {
       this.#silence.retried();
       this.#scheduleRenewal(fresh);
