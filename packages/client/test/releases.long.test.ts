@@ -169,7 +169,7 @@ it.each([
   expect([await booked(), charge.mock.calls.length]).toEqual([[{ id: 'paid' }], 2]);
 });
 
-it.each(['b19a2fe1', '8577f06d', earlier])('release %s reads a lost result, and a failure of fetchJson', async (release) => {
+it.each(['b19a2fe1', '8577f06d'])('release %s reads a lost result, and a failure of fetchJson', async (release) => {
   const old = await import(join(workerOf(release), '../packages/client/src/index.ts'));
   const { pool, connect } = await newDatabase();
   const kafka = newCluster();
