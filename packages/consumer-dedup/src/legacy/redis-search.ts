@@ -1,3 +1,9 @@
+// Searches Redis for keys that earlier releases wrote.
+//
+// Redis has no ordered index, so a search of one namespace scans the names of all keys on the server. To do that only once, a complete scan
+// leaves a census: the list of the namespaces that had names in the earlier form. A namespace that is not in the census, such as a new
+// group's, is then searched with a single SCAN on each node. The census is dropped when the format 1 release has used the server.
+
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
 import { aliasNote } from './alias.ts';
 
@@ -14,15 +20,22 @@ interface Heads {
   leaseHead(prefix: string): string;
 }
 
+interface Search {
+  /** The prefix of the names to search. */
+  readonly prefix: string;
+  /** The name of the census for this kind of search, or `null` if the earlier release may be adding keys. */
+  readonly census: string | null;
+  isCandidate(key: string): boolean;
+}
+
+/** Namespaces with different retentions share a census, so it is kept for this long beyond the next search of the one that renews it. */
+const censusMarginMs = 30 * 86_400_000;
 /** The COUNT of each SCAN. At this size, one SCAN keeps the server busy for about a millisecond. */
 const scanCount = 1_000;
 /** The hash of the claim script of the only release that wrote format 1. */
 const format1ClaimSha = '9d1a5efdc6dbcecc349d5e9d806a1c5ede213cac';
 
-/**
- * Searches Redis for keys that earlier releases wrote. Each result is saved in a marker key, where all consumers reuse it for one retention
- * period.
- */
+/** Runs the searches, and saves each result in a marker key, where all consumers reuse it for one retention period. */
 export class LegacyKeySearch {
   readonly #client: RedisClient;
   readonly #prefix: string;
@@ -56,7 +69,10 @@ export class LegacyKeySearch {
       (await this.#client.callBuffer('get', this.#marker('format1', query.namespace))) !== null ||
       (await this.#mayHaveRunFormat1());
     return this.#remembered(isSuspect ? 'format1' : 'format1-unused', query, async () => {
-      const found = await this.#search(this.#prefix, query, (key) => !scoped.test(key));
+      const census = this.#marker('census', scopedKey);
+      if (isSuspect) await this.#client.callBuffer('pexpire', census, 0);
+      const isCandidate = (key: string): boolean => !scoped.test(key);
+      const found = await this.#search(query, { prefix: this.#prefix, census: isSuspect ? null : census, isCandidate });
       if (found === 'found') return 'present';
       return found === 'empty' && isSuspect && !query.decide ? 'undecided' : 'absent';
     });
@@ -93,7 +109,8 @@ export class LegacyKeySearch {
           throw error;
         });
       if (owner !== null) return 'absent';
-      return (await this.#search(bare, query, () => true)) === 'found' ? 'present' : 'absent';
+      const search = { prefix: bare, census: this.#marker('census', 'unprefixed'), isCandidate: () => true };
+      return (await this.#search(query, search)) === 'found' ? 'present' : 'absent';
     });
     return presence === 'present';
   }
@@ -113,14 +130,37 @@ export class LegacyKeySearch {
   }
 
   async #search(
-    prefix: string,
-    { namespace, signal }: LegacyKeysQuery,
-    isCandidate: (key: string) => boolean,
+    { namespace, retentionMs, signal }: LegacyKeysQuery,
+    { prefix, census, isCandidate }: Search,
   ): Promise<'found' | 'others' | 'empty'> {
-    const head = this.#heads.keyHead(prefix, namespace);
-    const headBytes = Buffer.byteLength(head);
-    const pattern = `${head.replace(/[\\*?[\]]/g, '\\$&')}*`;
+    // A namespace is identified by the head of its keys' names. Latin-1 has one character for each byte.
+    const ownHead = Buffer.from(this.#heads.keyHead(prefix, namespace)).toString('latin1');
+    const prefixBytes = Buffer.byteLength(prefix);
+    const saved = census === null ? null : await this.#client.callBuffer('get', census);
+    const isCleared = saved !== null && !(JSON.parse(String(saved)) as string[]).includes(ownHead);
+    const listed = new Set<string>();
     let seen: 'others' | 'empty' = 'empty';
+    for await (const names of this.#scan(prefix, !isCleared, signal)) {
+      const candidates: Buffer[] = [];
+      for (const name of names) {
+        const head = name.toString('latin1', 0, name.indexOf(0, prefixBytes) + 1);
+        if (head === ownHead) seen = 'others';
+        if (!isCandidate(name.toString('latin1', head.length))) continue;
+        if (head === ownHead) candidates.push(name);
+        else listed.add(head);
+      }
+      if (await this.#hasOriginal(prefix, candidates)) return 'found';
+    }
+    if (census === null) return seen;
+    const keepMs = retentionMs + censusMarginMs;
+    if (isCleared) await this.#client.callBuffer('pexpire', census, keepMs);
+    else await this.#client.callBuffer('set', census, JSON.stringify([...listed]), 'PX', keepMs);
+    return seen;
+  }
+
+  /** Yields the names that begin with `prefix`: all of them if `isComplete`, or else those of each node's first response. */
+  async *#scan(prefix: string, isComplete: boolean, signal: AbortSignal): AsyncGenerator<readonly Buffer[]> {
+    const pattern = `${prefix.replace(/[\\*?[\]]/g, '\\$&')}*`;
     for (const node of this.#nodes) {
       let cursor = '0';
       do {
@@ -128,12 +168,9 @@ export class LegacyKeySearch {
         const reply = await node.callBuffer('scan', cursor, 'MATCH', pattern, 'COUNT', scanCount);
         const [next, names] = reply as [Buffer, Buffer[]];
         cursor = next.toString();
-        if (names.length > 0) seen = 'others';
-        const candidates = names.filter((name) => isCandidate(name.toString('latin1', headBytes)));
-        if (await this.#hasOriginal(prefix, candidates)) return 'found';
-      } while (cursor !== '0');
+        yield names;
+      } while (isComplete && cursor !== '0');
     }
-    return seen;
   }
 
   /**
