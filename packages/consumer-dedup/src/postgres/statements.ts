@@ -75,21 +75,33 @@ function typed(types: readonly string[], numbers: readonly number[] = []): strin
   return types.map((type, index) => `$${numbers[index] ?? index + 1}::${type}`).join(', ');
 }
 
+/**
+ * Returns a SELECT of `columns` during which sequential scans are off. The claim functions cache their plans. After a vacuum of an empty key
+ * table, such a plan would scan the table for each duplicate, however large it has grown. JIT is off too, because the penalty for scanning
+ * the one-row state table would trigger it. The last column restores both settings for the handler.
+ */
+function selectByIndex(columns: string): string {
+  const set = (name: string, value: string): string => `pg_catalog.set_config('${name}', ${value}, true)`;
+  return `SELECT ${columns}, pg_catalog.textcat(${set('enable_seqscan', 'seqscan')}, ${set('jit', 'jit')}) AS restored
+FROM (SELECT pg_catalog.current_setting('enable_seqscan') AS seqscan, pg_catalog.current_setting('jit') AS jit,
+  ${set('enable_seqscan', "'off'")}, ${set('jit', "'off'")}) AS settings`;
+}
+
 export function statementsFor(names: TableNames, epoch: number): Statements {
   const { keys, claims, offsets } = names;
   const lock = `LOCK TABLE ${names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
   const written = tablesInUse(epoch).written.map((table) => keys[table]!);
-  const forms = (alone: string): ClaimForms => ({
-    alone,
-    findingKey: `${alone}, ${names.hasKey}(${typed(hasKeyTypes, [1, 3, 10, 11])}) AS has_key`,
-    afterKey: `${alone}, true AS has_key`,
+  const forms = (claim: string): ClaimForms => ({
+    alone: selectByIndex(claim),
+    findingKey: selectByIndex(`${claim}, ${names.hasKey}(${typed(hasKeyTypes, [1, 3, 10, 11])}) AS has_key`),
+    afterKey: selectByIndex(`${claim}, true AS has_key`),
   });
   return {
     epoch,
     written,
     lock: { sql: lock },
-    claim: forms(`SELECT ${claims[phaseOf(epoch)]}(${typed(claimTypes)}) AS claim`),
-    claimOne: forms(`SELECT ${names.claimOne}(${typed(claimOneTypes)}) AS claim`),
+    claim: forms(`${claims[phaseOf(epoch)]}(${typed(claimTypes)}) AS claim`),
+    claimOne: forms(`${names.claimOne}(${typed(claimOneTypes)}) AS claim`),
     forget: written.map(
       (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
     ),
