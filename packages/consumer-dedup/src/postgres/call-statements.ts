@@ -127,7 +127,8 @@ ON CONFLICT (key, namespace, name) DO UPDATE SET recorded_at = excluded.recorded
 RETURNING encode(key, 'hex') || ' ' || namespace AS event, name, result, ${hash}::text AS hash, xmax <> '0' AS "wasStored"`;
 
   return {
-    hasRecords: `${onPrimary} SELECT DISTINCT namespace FROM ${calls} WHERE namespace = ANY ($1::text[])`,
+    hasRecords: `${onPrimary} SELECT namespace FROM (SELECT DISTINCT unnest($1::text[]) AS namespace) AS given
+WHERE EXISTS (SELECT FROM ${calls} WHERE namespace = given.namespace OFFSET 0)`,
     lookUp: { alone: lookUp(false), inOrder: lookUp(true) },
     lock: `${onPrimary} SELECT count(pg_advisory_xact_lock(id)) FROM unnest($1::int8[]) AS id`,
     write: { alone: write(false), inOrder: write(true) },
