@@ -19,7 +19,7 @@ export async function readOutbox(database: InspectedDatabase): Promise<OutboxSta
   const stats = await createOutbox({ pool, table }).stats();
   const { rows } = await pool.query(`SELECT holder AS id,
     round(extract(epoch FROM expires_at - now()) * 1000)::float8 AS "leaseEndsInMs"
-    FROM ${quoted(`${table}_lease`)} WHERE holder IS NOT NULL AND expires_at > now()`);
+    FROM ${quoted(`${table}_lease`)} WHERE singleton AND holder IS NOT NULL AND expires_at > now()`);
   return { table, ...stats, relay: rows[0] ?? null };
 }
 

@@ -129,10 +129,13 @@ END; END IF;`;
 
 /**
  * Returns SQL that moves the delayed table's `position` sequence past its rows. On a logical replica the sequence starts again, which would
- * put new delayed rows before waiting ones that have the same due time.
+ * put new delayed rows before waiting ones that have the same due time. No index begins with `position`, so the check at each start reads
+ * only the rows that are due first and last.
  */
 function repairPositionsSql({ delayed }: TableNames): string {
-  const isBehind = `(SELECT max(position) FROM ${delayed}) > coalesce(pg_sequence_last_value(positions), 0)`;
+  const highestAt = (end: 'ASC' | 'DESC'): string =>
+    `(SELECT max(position) FROM (SELECT position FROM ${delayed} ORDER BY due_at ${end}, position ${end} LIMIT 100) sampled)`;
+  const isBehind = `greatest(${highestAt('ASC')}, ${highestAt('DESC')}) > coalesce(pg_sequence_last_value(positions), 0)`;
   return `IF pg_has_role(${relation(delayed, 'relowner')}, 'USAGE') THEN DECLARE positions regclass; BEGIN
   -- Maintenance of this table must not hold up a start.
   LOCK ${delayed} IN ACCESS SHARE MODE NOWAIT;

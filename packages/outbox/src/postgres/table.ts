@@ -46,6 +46,8 @@ const failedShown = 100;
 const keyBytesShown = 256;
 const maxRowsOfQuietKey = 16;
 const maxScannedRows = 500_000;
+/** A condition that every row meets, and that leads through the primary key. The table's file keeps the size of its largest backlog. */
+const anyId = `id >= ${Number.MIN_SAFE_INTEGER}`;
 
 /** Runs the statements that relays and operators need on an outbox's tables. */
 export class OutboxTable {
@@ -88,7 +90,7 @@ export class OutboxTable {
       `UPDATE ${lease}
       SET holder = '${holder}', expires_at = clock_timestamp() + interval '1 millisecond' * ${leaseMs},
         revision = revision + (holder IS DISTINCT FROM '${holder}')::int
-      WHERE holder = '${holder}' OR expires_at <= clock_timestamp() RETURNING holder`,
+      WHERE singleton AND (holder = '${holder}' OR expires_at <= clock_timestamp()) RETURNING holder`,
     );
     return rows!.length > 0;
   }
@@ -96,7 +98,7 @@ export class OutboxTable {
   async release(holder: string): Promise<void> {
     await this.#run(
       'lease',
-      `UPDATE ${this.names.lease} SET holder = NULL, expires_at = '-infinity' WHERE holder = '${holder}'`,
+      `UPDATE ${this.names.lease} SET holder = NULL, expires_at = '-infinity' WHERE ${isHeldBy(holder)}`,
     );
   }
 
@@ -148,7 +150,7 @@ export class OutboxTable {
           FROM ${this.names.rows} r WHERE ${conditions.join(' AND ')} ORDER BY r.id LIMIT ${maxRows}
         ) due
       ) next WHERE before < ${maxBytes}
-      UNION ALL SELECT NULL, revision::text FROM ${this.names.lease} WHERE holder = '${holder}'`,
+      UNION ALL SELECT NULL, revision::text FROM ${this.names.lease} WHERE ${isHeldBy(holder)}`,
       ...moving,
     );
     const rows = results.at(-1 - moving.length)!;
@@ -180,7 +182,7 @@ export class OutboxTable {
       ...refused.map(
         ({ row, error }) => `UPDATE ${rows}
         SET failed_at = clock_timestamp(), error_code = ${textLiteral(codeOf(error))}, error_message = ${textLiteral(inAscii(reasonOf(error)))}
-        WHERE id = ${row.id} AND ${stampOfRow} = ${row.stamp} AND failed_at IS NULL AND EXISTS (SELECT FROM ${lease} WHERE holder = '${position.holder}')`,
+        WHERE id = ${row.id} AND ${stampOfRow} = ${row.stamp} AND failed_at IS NULL AND EXISTS (SELECT FROM ${lease} WHERE ${isHeldBy(position.holder)})`,
       ),
       this.#newRevision(position),
     );
@@ -195,17 +197,15 @@ export class OutboxTable {
     const { rows } = this.names;
     const details = `, encode(substr(key, 1, ${keyBytesShown + 1}), 'hex') AS key, coalesce(held_back, 0)::text AS held_back`;
     const heldBack = `LEFT JOIN (SELECT topic, key, count(*) AS held_back FROM ${rows}
-      WHERE failed_at IS NULL AND (topic, key) IN (SELECT topic, key FROM failed) GROUP BY 1, 2) behind USING (topic, key)`;
+      WHERE ${anyId} AND failed_at IS NULL AND (topic, key) IN (SELECT topic, key FROM failed) GROUP BY 1, 2) behind USING (topic, key)`;
     const isDetailed = use === 'operator';
-    const [, totals, failed, ...delayed] = await this.#run(
+    const [totals, failed, ...delayed] = await this.#run(
       isDetailed ? null : 'stats',
-      'SET LOCAL enable_seqscan = on',
       `SELECT count(*)::text AS backlog, count(failed_at)::text AS failed,
-        greatest(0, round(extract(epoch FROM clock_timestamp() - min(created_at)) * 1000))::text AS age FROM ${rows}`,
+        greatest(0, round(extract(epoch FROM clock_timestamp() - min(created_at)) * 1000))::text AS age FROM ${rows} WHERE ${anyId}`,
       `WITH failed AS (SELECT * FROM (SELECT * FROM ${rows} WHERE failed_at IS NOT NULL OFFSET 0) f ORDER BY id LIMIT ${failedShown})
       SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since
         ${isDetailed ? `${details} FROM failed ${heldBack}` : 'FROM failed'} ORDER BY failed.id`,
-      'SET LOCAL enable_seqscan = off',
       ...countSql(this.names),
     );
     const { backlog, failed: failedRows, age } = totals![0]!;
@@ -284,7 +284,7 @@ export class OutboxTable {
    */
   #newRevision({ holder, revision }: Position, condition = 'true'): string {
     return `UPDATE ${this.names.lease} SET revision = ${randomInt(2 ** 47)}
-      WHERE holder = '${holder}' AND revision = ${revision} AND ${condition} RETURNING revision::text`;
+      WHERE ${isHeldBy(holder)} AND revision = ${revision} AND ${condition} RETURNING revision::text`;
   }
 
   /** Runs statements that use both the outbox's table and the lease table, perhaps only through a trigger. Both are locked first. */
@@ -310,6 +310,14 @@ export class OutboxTable {
       }
     }
   }
+}
+
+/**
+ * Returns a SQL condition on the lease's row. `singleton` leads through the primary key: the table grows during any long transaction, and
+ * vacuum cannot shorten a file whose last page has the live row.
+ */
+function isHeldBy(holder: string): string {
+  return `singleton AND holder = '${holder}'`;
 }
 
 function selects(selector: RowSelector): string {
