@@ -1,5 +1,6 @@
 /** What the sendonce client and command need from the outbox. This entry point is internal, and any release may change it. */
 
+export { type GeneratedKeys, generateKey, readGeneratedKeys } from './model/generated-keys.ts';
 export { guardCluster } from './outbox.ts';
 export { outboxSetup } from './postgres/schema.ts';
 export type { ClusterGuard, ClusterSource } from './relay/cluster-guard.ts';

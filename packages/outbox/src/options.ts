@@ -12,6 +12,7 @@ import {
   withMethods,
 } from '@sendonce/kafka-protocol/option-reader';
 import type { IdempotencyKeyReader, Producer, ProducerOptions } from '@sendonce/producer-core';
+import { readGeneratedKeys } from './model/generated-keys.ts';
 import type { OutboxHooks } from './model/hooks.ts';
 import type { RecordRules } from './model/record.ts';
 import type { RowSelector } from './model/rows.ts';
@@ -48,6 +49,12 @@ export interface OutboxOptions {
    * @defaultValue a random UUID for each record
    */
   readonly idempotencyKey?: IdempotencyKeyReader | undefined;
+  /**
+   * The form of an idempotency key that is neither given nor derived: a UUID of version 4, or with `'time-ordered'` of version 7, which
+   * costs a consumer's Postgres much less to store.
+   * @defaultValue `'random'`
+   */
+  readonly generatedKeys?: 'random' | 'time-ordered' | undefined;
   /**
    * Hooks for tracing and metrics, such as `telemetry.outboxHooks`.
    * @defaultValue none
@@ -102,6 +109,7 @@ export function resolveOutboxOptions(options: OutboxOptions): OutboxSettings {
     table: tableNames,
     maxRecordBytes: wholeNumber(1_048_576, { min: 512, max: 2 ** 27 }),
     idempotencyKey: optional(callback<IdempotencyKeyReader>('that returns the key of a record')),
+    generatedKeys: readGeneratedKeys,
     hooks: readHooks,
   });
   if ((pool === undefined) === (db === undefined)) {

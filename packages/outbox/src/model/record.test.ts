@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { decodeHeaders, newRow } from './record.ts';
 
-const rules = { maxRecordBytes: 1_000, idempotencyKey: () => 'order-1', hooks: {} };
+const rules = { maxRecordBytes: 1_000, idempotencyKey: () => 'order-1', generatedKeys: 'random', hooks: {} } as const;
 
 it('keeps the stored format of headers, in which rows of earlier releases may be waiting', () => {
   const stored = '[["text","\\u00e9\\u0000"],["bytes",{"base64":"AP8="}],["none",null],["idempotency-key","order-1"]]';

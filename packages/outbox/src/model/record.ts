@@ -1,4 +1,3 @@
-import { randomUUID } from 'node:crypto';
 import { ConfigError, guarded, isTopicName } from '@sendonce/kafka-protocol/common';
 import { checkFields, describe } from '@sendonce/kafka-protocol/option-reader';
 import {
@@ -22,11 +21,13 @@ import {
   withoutCopiedHeaders,
 } from '@sendonce/producer-core/transport';
 import { type Due, digestOf, dueOf, type OutboxRecord } from './delay.ts';
+import { type GeneratedKeys, generateKey } from './generated-keys.ts';
 import type { OutboxHooks } from './hooks.ts';
 
 export interface RecordRules {
   readonly maxRecordBytes: number;
   readonly idempotencyKey: IdempotencyKeyReader | undefined;
+  readonly generatedKeys: GeneratedKeys;
   readonly hooks: OutboxHooks;
 }
 
@@ -54,18 +55,15 @@ const recordFields: readonly (keyof OutboxRecord)[] = [
 ];
 const maxPartition = 2 ** 31 - 1;
 
-/** Returns the `idempotency-key` for a record that has none of its own, or `null` to give it a random one. */
+/** Returns the `idempotency-key` for a record that has none of its own, or `null` to have one generated. */
 type DefaultKey = (record: ProducerRecord) => string | null;
 
 /**
  * Validates a record, gives it an `idempotency-key`, and converts it to the columns of a row.
  * @throws {ConfigError | RecordTooLargeError} if it is clear without asking a broker that the record cannot be sent.
  */
-export function newRow(
-  given: OutboxRecord,
-  { maxRecordBytes, idempotencyKey, hooks }: RecordRules,
-  defaultKey?: DefaultKey,
-): NewRow {
+export function newRow(given: OutboxRecord, rules: RecordRules, defaultKey?: DefaultKey): NewRow {
+  const { maxRecordBytes, hooks } = rules;
   checkRecord(given);
   // Unknown fields are refused: a misspelt `headers` would drop the caller's business key, and the record would get a random one.
   checkFields('A record', given, recordFields);
@@ -81,7 +79,7 @@ export function newRow(
     throw new ConfigError(`The record's partition must be at most ${maxPartition}, not ${partition}.`, ['partition']);
   }
   const { headers: own } = withoutCopiedHeaders(given, Attempt.currentClaim()?.headers as HandledHeaders | undefined);
-  const keyed = withUsableKey({ topic, key, value, partition, timestamp, headers: own }, idempotencyKey, defaultKey);
+  const keyed = withUsableKey({ topic, key, value, partition, timestamp, headers: own }, rules, defaultKey);
   const headers = guarded(() => hooks.onAdd?.(keyed)) ?? keyed.headers;
   const bytes = batchHeaderBytes + encodedRecordSize(key, value, headers);
   if (bytes > maxRecordBytes) {
@@ -113,7 +111,7 @@ const isKey = (name: string): boolean => name.toLowerCase() === 'idempotency-key
 /** Gives a record exactly one valid `idempotency-key`. A relay may send a row twice, and consumers need that key to drop the copy. */
 function withUsableKey(
   record: ProducerRecord,
-  read: IdempotencyKeyReader | undefined,
+  { idempotencyKey: read, generatedKeys }: RecordRules,
   defaultKey: DefaultKey | undefined,
 ): ProducerRecord {
   const headers = headerPairs(record.headers).filter(([name, value]) => value !== null || !isKey(name));
@@ -124,7 +122,7 @@ function withUsableKey(
   // The default key is used only if there is no key header at all. A blank header is a mistake, which a random key would hide.
   return withIdempotencyKey({ ...record, headers }, (each) => {
     const key = read?.(each);
-    return key === undefined && own.size === 0 ? (defaultKey?.(each) ?? randomUUID()) : key;
+    return key === undefined && own.size === 0 ? (defaultKey?.(each) ?? generateKey(generatedKeys)) : key;
   });
 }
 
