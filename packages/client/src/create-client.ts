@@ -49,6 +49,7 @@ async function startClient(settings: Settings): Promise<Client> {
   const outboxDefaults = {
     hooks: telemetry?.outboxHooks,
     idempotencyKey: settings.producer?.idempotencyKey,
+    generatedKeys: settings.generatedKeys,
     maxRecordBytes: settings.producer?.maxRequestSize,
   };
   const databases = await openDatabases(settings, outboxDefaults, log);

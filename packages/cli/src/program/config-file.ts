@@ -36,6 +36,7 @@ const readers: Readonly<Record<keyof ClientOptions, FieldReader<unknown>>> = {
   telemetry: asGiven,
   logger: asGiven,
   migrate: asGiven,
+  generatedKeys: asGiven,
   maxTransactionMs: asGiven,
   failOnOverlap: asGiven,
   rerunHandlers: asGiven,

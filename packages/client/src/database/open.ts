@@ -49,7 +49,7 @@ export async function openDatabases(
     outbox: outboxOptions,
     store: storeOptions,
   }: DatabaseSettings,
-  outboxDefaults: Pick<OutboxOptions, 'hooks' | 'idempotencyKey' | 'maxRecordBytes'>,
+  outboxDefaults: Pick<OutboxOptions, 'hooks' | 'idempotencyKey' | 'generatedKeys' | 'maxRecordBytes'>,
   log: Log,
 ): Promise<Databases> {
   const inRedis = redis && redisStore({ ...(storeOptions as object), client: redis });

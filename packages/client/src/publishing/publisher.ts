@@ -1,8 +1,8 @@
-import { randomUUID } from 'node:crypto';
 import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { deriveIdempotencyKey, type OutboxClient, type OutboxRecord } from '@sendonce/outbox';
+import { type GeneratedKeys, generateKey } from '@sendonce/outbox/internal';
 import { Attempt, clientForEvents, nestedTransaction, reportEscape, sessionOf } from '@sendonce/postgres';
 import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
@@ -31,6 +31,7 @@ export class Publisher {
   readonly #producer: Producer;
   readonly #postgres: OpenPostgres | null;
   readonly #readKey: IdempotencyKeyReader | undefined;
+  readonly #generatedKeys: GeneratedKeys;
   readonly #failOnOverlap: boolean;
   readonly #findings: Findings;
   /** The topics whose handlers have used `sendonce.transaction`. `null` stands for the function of another `sendonce.transaction`. */
@@ -40,7 +41,7 @@ export class Publisher {
   constructor(
     producer: Producer,
     postgres: OpenPostgres | null,
-    settings: Pick<Settings, 'producer' | 'failOnOverlap'>,
+    settings: Pick<Settings, 'producer' | 'failOnOverlap' | 'generatedKeys'>,
     findings: Findings,
     log: Log,
   ) {
@@ -49,6 +50,7 @@ export class Publisher {
     this.#postgres = postgres;
     this.#failOnOverlap = settings.failOnOverlap;
     this.#readKey = settings.producer?.idempotencyKey;
+    this.#generatedKeys = settings.generatedKeys;
     this.#warnIfRescheduled = rescheduledKeyWarning(log, this.#readKey);
   }
 
@@ -139,7 +141,7 @@ export class Publisher {
         const source = { message: Array.isArray(message) ? message[index] : message };
         return withIdempotencyKey(
           record,
-          (each) => this.#readKey?.(each) ?? deriveIdempotencyKey(each, source) ?? randomUUID(),
+          (each) => this.#readKey?.(each) ?? deriveIdempotencyKey(each, source) ?? generateKey(this.#generatedKeys),
         );
       });
       await (keyed.length === 1 ? this.#producer.send(keyed[0]!) : this.#producer.sendBatch(keyed));

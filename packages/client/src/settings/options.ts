@@ -16,6 +16,7 @@ import {
 } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { OutboxHooks, OutboxOptions, RelayOptions } from '@sendonce/outbox';
+import { type GeneratedKeys, readGeneratedKeys } from '@sendonce/outbox/internal';
 import type { ProducerHooks, ProducerOptions } from '@sendonce/producer-core';
 import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
@@ -71,6 +72,12 @@ export interface ClientOptions<
    * @defaultValue `true`
    */
   readonly migrate?: boolean | undefined;
+  /**
+   * The form of an idempotency key that is neither given nor derived: a UUID of version 4, or with `'time-ordered'` of version 7, which
+   * costs a consumer's Postgres much less to store.
+   * @defaultValue `'random'`
+   */
+  readonly generatedKeys?: 'random' | 'time-ordered' | undefined;
   /**
    * A Postgres transaction or handler that is open for longer is rolled back, and fails with `TRANSACTION_TIMEOUT`. Its function is not stopped.
    * @defaultValue no limit
@@ -131,6 +138,7 @@ export interface Settings {
   readonly redis: RedisClient | undefined;
   readonly schema: string | undefined;
   readonly migrate: boolean;
+  readonly generatedKeys: GeneratedKeys;
   readonly rerunHandlers: boolean;
   readonly failOnOverlap: boolean;
   readonly maxTransactionMs: number | undefined;
@@ -193,6 +201,7 @@ export function resolveOptions(options: ClientOptions<Postgres | DataSource | un
     kafka: readKafka,
     schema: optional(readSchema),
     migrate: withDefault(true, flag),
+    generatedKeys: readGeneratedKeys,
     rerunHandlers: withDefault(false, flag),
     failOnOverlap: withDefault(false, flag),
     maxTransactionMs: optional(duration(undefined, { minMs: 1 })),
