@@ -148,3 +148,19 @@ test('doctor checks eviction and persistence in Redis, where it may', async () =
   expect(refused.statuses).toMatchObject({ 'redis.connection': 'failed', 'redis.eviction': 'unknown' });
   expect(refused.out).not.toContain('secret');
 });
+
+test('doctor warns when Redis is near its maxmemory', async () => {
+  await using redis = await startRedis({ own: true });
+  const client = new Redis(redis.url);
+  onTestFinished(() => client.disconnect());
+  await client.setrange('filler', 30_000_000, 'x');
+  const used = Number(/used_memory:(\d+)/.exec(await client.info('memory'))![1]);
+  for (const [times, status] of [
+    [0, 'ok'],
+    [2, 'ok'],
+    [1.1, `warning ${new URL(redis.url).host}`],
+  ] as const) {
+    await client.config('SET', 'maxmemory', Math.round(times * used));
+    expect(await doctor(`--redis ${redis.url}`)).toMatchObject({ code: 0, statuses: { 'redis.memory': status } });
+  }
+});

@@ -75,6 +75,7 @@ test.for([
   expect(checkRedis([{ name: 'a', info }]).slice(1)).toMatchObject([
     { status: 'failed', remedy: expect.stringContaining('parameter group') },
     { status, remedy },
+    { check: 'redis.memory', status: 'skipped' },
   ]);
 });
 

@@ -20,7 +20,7 @@ export const postgresChecks = [
   'postgres.privileges',
   'postgres.failed-rows',
 ] as const;
-export const redisChecks = ['redis.eviction', 'redis.persistence'] as const;
+export const redisChecks = ['redis.eviction', 'redis.persistence', 'redis.memory'] as const;
 
 const ownRole = 'Use the service’s own role.';
 const waitsForStandbys = (synchronousCommit: string): boolean =>
@@ -172,5 +172,22 @@ export function checkRedis(nodes: Fact<readonly RedisNodeFacts[]>): Finding[] {
     findingOf('redis.connection', ok('Connected.')),
     ...checkEach('redis.eviction', nodes, eviction, ok(`Keys are never evicted on ${counted(nodes.length, 'node')}.`)),
     ...checkEach('redis.persistence', nodes, persistence, ok('Keys survive a restart.')),
+    ...checkEach('redis.memory', nodes, assessMemory, ok('No node is near its maxmemory.')),
   ];
+}
+
+const nearlyFullPercent = 80;
+
+function assessMemory({ info }: RedisNodeFacts): Assessment | null {
+  // Some hosting services hide the limit, which must not change the exit code.
+  if (info instanceof Unknown || !info.has('maxmemory') || !info.has('used_memory'))
+    return skipped('INFO does not report maxmemory.', null);
+  const limit = Number(info.get('maxmemory'));
+  const used = Number(info.get('used_memory')) - Number(info.get('mem_not_counted_for_evict') ?? 0);
+  const percent = Math.floor((100 * used) / limit);
+  if (limit === 0 || percent < nearlyFullPercent) return null;
+  return warning(
+    `${percent}% of maxmemory is in use: consumers stop when Redis refuses new keys.`,
+    'Raise maxmemory, or lower dedup.retentionMs.',
+  );
 }
