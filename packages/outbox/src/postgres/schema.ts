@@ -133,9 +133,9 @@ END; END IF;`;
  * only the rows that are due first and last.
  */
 function repairPositionsSql({ delayed }: TableNames): string {
-  const highestAt = (end: 'ASC' | 'DESC'): string =>
-    `(SELECT max(position) FROM (SELECT position FROM ${delayed} ORDER BY due_at ${end}, position ${end} LIMIT 100) sampled)`;
-  const isBehind = `greatest(${highestAt('ASC')}, ${highestAt('DESC')}) > coalesce(pg_sequence_last_value(positions), 0)`;
+  const highestBy = (order: string): string =>
+    `(SELECT max(position) FROM (SELECT position FROM ${delayed} ORDER BY ${order} LIMIT 100) sampled)`;
+  const isBehind = `greatest(${highestBy('due_at, position')}, ${highestBy('due_at DESC, position DESC')}) > coalesce(pg_sequence_last_value(positions), 0)`;
   return `IF pg_has_role(${relation(delayed, 'relowner')}, 'USAGE') THEN DECLARE positions regclass; BEGIN
   -- Maintenance of this table must not hold up a start.
   LOCK ${delayed} IN ACCESS SHARE MODE NOWAIT;
