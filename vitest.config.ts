@@ -10,6 +10,7 @@ const guarantee = [
   'packages/consumer/test/crash-matrix.long.test.ts',
   'packages/consumer-dedup/test/crash-matrix.long.test.ts',
   'packages/outbox/test/crash-matrix.long.test.ts',
+  'packages/cli/test/stored-size.long.test.ts',
   'packages/client/test/releases.long.test.ts',
   'packages/client/test/released-services.long.test.ts',
   'packages/client/test/released-handlers.long.test.ts',
