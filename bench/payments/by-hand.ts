@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Kafka, logLevel, type Producer } from 'kafkajs';
 import type pg from 'pg';
-import { insertOrder, type Order, type Service, type ServiceParts } from './service.ts';
+import { insertOrder, type Order, passBacklog, type Service, type ServiceParts } from './service.ts';
 
 const rowsPerPoll = 500;
 const pollIntervalMs = 20;
@@ -32,13 +32,20 @@ export async function startByHand({ pool, brokers, topic, partitions, book }: Se
       }),
   });
   void relay(pool, producer, topic);
+  const addKeys = (count: number): Promise<unknown> =>
+    pool.query('INSERT INTO seen SELECT gen_random_uuid() FROM generate_series(1, $1)', [count]);
   return {
     accept: (order) =>
       inTransaction(pool, async (client) => {
         await insertOrder(client, order);
         await client.query('INSERT INTO outbox (key, value) VALUES ($1, $2)', [order.account, JSON.stringify(order)]);
       }),
-    addKeys: (count) => pool.query('INSERT INTO seen SELECT gen_random_uuid() FROM generate_series(1, $1)', [count]),
+    addKeys,
+    async age(keysPerPeriod) {
+      await addKeys(2 * keysPerPeriod);
+      await pool.query('VACUUM ANALYZE seen');
+      await passBacklog(pool, 'outbox', 'key, value');
+    },
   };
 }
 

@@ -5,9 +5,10 @@ import type { Meter } from './meter.ts';
 import type { Figures } from './report.ts';
 import type { Order, Service } from './service.ts';
 
-/** Without `perSecond`, callers order as fast as they can. */
+/** Without `perSecond`, callers order as fast as they can, for at least `ms` and at least `events` times. */
 export interface Turn {
   readonly ms: number;
+  readonly events?: number;
   readonly perSecond?: number;
 }
 
@@ -39,17 +40,18 @@ export class Load {
   };
 
   /** @throws if an order has no invoice, or two. */
-  async measure(service: Service, { ms, perSecond }: Turn): Promise<TurnFigures> {
+  async measure(service: Service, { ms, events = 0, perSecond }: Turn): Promise<TurnFigures> {
     await this.#observer.query('TRUNCATE orders, invoices');
     this.#ordered = this.#booked = 0;
     const costs = await this.#meter.measure(async () => {
       const startMs = performance.now();
       await (perSecond === undefined
-        ? this.#saturate(service, startMs + ms)
+        ? this.#saturate(service, startMs + ms, events)
         : this.#pace(service, startMs + ms, perSecond));
+      const drainEndMs = performance.now() + drainMaxMs;
       // The counter costs Postgres nothing, but runs ahead of the last commits.
       while (this.#booked < this.#ordered || (await this.#invoices()) < this.#ordered) {
-        if (performance.now() > startMs + ms + drainMaxMs) throw new Error('Some orders have no invoice.');
+        if (performance.now() > drainEndMs) throw new Error('Some orders have no invoice.');
         await sleep(2);
       }
     });
@@ -65,9 +67,9 @@ export class Load {
     return service.accept({ id: randomUUID(), account: `account-${this.#ordered++ % accounts}`, total: 2_000 });
   }
 
-  async #saturate(service: Service, endMs: number): Promise<void> {
+  async #saturate(service: Service, endMs: number, events: number): Promise<void> {
     const call = async (): Promise<void> => {
-      while (performance.now() < endMs) await this.#order(service);
+      while (performance.now() < endMs || this.#ordered < events) await this.#order(service);
     };
     await Promise.all(Array.from({ length: callers }, call));
   }

@@ -1,6 +1,6 @@
 /**
- * The built package against services that are written by hand, in two cases: the whole path from an order to its invoice, and charges at a
- * provider. Each service has its own process and database on one Postgres and one Kafka. docs/internals/benchmarks.md has the method.
+ * The built package against services that are written by hand, in three cases: the whole path from an order to its invoice, the same on an old
+ * database, and charges at a provider. Each service has its own process and database. docs/internals/benchmarks.md has the method.
  */
 import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
@@ -14,14 +14,16 @@ import { quantile } from '../kafka/load.ts';
 import { TurnTaker } from '../side-by-side/turns.ts';
 import { dbosSubjects } from './dbos.ts';
 import type { TurnFigures } from './load.ts';
+import { measureOldDatabase } from './old-database.ts';
 import { printHead, printRow, whole } from './report.ts';
 import type { ChargeFigures } from './run-charges.ts';
 import type { Request } from './run-subject.ts';
 import type { Setup } from './setup.ts';
-import { subjects } from './subjects.ts';
+import { subjects, timeOrdered } from './subjects.ts';
 
-const usage = `usage: npm run bench:payments -- [--case path|charges] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
+const usage = `usage: npm run bench:payments -- [--case path|old|charges] [--partitions 6] [--only NAME;NAME] [--package FOLDER]
   path:    [--turns 5] [--warm-up 40] [--away-ms 0] [--keys 100000,…] [--per-second 200]
+  old:     [--turns 20] [--warm-up 15] [--keys 500000], without --only
   charges: [--turns 6] [--after 0,12,60] [--away-ms 1] [--rounds 2] [--events 200000] [--drain]
            DBOS=FOLDER in the environment adds DBOS: see bench/payments/dbos.ts`;
 const { values } = argumentsOr(usage, {
@@ -34,16 +36,17 @@ const { values } = argumentsOr(usage, {
     'warm-up': { type: 'string' },
     after: { type: 'string', default: '0,12,60' },
     'away-ms': { type: 'string' },
-    keys: { type: 'string', default: '100000' },
+    keys: { type: 'string' },
     'per-second': { type: 'string', default: '200' },
     rounds: { type: 'string', default: '2' },
     events: { type: 'string', default: '200000' },
     drain: { type: 'boolean' },
   },
 });
-if (![undefined, 'path', 'charges'].includes(values.case)) throw new Error(usage);
+if (![undefined, 'path', 'old', 'charges'].includes(values.case)) throw new Error(usage);
 if (values.only?.includes('DBOS') && dbosSubjects.length === 0) throw new Error(usage);
 if (values.case === 'charges' && values['warm-up'] !== undefined) throw new Error(usage);
+if (values.case === 'old' && values.only !== undefined) throw new Error(usage);
 const partitions = Number(values.partitions);
 const isWanted = (name: string): boolean => values.only?.split(';').includes(name) ?? true;
 const turnMs = 1_000;
@@ -71,9 +74,13 @@ async function commandFor(program: string, name: string, topic: string, backlog?
   await admin.end();
   const url = new URL(database, postgres.url);
   if (proxy.roundTripMs > 0) url.port = String(proxy.ports[0]);
+  return commandOn(url.href, program, name, topic, backlog);
+}
+
+function commandOn(url: string, program: string, name: string, topic: string, backlog?: number): string[] {
   const setup: Setup = {
     name,
-    url: url.href,
+    url,
     brokers: kafka.bootstrap,
     topic,
     partitions,
@@ -89,7 +96,7 @@ async function measurePath(): Promise<void> {
   const [turns, warmUp] = [Number(values.turns ?? 5), Number(values['warm-up'] ?? 40)];
   const perSecond = Number(values['per-second']);
   proxy.roundTripMs = Number(values['away-ms'] ?? 0);
-  const names = Object.keys(subjects).filter(isWanted);
+  const names = Object.keys(subjects).filter((name) => name !== timeOrdered && isWanted(name));
   using running = new DisposableStack();
   const services = await Promise.all(
     names.map(async (name, index) => {
@@ -121,7 +128,7 @@ async function measurePath(): Promise<void> {
   }
 
   let storedKeys = 0;
-  for (const keys of values.keys.split(',').map(Number)) {
+  for (const keys of (values.keys ?? '100000').split(',').map(Number)) {
     await takeTurns(1, { addKeys: keys - storedKeys });
     storedKeys = keys;
     const title = `The whole path: ${whole(keys)} stored keys, Postgres ${proxy.roundTripMs} ms away, latency at ${perSecond} orders a second`;
@@ -152,7 +159,7 @@ async function measureCharges(): Promise<void> {
   const events = Number(values.events);
   proxy.roundTripMs = Number(values['away-ms'] ?? 1);
   await createBacklog('charges', events);
-  const names = ['by hand', 'sendonce', ...dbosSubjects].filter(isWanted);
+  const names = ['by hand', 'by hand, recording', 'sendonce', ...dbosSubjects].filter(isWanted);
   await (values.drain ? measureDrains : measureWindows)(names, events);
 }
 
@@ -195,5 +202,17 @@ async function measureWindows(names: readonly string[], events: number): Promise
 }
 
 console.log(`Node ${process.version}, ${partitions} partitions`);
-if (values.case !== 'charges') await measurePath();
-if (values.case !== 'path') await measureCharges();
+const cases = values.case === undefined ? ['path', 'charges'] : [values.case];
+if (cases.includes('path')) await measurePath();
+if (cases.includes('charges')) await measureCharges();
+if (cases.includes('old')) {
+  await measureOldDatabase({
+    keysPerTable: Number(values.keys ?? 500_000),
+    warmUp: Number(values['warm-up'] ?? 15),
+    turns: Number(values.turns ?? 20),
+    async commandFor(name, topic, url) {
+      await kafka.createTopic({ topic, partitions });
+      return commandOn(url, 'run-subject.ts', name, topic);
+    },
+  });
+}

@@ -14,6 +14,8 @@ export interface Costs {
   readonly promotedBytes: number;
   readonly nodeCpuSeconds: number;
   readonly postgresCpuSeconds: number;
+  /** The WAL that the whole server has written. */
+  readonly walBytes: number;
   /** The peak since the process started. */
   readonly rssMiB: number;
 }
@@ -42,6 +44,7 @@ export class Meter {
 
   async measure(turn: () => Promise<void>): Promise<Costs> {
     const postgresBefore = await this.#postgresCpuSeconds();
+    const walBefore = await this.#walBytes();
     this.#roundTrips = this.#statements = 0;
     const allocations = countAllocations();
     const [nodeBefore, startMs] = [process.cpuUsage(), performance.now()];
@@ -54,8 +57,13 @@ export class Meter {
       ...allocations(),
       nodeCpuSeconds: (user + system) / 1e6,
       postgresCpuSeconds: (await this.#postgresCpuSeconds()) - postgresBefore,
+      walBytes: (await this.#walBytes()) - walBefore,
       rssMiB: process.resourceUsage().maxRSS / 1024,
     };
+  }
+
+  async #walBytes(): Promise<number> {
+    return Number((await this.#observer.query("SELECT pg_current_wal_insert_lsn() - '0/0' AS bytes")).rows[0].bytes);
   }
 
   /** Of the service's own connections, which its pool never closes. */

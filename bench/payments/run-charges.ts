@@ -26,16 +26,45 @@ const decode = (value: unknown): { id: string } => JSON.parse(String(value));
 const book = (client: pg.ClientBase | pg.Pool, id: string, charge: string): Promise<unknown> =>
   client.query('INSERT INTO payments VALUES ($1, $2)', [id, charge]);
 
-/** It skips a known duplicate, but records no result: after a failed booking it calls again. */
-async function startByHand(): Promise<void> {
+/** How a service by hand calls the provider. `charge` resolves to `null` for a known duplicate, and `claim` runs with the booking. */
+interface Calling {
+  charge(key: string): Promise<string | null>;
+  readonly claim: string;
+}
+
+/** This way records no result, so it calls again after a failed booking. */
+const plain: Calling = {
+  charge: async (key) =>
+    (await pool.query('SELECT FROM seen WHERE key = $1', [key])).rowCount === 1 ? null : provider(key),
+  claim: 'INSERT INTO seen VALUES ($1) ON CONFLICT DO NOTHING',
+};
+
+/** This way records that the call starts, then its result, and deletes the record with the booking, as sendonce does. */
+const recording: Calling = {
+  async charge(key) {
+    const { rows } = await pool.query<{ result: string | null }>(
+      `INSERT INTO calls SELECT $1::text WHERE NOT EXISTS (SELECT FROM seen WHERE key = $1)
+       ON CONFLICT (key) DO UPDATE SET at = now() RETURNING result`,
+      [key],
+    );
+    if (rows[0] === undefined) return null;
+    const result = rows[0].result ?? (await provider(key));
+    await pool.query('UPDATE calls SET result = $2 WHERE key = $1', [key, result]);
+    return result;
+  },
+  claim: `WITH removed AS (DELETE FROM calls WHERE key = $1) ${plain.claim}`,
+};
+
+async function startByHand(calling: Calling): Promise<void> {
   const [{ Kafka, logLevel }, { inTransaction }] = await Promise.all([import('kafkajs'), import('./by-hand.ts')]);
   await pool.query('CREATE TABLE seen (key text PRIMARY KEY, at timestamptz DEFAULT now())');
+  await pool.query('CREATE TABLE calls (key text PRIMARY KEY, result text, at timestamptz DEFAULT now())');
   async function handle({ headers, value }: KafkaMessage): Promise<void> {
     const key = String(headers?.['idempotency-key']);
-    if ((await pool.query('SELECT FROM seen WHERE key = $1', [key])).rowCount === 1) return;
-    const charge = await provider(key);
+    const charge = await calling.charge(key);
+    if (charge === null) return;
     await inTransaction(pool, async (client) => {
-      const { rowCount } = await client.query('INSERT INTO seen VALUES ($1) ON CONFLICT DO NOTHING', [key]);
+      const { rowCount } = await client.query(calling.claim, [key]);
       if (rowCount === 1) await book(client, decode(value).id, charge);
     });
   }
@@ -88,7 +117,8 @@ async function measure(wait: () => Promise<void>): Promise<ChargeFigures> {
   return { ...costs, events: booked - before, booked };
 }
 
-if (name === 'by hand') await startByHand();
+if (name === 'by hand') await startByHand(plain);
+else if (name === 'by hand, recording') await startByHand(recording);
 else if (name === 'sendonce') await startSendonce();
 else {
   await startDbos({

@@ -1,12 +1,19 @@
-import { insertOrder, type Order, type Service, type ServiceParts } from './service.ts';
+import { insertOrder, type Order, passBacklog, type Service, type ServiceParts } from './service.ts';
 import { loadSdk } from './setup.ts';
 
 /** The service of the README. */
 export async function startSendonce(
   { pool, brokers, topic, book, sdk }: ServiceParts,
-  options: { readonly messagesPerTransaction?: number } = {},
+  {
+    generatedKeys,
+    ...options
+  }: { readonly messagesPerTransaction?: number; readonly generatedKeys?: 'time-ordered' } = {},
 ): Promise<Service> {
-  const sendonce = await loadSdk(sdk).createClient({ postgres: pool, kafka: { brokers } });
+  const sendonce = await loadSdk(sdk).createClient({
+    postgres: pool,
+    kafka: { brokers },
+    ...(generatedKeys && { generatedKeys }),
+  });
   await sendonce.consume({
     ...options,
     groupId: topic,
@@ -14,19 +21,27 @@ export async function startSendonce(
     decode: (value) => JSON.parse(String(value)) as Order,
     handle: ({ value }, { client }) => book(client, value),
   });
+  const random = 'gen_random_uuid()::text';
+  const uuid = generatedKeys ? `overlay(${random} PLACING lpad(to_hex(n), 8, '0') FROM 1)` : random;
+  // The added keys are variants of one that the consumer stored, so that they have its size and share its pages.
+  const addKeys = (count: number, table = 0): Promise<unknown> =>
+    pool.query(
+      `INSERT INTO sendonce.sendonce_dedup_keys_${table} (namespace, key, fingerprint, topic, partition, "offset", note)
+       SELECT namespace, substring(key FOR length(key) - 36) || ${uuid}::bytea, fingerprint, topic, partition, "offset", note
+       FROM (SELECT * FROM sendonce.sendonce_dedup_keys LIMIT 1) stored, generate_series(1, $1) n`,
+      [count],
+    );
   return {
     accept: (order) =>
       sendonce.transaction(async ({ client, publish }) => {
         await insertOrder(client, order);
         await publish({ topic, key: order.account, value: order });
       }),
-    // Variants of a key that the consumer stored, so that they have its size and share its pages.
-    addKeys: (count) =>
-      pool.query(
-        `INSERT INTO sendonce.sendonce_dedup_keys_0 (namespace, key, fingerprint, topic, partition, "offset")
-         SELECT namespace, substring(key FOR length(key) - 36) || gen_random_uuid()::text::bytea, fingerprint, topic, partition, "offset"
-         FROM (SELECT * FROM sendonce.sendonce_dedup_keys LIMIT 1) stored, generate_series(1, $1)`,
-        [count],
-      ),
+    addKeys,
+    async age(keysPerPeriod) {
+      // In the first epoch, table 2 has the previous period's keys.
+      for (const table of [2, 0]) await addKeys(keysPerPeriod, table);
+      await passBacklog(pool, 'sendonce.sendonce_outbox', 'topic, headers');
+    },
   };
 }

@@ -20,6 +20,8 @@ export interface Service {
   accept(order: Order): Promise<void>;
   /** Stores this many keys of earlier orders. */
   addKeys(count: number): Promise<unknown>;
+  /** Stores the keys of two retention periods, and leaves the outbox as a backlog does. */
+  age(keysPerPeriod: number): Promise<void>;
 }
 
 export const businessTables = `
@@ -28,4 +30,11 @@ export const businessTables = `
 
 export function insertOrder(client: pg.ClientBase, { id, account, total }: Order): Promise<unknown> {
   return client.query('INSERT INTO orders VALUES ($1, $2, $3)', [id, account, total]);
+}
+
+/** Fills an outbox with 100 MB, empties it and vacuums it. The rows come and go in one transaction, so that no relay sends them. */
+export async function passBacklog(pool: pg.Pool, table: string, columns: string): Promise<void> {
+  await pool.query(`INSERT INTO ${table} (id, ${columns}) SELECT 1e9 + n, 'backlog', repeat('x', 1000) FROM generate_series(1, 100000) n;
+    DELETE FROM ${table} WHERE id > 1e9`);
+  await pool.query(`VACUUM ANALYZE ${table}`);
 }
