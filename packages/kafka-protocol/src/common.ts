@@ -37,6 +37,7 @@ export {
   writeLog,
 } from './log/logger.ts';
 export { reasonOf } from './log/reason.ts';
+export { sharedByCopies } from './runtime/platform/shared-state.ts';
 export {
   afterMicrotasks,
   captureContext,

@@ -8,6 +8,7 @@ export { ArrayParameter, columnsOf } from './model/array-parameter.ts';
 export type { CallRecord, CallRecords, CallState, FoundCalls } from './model/call-records.ts';
 export type { Claim } from './model/claim.ts';
 export { explain, missingPrivilege } from './model/classification.ts';
+export { otherVersionError } from './model/copies.ts';
 export {
   DedupConfigError,
   DedupError,

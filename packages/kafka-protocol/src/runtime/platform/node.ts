@@ -1,5 +1,6 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { inspect } from 'node:util';
+import { sharedByCopies } from './shared-state.ts';
 
 export { channel } from 'node:diagnostics_channel';
 export { withRejectionsHandled } from './node-rejections.ts';
@@ -13,7 +14,8 @@ class ContextSnapshot extends AsyncResource {
   }
 }
 
-const programStart = new ContextSnapshot('sendonce');
+/** A later copy of this module may be loaded inside a handler, so the first copy's context is used. */
+const programStart = sharedByCopies('program start', new ContextSnapshot('sendonce'));
 
 // See rule C17.
 /**

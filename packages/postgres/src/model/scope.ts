@@ -1,0 +1,50 @@
+/** The async context that all versions of sendonce in a process share (see `copies.ts`). */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+
+/** The members of an attempt that other versions read. They must never change. */
+export interface AnyAttempt {
+  readonly version: string;
+  readonly id: number;
+  readonly isRunning: boolean;
+  /** The running attempt whose code has started this one. */
+  readonly outer: AnyAttempt | null;
+  /** This is `null` if the attempt has no transaction. */
+  readonly session: object | null;
+  /** This is `null` if the attempt belongs to no client. */
+  readonly owner: object | null;
+}
+
+/** The members of the async context that other versions read and write. They must never change. */
+export interface AnyScope {
+  readonly attempt: AnyAttempt | null;
+  /**
+   * Where the running code is, relative to the attempt's transaction.
+   * - `inside`: its statements belong in the transaction.
+   * - `outside`: the application has left the transaction on purpose.
+   * - `own`: its statements are sendonce's own.
+   * - `listener`: the code is a callback of a cursor or query object. Its statements cannot join the transaction, since that object may
+   *   occupy the connection until they have ended.
+   */
+  readonly side: 'inside' | 'outside' | 'own' | 'listener';
+}
+
+const scopes = sharedByCopies('scopes', new AsyncLocalStorage<AnyScope>());
+const ids = sharedByCopies('scope IDs', { last: 0 });
+
+/** Returns an ID for an attempt or a callback that no copy has used. Prisma's batches are kept apart by these IDs. */
+export function nextId(): number {
+  return ++ids.last;
+}
+
+/** Returns the storage of the async context. `Scope` has the optional members that this version adds for its own attempts. */
+export function scopeStorage<Scope extends AnyScope>(): AsyncLocalStorage<Scope> {
+  return scopes as AsyncLocalStorage<Scope>;
+}
+
+/** Returns the first attempt that matches, starting at the current one and going out through the attempts that started it. */
+export function findAttempt(matches: (attempt: AnyAttempt) => unknown): AnyAttempt | null {
+  let attempt = scopes.getStore()?.attempt ?? null;
+  while (attempt !== null && !matches(attempt)) attempt = attempt.outer;
+  return attempt;
+}
