@@ -1,7 +1,9 @@
+import { sharedInVersion } from '../model/copies.ts';
+
 /** Runs in place of an intercepted statement. `use` is the `SessionUse` of the client through which the statement was sent. */
 type Interceptor<Use> = (use: Use) => Promise<void>;
 
-const intercepted = new Map<unknown, Interceptor<never>>();
+const intercepted = sharedInVersion('intercepted statements', new Map<unknown, Interceptor<never>>());
 
 /**
  * Finds out whether an ORM's client is in one of our transactions. An ORM hides its connection, so the only way is to send a statement and

@@ -1,3 +1,4 @@
+import { sharedInVersion } from '../model/copies.ts';
 import type { Statement } from '../model/statement.ts';
 import type { SavepointAction } from './transaction-control.ts';
 
@@ -85,7 +86,7 @@ export class PendingWrites {
   }
 }
 
-const watchedTables = new Set<string>();
+const watchedTables = sharedInVersion('watched tables', new Set<string>());
 
 /**
  * Registers a table that gets pending rows. Those rows are written before any statement of the application that names the table, because

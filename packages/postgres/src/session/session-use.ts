@@ -1,3 +1,4 @@
+import { packageVersion } from '../version.ts';
 import type { HandlerSession } from './handler-session.ts';
 import type { Sender } from './sender.ts';
 
@@ -5,9 +6,9 @@ import type { Sender } from './sender.ts';
  * The key of a method on a handler's client that returns another client for the same session, with `pg`'s interface. Each such client acts
  * as a connection of its own, so their inner transactions are kept apart.
  */
-export const connectKey: unique symbol = Symbol('connect');
+export const connectKey: unique symbol = Symbol.for(`sendonce.connect ${packageVersion}`);
 /** The property of a handler's client that holds its {@link ClientUse}. */
-export const sessionKey: unique symbol = Symbol('session');
+export const sessionKey: unique symbol = Symbol.for(`sendonce.session ${packageVersion}`);
 
 /** The session behind one of a handler's SQL clients, and the logical connection (the sender) that the client has in that session. */
 export interface SessionUse {
