@@ -15,7 +15,7 @@ import { DedupConfigError } from '../model/errors.ts';
 import { onPrimary, type Row } from '../model/statement.ts';
 import { withTimeout } from '../model/timeout.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
-import { PgDatabase } from '../pg/pg-database.ts';
+import type { PgDatabase } from '../pg/pg-database.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import type { DestinationCheck } from '../session/sender.ts';
@@ -66,11 +66,16 @@ export function destinationCheck(session: HandlerSession, poolOf: () => JoinedPo
   return (host) => {
     const pool = poolOf();
     // There is nothing to compare if the handler's transaction is on this very pool, or on PGlite, which replaces the pool in tests.
-    if (pool === undefined || !(host.database instanceof PgDatabase) || host.database.isPool(pool)) return undefined;
+    if (pool === undefined || !isPg(host.database) || host.database.isPool(pool)) return undefined;
     const comparison = comparisonOf(pool, host.database);
     if (performance.now() < comparison.nextAtMs) return undefined;
     return compare(pool, comparison, session, host.database, host.exec.bind(host));
   };
+}
+
+/** The transaction may belong to another copy of this package, whose database `instanceof` would not recognise. */
+function isPg(database: object): database is PgDatabase<PostgresClient> {
+  return 'isPool' in database;
 }
 
 async function compare(

@@ -15,6 +15,7 @@
  * 4. Before the first query, `destination.ts` checks that the library's pool and the attempt's connection reach the same database.
  */
 
+import { sharedInVersion } from '../model/copies.ts';
 import { invalid } from '../model/errors.ts';
 import type { PostgresPool } from '../pg/pg-database.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
@@ -38,6 +39,7 @@ import { joinTypeorm } from './typeorm.ts';
 export function joined<Database extends PostgresPool | { createQueryRunner(): unknown } | { $connect(): unknown }>(
   database: Database,
 ): Database {
+  if (firstJoined !== joined) return firstJoined(database);
   const has = (method: string): boolean => typeof (database as Record<string, unknown> | null)?.[method] === 'function';
   if (has('$connect')) joinPrisma(database);
   else if (has('createQueryRunner')) joinTypeorm(database);
@@ -46,6 +48,9 @@ export function joined<Database extends PostgresPool | { createQueryRunner(): un
     invalid('joined', "takes pg's Pool, a TypeORM DataSource or a PrismaClient. Give Drizzle or Kysely a joined pool");
   return database;
 }
+
+/** Every copy joins through the first copy's adapters, which know what they have already patched (see `model/copies.ts`). */
+const firstJoined = sharedInVersion('joined', joined);
 
 function joinedPool<Pool extends object>(pool: Pool): Pool {
   const database = databaseOf((pool as { readonly options?: Address }).options);
