@@ -70,6 +70,9 @@ export function decodeError(recorded: unknown): unknown {
 }
 
 function classIdOf(prototype: object): string {
+  // Our own classes keep their name in every copy of sendonce. `instanceof` finds the mark on their prototypes, which a subclass only inherits.
+  for (const [name, marked] of Object.entries({ SendonceError, UnprocessableError }))
+    if (prototype instanceof marked && !(Object.getPrototypeOf(prototype) instanceof marked)) return name;
   const id = classIds.get(prototype) ?? randomUUID();
   classIds.set(prototype, id);
   classes.set(id, new WeakRef(prototype));
