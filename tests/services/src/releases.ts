@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -20,6 +20,9 @@ export function checkOutRelease(commit: string): Release {
     cwd: root,
   });
   execFileSync('tar', ['-xf', '../packages.tar'], { cwd: tree });
+  // Copies of one version share code in a process, and this checkout has the last release's version number until the next release.
+  const versionFile = join(tree, 'packages/postgres/src/version.ts');
+  if (existsSync(versionFile)) writeFileSync(versionFile, `export const packageVersion = '${commit}';\n`);
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'));
   for (const name of readdirSync(join(tree, 'packages')))
     symlinkSync(join(tree, 'packages', name), join(tree, 'node_modules/@sendonce', name));

@@ -1,5 +1,5 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { Attempt } from '@sendonce/postgres';
+import { Attempt, otherVersionError } from '@sendonce/postgres';
 import { clientPartOf } from '../model/client-attempt.ts';
 import type { HandlerContext } from '../model/context.ts';
 
@@ -14,8 +14,14 @@ import type { HandlerContext } from '../model/context.ts';
  */
 export function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'call'> | null {
   const { attempt, side, nested } = Attempt.scope();
+  if (side !== 'inside' || !attempt?.owner) return null;
   const part = clientPartOf(attempt);
-  if (side !== 'inside' || !part?.context) return null;
+  if (part === null && (attempt.isRunning || attempt.session)) {
+    // The attempt is another version's. With `null`, the caller would skip its work, or publish outside the transaction.
+    const refuse = (): Promise<never> => Promise.reject(otherVersionError('currentContext', attempt));
+    return { publish: refuse, cancel: refuse, call: refuse };
+  }
+  if (!part?.context) return null;
   const { publish, cancel } = (nested && part.nestedContexts?.get(nested)) ?? part.context;
   return { publish, cancel, call: part.context.call ?? refuseCall };
 }

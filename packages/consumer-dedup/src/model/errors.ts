@@ -1,3 +1,4 @@
+import { recognise } from '@sendonce/kafka-protocol/common';
 import { DedupError } from '@sendonce/postgres';
 
 export {
@@ -82,3 +83,6 @@ export class PartitionBlockedError extends DedupError {
     super(message, { code: 'PARTITION_BLOCKED', retriable: true, ...options });
   }
 }
+
+const errorClasses = { KeyError, StoreBehindError, ResultError, ConflictError, PartitionBlockedError };
+for (const [name, errorClass] of Object.entries(errorClasses)) recognise(name, errorClass);

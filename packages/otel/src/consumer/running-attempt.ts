@@ -1,6 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { Context, Span } from '@opentelemetry/api';
 import type { MessageSource, OutcomeEvent } from '@sendonce/consumer-dedup';
+import { sharedByCopies } from '@sendonce/kafka-protocol/common';
+import { packageVersion } from '../version.ts';
 import type { ObservedMessage } from './consumer-contract.ts';
 
 /** One message within one attempt. */
@@ -17,7 +19,7 @@ export interface Delivery {
  * Not OpenTelemetry's context, which does not propagate in a process that only exports metrics. Shared by all `Telemetry` instances, since the
  * consumer and its deduplicator may have different ones.
  */
-const running = new AsyncLocalStorage<RunningAttempt>();
+const running = sharedByCopies(`otel ${packageVersion} attempts`, new AsyncLocalStorage<RunningAttempt>());
 
 /** Lets the deduplicator's hooks add to the consumer's attempt, instead of tracing and counting its messages a second time. */
 export class RunningAttempt {
@@ -30,11 +32,15 @@ export class RunningAttempt {
   }
 
   /** The delivery of that message in the attempt that the caller is part of, if any. */
-  static deliveryOf({ topic, partition, offset }: MessageSource): Delivery | undefined {
-    const attempt = running.getStore();
-    if (attempt === undefined || attempt.#isEnded) return undefined;
-    attempt.#byOffset ??= new Map(attempt.deliveries.map((each) => [each.message.offset, each]));
-    const delivery = attempt.#byOffset.get(offset);
+  static deliveryOf(source: MessageSource): Delivery | undefined {
+    // The attempt may be of another copy of this class, whose private fields only its own methods can read.
+    return running.getStore()?.find(source);
+  }
+
+  find({ topic, partition, offset }: MessageSource): Delivery | undefined {
+    if (this.#isEnded) return undefined;
+    this.#byOffset ??= new Map(this.deliveries.map((each) => [each.message.offset, each]));
+    const delivery = this.#byOffset.get(offset);
     return delivery?.message.topic === topic && delivery.message.partition === partition ? delivery : undefined;
   }
 

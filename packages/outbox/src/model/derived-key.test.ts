@@ -163,10 +163,7 @@ describe.each(['transaction', 'lease'] as const)('the default key in a handler w
   });
 
   it('is derived by a second copy of the package too', async () => {
-    const layer = await import('@sendonce/postgres');
     vi.resetModules();
-    // It is a peer dependency, of which there is one copy.
-    vi.doMock(import('@sendonce/postgres'), () => ({ ...layer }));
     const copy = (await import('../index.ts')).createOutbox({ db, hooks });
     const { single } = service(kind);
     const both = await single(message('a'), (client) => addOne(client).then(() => copy.add(client, record('1'))));

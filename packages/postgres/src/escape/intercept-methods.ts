@@ -1,8 +1,10 @@
+import { sharedInVersion } from '../model/copies.ts';
+
 type Method = (...args: unknown[]) => unknown;
 type Methods = Readonly<Record<string, Method>>;
 export type Interceptor = (proceed: Method, args: unknown[]) => unknown;
 
-const intercepted = new WeakSet<object>();
+const intercepted = sharedInVersion('intercepted objects', new WeakSet<object>());
 
 /**
  * Intercepts methods of one object. A second call for the same object does nothing.

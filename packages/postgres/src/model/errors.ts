@@ -2,7 +2,7 @@
  * The error classes of this layer and of the deduplicator. Their names start with `Dedup` because those names are released and appear in
  * stack traces. The rest of this layer uses the alias `StoreError`.
  */
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { recognise, SendonceError } from '@sendonce/kafka-protocol/common';
 
 export interface DedupErrorOptions extends ErrorOptions {
   readonly code: string;
@@ -97,6 +97,16 @@ export class InProgressError extends DedupError {
     super(message, { code: 'IN_PROGRESS', retriable: true, ...options });
   }
 }
+
+const errorClasses = {
+  DedupError,
+  DedupConfigError,
+  StoreUnavailableError,
+  StoreSetupError,
+  LeaseLostError,
+  InProgressError,
+};
+for (const [name, errorClass] of Object.entries(errorClasses)) recognise(name, errorClass);
 
 export function invalid(field: string, problem: string): never {
   throw new DedupConfigError(`${field}: ${problem}`, [field]);

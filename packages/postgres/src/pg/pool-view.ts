@@ -1,9 +1,10 @@
+import { sharedInVersion } from '../model/copies.ts';
 import type { PostgresClient } from './pg-connection.ts';
 import { refuse } from './pool-watch.ts';
 
 type Method = (...args: unknown[]) => unknown;
 
-const pools = new WeakMap<object, object>();
+const pools = sharedInVersion('pools behind views', new WeakMap<object, object>());
 
 /** Returns the real pool behind a view from {@link poolView}. Any other object is returned as it is. */
 export function poolBehind<Pool extends object>(pool: Pool): Pool {

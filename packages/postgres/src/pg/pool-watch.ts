@@ -1,12 +1,13 @@
 import { type Interceptor, interceptMethods } from '../escape/intercept-methods.ts';
 import { observedQuery } from '../escape/statements.ts';
+import { sharedInVersion } from '../model/copies.ts';
 import { Attempt } from '../session/attempt.ts';
 import { type CheckedOut, watchCheckout } from './checkout-watch.ts';
 
 /** Called before a use of the pool. If it returns an error, that use fails with it instead of running. */
 type OnUse = () => Error | null;
 
-const lastUses = new WeakMap<object, Set<() => Promise<unknown>>>();
+const lastUses = sharedInVersion('last uses of pools', new WeakMap<object, Set<() => Promise<unknown>>>());
 
 /**
  * Runs `work`, and calls `onUse` before each `connect` or `query` that the current handler makes on the pool, also through an ORM. Calls

@@ -11,10 +11,13 @@
  * Finding an attempt does not prove that it is running. Timers, queues and pools inherit the async context of the code that created them, and
  * keep it after that code's transaction has ended. Callers therefore check {@link Attempt.isRunning}, or leave it to the session to refuse.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
+
 import { callSite } from '../model/call-site.ts';
 import type { Claim } from '../model/claim.ts';
+import { otherVersionError, sharedInVersion } from '../model/copies.ts';
 import type { Finding } from '../model/finding.ts';
+import { type AnyAttempt, type AnyScope, findAttempt, nextId, scopeStorage } from '../model/scope.ts';
+import { packageVersion } from '../version.ts';
 import type { HandlerSession } from './handler-session.ts';
 import type { CallbackMark } from './sender.ts';
 import { sessionOf } from './session-use.ts';
@@ -31,18 +34,8 @@ export interface NestedScope {
   readonly client: unknown;
 }
 
-/** What the async context holds: an attempt, and how the running code relates to it. */
-export interface Scope {
-  readonly attempt: Attempt | null;
-  /**
-   * Where the running code is, relative to the attempt's transaction.
-   * - `inside`: its statements belong in the transaction.
-   * - `outside`: the application has left the transaction on purpose.
-   * - `own`: its statements are sendonce's own.
-   * - `listener`: the code is a callback of a cursor or query object. Its statements cannot join the transaction, since that object may
-   *   occupy the connection until they have ended.
-   */
-  readonly side: 'inside' | 'outside' | 'own' | 'listener';
+/** What the async context holds: an attempt, and how the running code relates to it. The attempt may be another version's. */
+export interface Scope extends AnyScope {
   /** The innermost `sendonce.transaction` that the code is in, within the attempt's transaction. */
   readonly nested?: NestedScope;
   readonly mark?: CallbackMark;
@@ -52,8 +45,7 @@ export interface Scope {
   readonly prismaConnection?: () => object | null;
 }
 
-const current = new AsyncLocalStorage<Scope>();
-let lastId = 0;
+const current = scopeStorage<Scope>();
 /**
  * The attempt of each SQL client that has no `HandlerSession`, such as a client of a user's own store. Other clients reach their attempt
  * through their session. They stay out of this map because a value in a WeakMap, with all that it refers to, survives until a full garbage
@@ -61,7 +53,7 @@ let lastId = 0;
  */
 const byClient = new WeakMap<object, Attempt>();
 
-export class Attempt {
+class LocalAttempt implements AnyAttempt {
   /**
    * Whether handlers run in an attempt even if their store has no transaction, as with Redis. Loading the outbox sets this, since it derives
    * idempotency keys from the attempt. Without the outbox, those handlers skip the attempt and save the cost of the async context.
@@ -69,7 +61,8 @@ export class Attempt {
   static isAlwaysNeeded = false;
   static readonly noScope: Scope = { attempt: null, side: 'inside' };
 
-  readonly id: number = ++lastId;
+  readonly version: string = packageVersion;
+  readonly id: number = nextId();
   /** The SQL client that the application receives, or `null` if the attempt has no transaction. */
   readonly client: unknown;
   /** The session behind {@link client}, or `null` if the attempt has no transaction that sendonce began. */
@@ -83,8 +76,7 @@ export class Attempt {
   /** Whether a write outside the attempt's transaction, on another connection, has been reported. Only the first such write is reported. */
   hasEscaped = false;
   #owner: AttemptOwner | null = null;
-  /** The running attempt whose code has started this one. */
-  readonly #outer: Attempt | null = Attempt.find(({ isRunning }) => isRunning);
+  readonly outer: AnyAttempt | null = findAttempt(({ isRunning }) => isRunning);
   #hasThrown = false;
   #hasReturned = false;
 
@@ -96,9 +88,10 @@ export class Attempt {
     else if (claim !== null && Object(client) === client) byClient.set(client as object, this);
   }
 
-  /** The attempt in the caller's async context. It may have ended, or be another message's. */
+  /** The attempt in the caller's async context, unless it is another version's. It may have ended, or be another message's. */
   static current(): Attempt | null {
-    return Attempt.scope().attempt;
+    const { attempt } = Attempt.scope();
+    return attempt instanceof Attempt ? attempt : null;
   }
 
   static scope(): Scope {
@@ -115,14 +108,15 @@ export class Attempt {
     return scope.attempt === null ? work() : current.run({ attempt: scope.attempt, side: 'own' }, work);
   }
 
-  /** The attempt in whose transaction the caller's statements belong, or `null`. That attempt may have ended. */
-  static joinable({ attempt, side }: Scope = Attempt.scope()): Attempt | null {
+  /** The attempt in whose transaction the caller's statements belong, or `null`. That attempt may have ended, or be another version's. */
+  static joinable({ attempt, side }: Scope = Attempt.scope()): AnyAttempt | null {
     return side === 'inside' && attempt?.session ? attempt : null;
   }
 
-  /** The SQL client of the innermost transaction that the caller can join, or `null`. */
+  /** The SQL client of the innermost transaction that the caller can join, or `null`. It throws in another version's transaction. */
   static joinableClient(): unknown {
     const attempt = Attempt.joinable();
+    if (attempt !== null && !(attempt instanceof Attempt)) throw otherVersionError('joined', attempt);
     return attempt && (Attempt.scope().nested ?? attempt).client;
   }
 
@@ -132,8 +126,8 @@ export class Attempt {
    */
   static withCallbackMark<T>(work: () => T): T {
     const scope = Attempt.scope();
-    if (Attempt.joinable(scope) === null) return work();
-    return current.run({ ...scope, mark: { id: ++lastId, parent: scope.mark ?? null, isUsed: false } }, work);
+    if (!(Attempt.joinable(scope) instanceof Attempt)) return work();
+    return current.run({ ...scope, mark: { id: nextId(), parent: scope.mark ?? null, isUsed: false } }, work);
   }
 
   /** Whether the caller means to be in its attempt's transaction, so that a write on another connection is a mistake. */
@@ -147,15 +141,13 @@ export class Attempt {
    * checked while the attempt is running, has a transaction, and has an owner to report warnings to.
    */
   static observed(): Attempt | null {
-    const { attempt, side } = Attempt.scope();
-    return side !== 'own' && attempt?.session && attempt.#owner && attempt.isRunning ? attempt : null;
+    const attempt = Attempt.current();
+    return attempt?.session && attempt.#owner && attempt.isRunning && Attempt.scope().side !== 'own' ? attempt : null;
   }
 
-  /** Returns the first attempt that matches, starting at the current one and going out through the attempts that started it. */
+  /** Like {@link findAttempt}, but skips the attempts of other versions. */
   static find(matches: (attempt: Attempt) => unknown): Attempt | null {
-    let attempt = Attempt.current();
-    while (attempt !== null && !matches(attempt)) attempt = attempt.#outer;
-    return attempt;
+    return findAttempt((attempt) => attempt instanceof Attempt && matches(attempt)) as Attempt | null;
   }
 
   static currentClaim(): Claim | null {
@@ -240,3 +232,6 @@ export class Attempt {
     }
   }
 }
+
+export const Attempt: typeof LocalAttempt = sharedInVersion('Attempt', LocalAttempt);
+export type Attempt = LocalAttempt;

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { recognise, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   arrayOf,
   type FieldReader,
@@ -55,6 +55,7 @@ export function readConsumerOptions(options: ConsumerOptions): Resolved<Consumer
 export class ConsumerError extends SendonceError {
   override readonly name = 'ConsumerError';
 }
+recognise('ConsumerError', ConsumerError);
 
 /** The consumer's dependencies on the cluster. */
 export interface ConsumerContext {
