@@ -11,7 +11,10 @@ import type {
   TypeSource,
 } from './types.ts';
 
-/** Marks a topic definition. The symbol is global, since the module that defines a topic may have its own copy of this package. */
+/**
+ * The property in which a topic definition keeps its decoder and rules for the consumer. The symbol is global, since a topic may be defined
+ * with another copy of this package.
+ */
 const definitionMark = Symbol.for('sendonce.topic-definition');
 
 /**
@@ -22,7 +25,7 @@ export function defineTopic<const Name extends string, Events extends EventSchem
   name: Name,
   options: DefineTopicOptions<Events>,
 ): TopicDefinition<Name, Events>;
-/** Describes a topic's events with the option `type` or `tombstones`, which change the type of the value that a handler gets. */
+/** Describes a topic that sets `type` or `tombstones`. This overload exists because those options change what a handler receives. */
 export function defineTopic<
   const Name extends string,
   Events extends EventSchemas,

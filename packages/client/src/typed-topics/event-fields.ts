@@ -9,8 +9,8 @@ export function isFields(value: unknown): value is Fields {
 }
 
 /**
- * Like `then`, but calls `next` at once if `given` is no promise, so that with a synchronous schema an invalid event throws where it is
- * created.
+ * Passes `given` to `next`: at once if it is a plain value, or after it has resolved if it is a promise. A schema may be synchronous or
+ * not. With `await`, `event()` could not throw for an invalid event even if its schema is synchronous.
  */
 export function andThen<Given extends object, Result>(
   given: Given | PromiseLike<Given>,
@@ -22,8 +22,9 @@ export function andThen<Given extends object, Result>(
 }
 
 /**
- * Validates an event's fields without `type`, which a strict schema would refuse, and again with it if the schema reports an issue about
- * `type`. The schema gets a copy of the fields, since it may change its input.
+ * Validates an event's fields, whether or not its schema declares the field `type`. The first try leaves `type` out, since a strict schema
+ * rejects unknown fields. If the schema reports an issue at `type`, a second try includes it. Each try gets a copy of the fields, since a
+ * schema may change its input.
  */
 export function validateFields(
   { '~standard': schema }: EventSchema,
@@ -35,7 +36,10 @@ export function validateFields(
   );
 }
 
-/** Returns a deep copy of parsed JSON. Bigints are kept, and getters are copied without being read, since `FieldProbe` watches for reads. */
+/**
+ * Returns a deep copy of plain objects and arrays. Getters are copied without being called: `FieldProbe` installs them to see which fields
+ * a schema reads, and would mistake our read for the schema's.
+ */
 export function copyOf<Value>(value: Value): Value {
   if (Array.isArray(value)) return value.map(copyOf) as Value;
   if (!isPlainObject(value)) return value;
@@ -57,8 +61,8 @@ export function fieldsOf(instance: Fields): Fields {
 }
 
 /**
- * Copies a value for a topic with a codec, whose format may hold more than JSON does. Class instances become plain objects; dates, bytes
- * and the like stay as they are.
+ * Copies an event's value for a topic with a codec. Class instances become plain objects. Dates and bytes are kept, since a format such as
+ * Avro can store them, whereas a copy through JSON would convert them.
  */
 export function plainCopyOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(plainCopyOf);

@@ -1,20 +1,26 @@
+/**
+ * Finds out which fields a schema uses, so that `sent-fields.ts` can leave the others out of an event.
+ *
+ * A Standard Schema has only a `validate` function, and no list of its fields. Comparing its input with its output is not enough. Suppose
+ * that `{ user_id, password }` becomes `{ userId }`: both input fields are gone, but consumers need `user_id`, and must not get `password`.
+ * So we probe the schema, which means that we validate altered copies of the input:
+ *
+ * 1. A field's value is replaced with nonsense: a unique symbol, which is neither a string, a number nor an object.
+ * 2. If the schema rejects the nonsense or returns another output, it uses the field. We say that it declares the field.
+ * 3. If the output stays the same, also when the field is removed, the schema strips the field.
+ *
+ * The functions here are generators, in which `yield input` means "validate this input". `runProbes` calls the schema and passes its result
+ * back, so the same code serves synchronous and asynchronous schemas.
+ */
 import { type FieldPath, holderOf, type Probing, pathId, visitParts } from '@sendonce/kafka-protocol/common';
 import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { copyOf, type Fields } from './event-fields.ts';
 
-// An event must not carry fields that its schema strips (see sent-fields.ts), but a Standard Schema offers only `validate`, and no list of
-// its fields. Comparing input with output is not enough: a field that is missing from the output may have been renamed or transformed, and
-// consumers still need it. So the schema is probed: it validates copies of the input in which some fields hold "nonsense", a unique symbol.
-// If the schema rejects that, or its output changes, it declares the field. If the output stays the same, also without the field, it strips
-// it.
-//
-// The functions are generators that yield an input and get the schema's result back, so that `runProbes` can drive the same code for
-// synchronous and asynchronous schemas.
 
-/** A schema's output and every value nested in it, by the `pathId` of its path. */
+/** A schema's output, flattened for comparison. It maps the `pathId` of each nested value to that value. */
 export type Parts = ReadonlyMap<string, unknown>;
 
-/** The probed fields, sorted by what the schema does with them. A field is `undecided` if the schema's output does not show that. */
+/** The result of probing. A field is `undecided` if the probes cannot tell whether the schema declares or strips it. */
 export interface FieldUses {
   readonly declared: FieldPath[];
   readonly stripped: FieldPath[];
@@ -24,7 +30,7 @@ export interface FieldUses {
 /** A field name that no schema declares. */
 const unknownName = 'sendonce probe';
 
-/** Finds out which fields a schema declares: it rejects a nonsensical value for them, or its output depends on them. */
+/** Probes a schema with variations of one input, `fields`, and compares each result with the output for that input. */
 export class FieldProbe {
   readonly #fields: Fields;
   readonly output: Parts;
@@ -35,7 +41,8 @@ export class FieldProbe {
   }
 
   /**
-   * Finds out what the schema does with these fields. Probes them all at once, and in smaller groups only if that does not tell them apart.
+   * Sorts these fields into declared, stripped and undecided ones. To save validations, all fields are probed together first. If the result
+   * changes and does not show which field has caused that, the group is split and probed again.
    */
   *usesOf(paths: readonly FieldPath[]): Probing<FieldUses> {
     const uses: FieldUses = { declared: [], stripped: [], undecided: [] };
@@ -59,10 +66,11 @@ export class FieldProbe {
   }
 
   /**
-   * Returns those of `paths` that the schema seemed to declare, but strips in a later stage. A schema may check or copy every field before
-   * it strips some, as `z.json().pipe(…)` does, and so reject the probe's nonsense value in a field that it does not declare. A field
-   * counts as stripped if the schema treats it like a field with an unknown name: it rejects nonsense in both, and neither affects the
-   * output.
+   * Returns the fields among `paths` that `usesOf` has wrongly taken for declared.
+   *
+   * A schema such as `z.json().pipe(z.object(…))` first checks every field, and only then strips the unknown ones. It therefore rejects
+   * nonsense even in a field that it strips. We recognise such a schema by adding a field with an invented name: it ignores a real value
+   * there, but rejects nonsense. A field then counts as stripped if removing it leaves the output unchanged.
    */
   *strippedLate(paths: readonly FieldPath[]): Probing<FieldPath[]> {
     let stripped: FieldPath[] = [];
@@ -83,7 +91,10 @@ export class FieldProbe {
     return (yield* this.#withNonsense(paths)).output === null;
   }
 
-  /** Whether `output` equals the original output. Parts that also differ for the same input, such as a random default, are ignored. */
+  /**
+   * Whether a probe's output equals the output for the original input. If they differ, the original input is validated again, so that
+   * values which change in every validation, such as a random default, can be ignored.
+   */
   *isUnchanged(output: Parts | null): Probing<boolean> {
     if (output === null) return false;
     const changed = differences(this.output, output);
@@ -97,8 +108,10 @@ export class FieldProbe {
   }
 
   /**
-   * Validates the input with nonsense in these fields. `noticed` are the fields that the schema rejected or copied to its output, and
-   * `read` those that it accessed at all. `output` is `null` if it rejected the input.
+   * Validates the input with nonsense in these fields, and returns:
+   * - `output`: the schema's output, or `null` if it has rejected the input.
+   * - `noticed`: the fields whose nonsense the schema has rejected, or has copied to its output.
+   * - `read`: the fields that the schema has accessed.
    */
   *#withNonsense(
     paths: readonly FieldPath[],
@@ -123,8 +136,8 @@ export class FieldProbe {
     const { value, issues } = yield input;
     const output = issues === undefined ? partsOf(value) : null;
     const signs = new Set<unknown>(output?.values() ?? Array.from(issues ?? [], ({ path }) => pathId(path)));
-    // A schema that renames a field before it validates reports the issue under the new name, which matches none of `paths`. So if `paths`
-    // are the same field in each item of a list, and there are as many issues as paths, each field that the schema read counts as rejected.
+    // If a schema renames `items.0.user_id` before validating it, the issue names a path that we have not probed. To avoid a probe for each
+    // item of a long list, we count instead: if one field was probed in N items and N paths have issues, all N were rejected.
     const isEachRejected = output === null && signs.size === paths.length && byName(paths).length === 1;
     const isNoticed = (path: FieldPath, index: number): boolean =>
       [pathId(path), markers[index]].some((sign) => signs.has(sign)) || (isEachRejected && read.has(path));
@@ -149,6 +162,7 @@ function partsOf(output: unknown): Parts {
   return parts;
 }
 
+/** Returns the `pathId` of each value that differs. Two objects count as equal, since their fields have entries of their own. */
 export function differences(one: Parts, other: Parts): string[] {
   const isSame = (a: unknown, b: unknown): boolean => Object.is(a, b) || (Object(a) === a && Object(b) === b);
   return [...new Set([...one.keys(), ...other.keys()])].filter((id) => !isSame(one.get(id), other.get(id)));
@@ -165,7 +179,10 @@ export function byName(paths: readonly FieldPath[]): FieldPath[][] {
   return [...Map.groupBy(paths, (path) => pathId(path.filter((name) => typeof name === 'string'))).values()];
 }
 
-/** Whether an object may hold data that comparing outputs cannot see, as an instance of a class with private fields does. */
+/**
+ * Whether an object in a schema's output may have private fields. The schema could have stored an input field in one, so an output that
+ * looks unchanged does not prove that the input field was stripped.
+ */
 function hasHiddenState(part: unknown): boolean {
   if (Object(part) !== part || isPlainObject(part) || Symbol.iterator in Object(part)) return false;
   return Object.keys(Object(part)).length === 0 || String(Object(part).constructor).includes('this.#');

@@ -1,10 +1,20 @@
+/**
+ * Adds the values of a class's getters to an event.
+ *
+ * An application may pass `event()` an instance whose class has `get total()`. Copying the instance leaves `total` out, so the event would
+ * lack it, or carry the schema's default. Calling every getter is not safe either, since a getter of an ORM's entity may query the
+ * database. So we first probe whether the schema declares a field of that name (see `field-probe.ts`), and call the getter only then.
+ *
+ * A strict schema rejects the probe under any name. With such a schema, each getter is called, and its value is kept if the schema accepts
+ * it.
+ */
 import { type FieldPath, holderOf, type Probing } from '@sendonce/kafka-protocol/common';
 import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { inheritedMembersOf } from '../model/json.ts';
 import { copyOf, type Fields, isFields } from './event-fields.ts';
 import { byName, FieldProbe, outputFor, unknownSiblingOf } from './field-probe.ts';
 
-/** The value that was passed to `event()`, and the function that copies it, or a part of it, for the schema. */
+/** The application's value as `event()` received it. `copy` converts a getter's result to plain data, like the rest of the value. */
 export interface Original {
   readonly value: unknown;
   copy(part: unknown): unknown;
@@ -14,9 +24,8 @@ export interface Original {
 const maxDepth = 4;
 
 /**
- * Adds to `copied` the values of the original's inherited getters that the schema declares. Copying leaves getters out, so their values
- * would be lost or replaced by a default. Undeclared getters are not called, since a getter of an ORM's entity may query the database. A
- * strict schema is the exception: only a getter's real value shows whether such a schema declares it.
+ * Returns `copied` with the values of the getters that the schema declares, or `copied` itself if there are none. A getter named `type` is
+ * skipped unless `hasOwnType`, since that field otherwise holds the event type.
  */
 export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnType: boolean): Probing<Fields> {
   let fields = copied;
@@ -27,8 +36,7 @@ export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnTy
     for (const paths of byName([...ownerOf.keys()])) {
       const probe = new FieldProbe(fields, null);
       if (!(yield* probe.rejectsNonsense(paths))) continue;
-      // A strict schema rejects the probe's nonsense value under any field name, so that rejection does not show that it declares the
-      // getter. It then counts as declared only if the schema accepts the getter's real value.
+      // If the schema also rejects a field with an invented name, it is strict, and the rejection above proves nothing about this getter.
       const isDeclared = !(yield* probe.rejectsNonsense(paths.map(unknownSiblingOf)));
       const candidate = copyOf(fields);
       let inner: Owner[];
@@ -44,7 +52,7 @@ export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnTy
         continue;
       }
       if ((yield* outputFor(candidate)) !== null) [fields, owners] = [candidate, owners.concat(inner)];
-      // The schema rejects the value of a getter that it declares. Returning that value makes the caller refuse the event.
+      // A declared getter has an invalid value. The value is kept, so that the caller's validation reports it to the application.
       else if (isDeclared) return candidate;
     }
   }
@@ -54,8 +62,8 @@ export function* withGetters(copied: Fields, { value, copy }: Original, hasOwnTy
 type Owner = [getter: FieldPath, owner: Fields];
 
 /**
- * Finds the inherited members of `original`, at any depth, that `copied` lacks. Returns the path of each, with the object to read it from.
- * An object with `toJSON` is skipped, since it chooses its own fields.
+ * Finds the getters and other inherited members that were lost when `original` was copied, at any depth. Returns each one's path, and the
+ * object that has it. An object with `toJSON` is skipped, since that method decides which fields are sent.
  */
 function ownersIn(original: unknown, copied: unknown, path: FieldPath): Owner[] {
   if (Array.isArray(original) && Array.isArray(copied))

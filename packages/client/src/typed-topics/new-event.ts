@@ -10,6 +10,10 @@ import { sentFields } from './sent-fields.ts';
 import type { Topic } from './topic-options.ts';
 import { fieldAt, inTypeField } from './type-location.ts';
 
+/**
+ * Implements a topic definition's `event()`: validates the value, chooses the fields to send, and computes the record key. With an
+ * asynchronous schema, the result holds a pending validation, which `publish` awaits.
+ */
 export function newEvent(topic: Topic, type: string, value: unknown, options: unknown): OutgoingEvent {
   const schema = topic.schemas.get(type);
   if (schema === undefined)
@@ -23,8 +27,8 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
   const { codec, location, keyHeader } = topic;
   const isJson = codec.decode === undefined;
   if (!isJson && codec.encode === undefined) throw invalid('its codec has no encode');
-  // Consumers apply the schema to the JSON that they receive. So the JSON form of the value is validated here too, and the event carries
-  // the schema's input, not its output.
+  // The value is validated in the form in which consumers will receive it. In JSON a Date arrives as a string, so a schema that demands a
+  // Date must fail here, and not later in every consumer.
   const copy = isJson ? jsonCopyOf : plainCopyOf;
   const given = copy(value);
   if (!isFields(given)) throw invalid('its value must be an object');
@@ -41,8 +45,9 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
     const sentValue = location.valueOf(type, sent.fields);
     if (isJson && sent.keyed !== sent.fields) {
       const [json, basis] = [sentValue, location.valueOf(type, sent.keyed)].map((each) => JSON.stringify(each));
-      // The outbox derives the idempotency key from `basis`, which lacks the schema's defaults. If the application changes the value after
-      // `event()`, `basis` is outdated, so the getter returns `undefined` and the key is derived from the value itself.
+      // A derived idempotency key must be the same when a handler runs again, but a default such as a random ID is not. So the outbox is
+      // given `basis`, the value without defaults, to derive the key from. If the application changes the value after `event()`, `basis` no
+      // longer describes it, and the outbox uses the changed value instead.
       Object.defineProperty(sentValue, keyBasis, { get: () => (jsonOf(sentValue) === json ? basis : undefined) });
     }
     return andThen(location.eventOf(schema, type, sent.output), (received) => ({
@@ -72,6 +77,7 @@ function warnOfVarying({ name, warnedTypes }: Topic, type: string, field: string
 function keyOf({ key: read }: Topic, event: object): string | Uint8Array | null {
   const key = read === undefined ? null : read(event);
   if (typeof key === 'string' || key === null || key instanceof Uint8Array) return key;
-  // `undefined` is refused and not taken as "no key", since the event would silently lose its order.
+  // A key function that returns `undefined` has probably read a missing field. That is refused, since an event without a record key may go
+  // to any partition, and would lose its order.
   return Number.isFinite(key) ? String(key) : fail('key', 'a function that returns text, a number, bytes or null', key);
 }

@@ -11,6 +11,7 @@ type Result = SchemaResult<object>;
 /** Returns the rules and the decoder with which a consumer reads the topic's records. */
 export function recordFormatOf(topic: Topic): RecordFormat {
   const { codec, location, dedup, tombstones } = topic;
+  /** Maps each validated event to what the codec decoded, so that the deduplicator can see the value before the schema changed it. */
   const payloads = new WeakMap<object, unknown>();
   const payloadOf = codec.decode && ((event: unknown) => payloads.get(event as object) ?? null);
   return {

@@ -1,3 +1,14 @@
+/**
+ * Decides which fields an event carries.
+ *
+ * The schema runs twice: in `event()`, and again in each consumer. So neither its output nor its input can be sent unchanged:
+ *
+ * - With the output, a transform would apply twice. An amount that the schema converts from euros to cents would be converted again.
+ * - With the input, a field that the schema strips, such as a password, would reach Kafka. Each consumer would also compute its own value
+ *   for a default, such as a random ID.
+ *
+ * The event therefore carries the input, without the stripped fields and with the defaults filled in. `field-probe.ts` finds those fields.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import {
   type FieldPath,
@@ -12,10 +23,6 @@ import { copyOf, type Fields, isFields, plainCopyOf } from './event-fields.ts';
 import { byName, differences, FieldProbe, outputFor, type Parts, without } from './field-probe.ts';
 import { type Original, withGetters } from './getters.ts';
 
-// Decides which fields an event carries. Consumers validate what they receive, so sending the schema's output would apply its transforms
-// twice. Sending the given value unchanged would publish the fields that the schema strips, and let each consumer compute its own defaults,
-// such as a random ID. So the event carries the given value without the stripped fields and with the defaults filled in. field-probe.ts
-// explains how those fields are found.
 
 export interface SentFields {
   /** The fields to send. */
@@ -39,15 +46,16 @@ interface Format {
 
 type Invalid = (problem: string) => Error;
 
-/** Returns the fields to send: the given ones and the getters that the schema declares, without what it strips, and with its defaults. */
+/** Returns the fields to send for `copied`, which is the application's value as plain data. `original` supplies its getters. */
 export function* sentFields(copied: Fields, original: Original, invalid: Invalid, format: Format): Probing<SentFields> {
   const sent = yield* declaredFields(copied, invalid, format);
   const given = yield* withGetters(copied, original, format.hasOwnType);
-  // `keyed`, the basis of a derived idempotency key, leaves the getters out, because the keys that consumers have already stored were
-  // derived without them.
+  // Earlier releases derived idempotency keys without the getters' values. `keyed` must omit them too, or an event that is published again
+  // after an upgrade would get a new key, and would be handled twice.
   return given === copied ? sent : { ...(yield* declaredFields(given, invalid, format)), keyed: sent.keyed };
 }
 
+/** Validates `given`, removes the fields that the schema strips, and adds its defaults. */
 function* declaredFields(given: Fields, invalid: Invalid, format: Format): Probing<SentFields> {
   const startMs = Date.now();
   const result = yield given;
@@ -72,8 +80,9 @@ function* declaredFields(given: Fields, invalid: Invalid, format: Format): Probi
     level = level.filter((path) => !gone.has(path)).flatMap((path) => fieldsIn(valueAt(given, path), path));
   }
   const fields = yield* withDefaults(declared, output, format);
-  // `keyed`, the basis of a derived idempotency key, has the given fields whose names are also in the output, or all given fields if that
-  // selection would change the output. This coarse rule must not change, since stored idempotency keys depend on it.
+  // The fields for the idempotency key are chosen by name: an input field is kept if the output has a field of that name. If the schema
+  // needs more than those, as when it renames one, all input fields are kept. `declared` would be more exact, but using it would change
+  // keys that consumers have already stored.
   const kept = shared(given, output) as Fields;
   const keyed = isDeepStrictEqual(kept, declared) || (yield* probe.isUnchanged(yield* outputFor(kept))) ? kept : given;
   if (isDeepStrictEqual(output, fields)) return { fields, keyed, output, varying: null };
@@ -84,8 +93,8 @@ function* declaredFields(given: Fields, invalid: Invalid, format: Format): Probi
 }
 
 /**
- * Adds the schema's defaults to `given`. A default is a field that only the output has, that the schema declares, and that the schema
- * returns unchanged when it is passed as input.
+ * Adds the schema's defaults to `given`. A field that only the output has may be a default, or the result of a transform. To tell them
+ * apart, we pass its value back as input. It is a default if the schema declares the field and gives the same output as before.
  */
 function* withDefaults(given: Fields, output: object, { isJson, hasOwnType }: Format): Probing<Fields> {
   const added = addedFields(given, output, []).filter((path) => hasOwnType || path[0] !== 'type');
@@ -106,6 +115,7 @@ function* withDefaults(given: Fields, output: object, { isJson, hasOwnType }: Fo
   return fields;
 }
 
+/** Returns the paths of the fields that the schema's output has and its input lacks. */
 function addedFields(input: unknown, output: unknown, path: FieldPath): FieldPath[] {
   if (Array.isArray(input) && Array.isArray(output))
     return input.flatMap((each, index) => addedFields(each, output[index], [...path, index]));
@@ -133,8 +143,9 @@ function asJson(value: unknown): unknown {
 }
 
 /**
- * Returns the `pathId` of an output field that holds the current time although no sent field does, so that each consumer will compute
- * another time. Comparing two outputs misses such a field, since two validations within a millisecond agree on the time.
+ * Finds an output field that the schema fills from the clock, for which each consumer would get another value. Comparing two outputs can
+ * miss it, since both may be from the same millisecond. So this returns the `pathId` of a time between `startMs` and now, unless the event
+ * itself carries such a time.
  */
 function currentTimeField(output: Parts, fields: Fields, startMs: number): string | undefined {
   const endMs = Date.now();
@@ -147,7 +158,7 @@ function currentTimeField(output: Parts, fields: Fields, startMs: number): strin
   return isSent ? undefined : [...output].find(([, part]) => isNow(part))?.[0];
 }
 
-/** The part of `input` that has a counterpart in `output`. */
+/** Returns `input` with only the fields whose names also occur at the same place in `output`. */
 function shared(input: unknown, output: unknown): unknown {
   if (Array.isArray(input) && Array.isArray(output)) return input.map((each, index) => shared(each, output[index]));
   if (!isPlainObject(input) || !isPlainObject(output)) return input;
@@ -160,6 +171,7 @@ function fieldsIn(value: unknown, path: FieldPath): FieldPath[] {
   return isPlainObject(value) ? Object.keys(value).map((name) => [...path, name]) : [];
 }
 
+/** Whether the output has this value, or a part of it, at the same path. Such a field is not stripped, and needs no probe. */
 function isInOutput(value: unknown, path: FieldPath, output: Parts): boolean {
   if (typeof value !== 'object' || value === null) return output.get(pathId(path)) === value;
   return Object.entries(value).some(([name, each]) => isInOutput(each, [...path, name], output));

@@ -1,3 +1,8 @@
+/**
+ * A topic has a schema for each event type, so a record must say which type it has. The option `type` of `defineTopic` chooses where: in
+ * the value's field `type` (the default), in another field, in a header, or nowhere if the topic has only one type. Each choice is a
+ * `TypeLocation`, which converts between a record's value, the schema's input, and the event that a handler gets.
+ */
 import type { SchemaResult } from '@sendonce/consumer';
 import { withRejectionsHandled } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
@@ -6,7 +11,7 @@ import type { EventSchema } from './types.ts';
 
 type Result = SchemaResult<object> | Promise<SchemaResult<object>>;
 
-/** Where a topic's records carry their event type, as the option `type` says, and how to convert their values accordingly. */
+/** Reads and writes events whose type is stored in one particular place. */
 export interface TypeLocation {
   readonly header?: string;
   /** The path of the field that holds the event type, if it is in the record's value. */
@@ -20,6 +25,7 @@ export interface TypeLocation {
   eventOf(schema: EventSchema, type: string, output: object): object | Promise<object>;
 }
 
+/** The default location: the event type is in the value's field `type`. */
 export const inTypeField: TypeLocation = {
   path: ['type'],
   inputOf: ({ type: _, ...fields }) => fields,
@@ -28,6 +34,7 @@ export const inTypeField: TypeLocation = {
   eventOf: (_, type, output) => withType(type, output),
 };
 
+/** The location for `type: false`: neither the record nor the handler's event names the event type. */
 const nowhere: TypeLocation = {
   inputOf: (value) => value,
   valueOf: (_, input) => input,
@@ -35,12 +42,12 @@ const nowhere: TypeLocation = {
   eventOf: (_, __, output) => output,
 };
 
-/** Maps each output of a schema to the input that it came from, for `withTypeUnlessOwn`. */
+/** Maps a schema's output to its input, which `withTypeUnlessOwn` needs in order to see whether the record had a field `type`. */
 const inputs = new WeakMap<object, Fields>();
 
 /**
- * What the locations share that keep the event type in a header, or in a field other than `type`. With these, a field named `type` may be
- * part of the payload.
+ * The base of the locations for a header and for a field other than `type`. On such topics, `type` may be an ordinary field of the
+ * application's, as in `{ type: 'credit' }`, which the event type must not overwrite.
  */
 const elsewhere: TypeLocation = {
   ...nowhere,
@@ -73,7 +80,8 @@ function atPath(path: readonly string[]): TypeLocation {
     ...elsewhere,
     path,
     valueOf: (type, input) => withField(input, path, type),
-    // A strict schema refuses the field that holds the event type unless it declares it, so a refused input is tried again without it.
+    // A strict schema that does not declare the event type's field rejects it as unknown. So a rejected input is validated again without
+    // that field, and the result with fewer issues is used.
     validate: (schema, type, input) =>
       andThen(elsewhere.validate(schema, type, input), (whole) =>
         whole.issues === undefined
@@ -86,8 +94,8 @@ function atPath(path: readonly string[]): TypeLocation {
 }
 
 /**
- * Returns a copy with the field at this path set to `text`, or removed for `undefined`. Getters stay unread, since `FieldProbe` watches
- * them.
+ * Returns a copy of `value` in which the field at this path is `text`, or is removed if `text` is `undefined`. Getters are copied without
+ * being called, since `FieldProbe` would mistake our read for the schema's.
  */
 function withField(value: unknown, [name, ...below]: readonly string[], text: string | undefined): Fields {
   const fields: PropertyDescriptorMap = Object.getOwnPropertyDescriptors(value ?? {});
@@ -103,13 +111,16 @@ function withField(value: unknown, [name, ...below]: readonly string[], text: st
 /** The result of `testSchema`. The boolean is wrapped in an object because `andThen` takes only objects. */
 type TestResult = { readonly isTrue: boolean } | Promise<{ readonly isTrue: boolean }>;
 
-/** For each schema, whether it looks for a field named `type` in its input. */
+/** Caches the result of `looksForType` for each schema. */
 const declarations = new WeakMap<EventSchema, TestResult>();
 
 /**
- * Adds the event type to a schema's output as `type`, unless that name belongs to the payload. The name belongs to the payload if the
- * output has a `type`, or if the schema declares an optional `type` that this event omits. If the schema renames the payload's `type`, the
- * name is free, and the event type is added.
+ * Adds the event type to a schema's output as the field `type`, unless the application uses that field for its own data:
+ *
+ * - If the output has a `type`, it is the application's, and is kept.
+ * - If only the input has one, the schema has renamed or stripped it, so the event type is added.
+ * - If neither has one, the schema may have an optional `type` that this event omits. A handler would mistake the event type for that
+ *   field's value, so it is added only if the schema has no such output field.
  */
 function withTypeUnlessOwn(schema: EventSchema, type: string, output: object): object | Promise<object> {
   if ('type' in output) return output;
@@ -124,6 +135,7 @@ function withTypeUnlessOwn(schema: EventSchema, type: string, output: object): o
   return andThen(isOwn, ({ isTrue }) => (isTrue ? output : withType(type, output)));
 }
 
+/** Whether the schema accesses the field `type` while it validates `sample`, which shows that it declares that field. */
 function looksForType(schema: EventSchema, sample: Fields): TestResult {
   let hasLooked = false;
   const seen = (name: PropertyKey): PropertyKey => {
@@ -137,7 +149,7 @@ function looksForType(schema: EventSchema, sample: Fields): TestResult {
   return testSchema(schema, input, () => hasLooked);
 }
 
-/** Validates `input`, and returns what `test` says of the schema's output. `test` gets `null` if the schema refuses the input or throws. */
+/** Validates `input`, and calls `test` with the schema's output, or with `null` if the schema rejects the input or throws. */
 function testSchema(schema: EventSchema, input: object, test: (output: object | null) => boolean): TestResult {
   const resultFor = (result?: SchemaResult<object>) => ({
     isTrue: test(result === undefined || result.issues !== undefined ? null : result.value),

@@ -39,8 +39,8 @@ export type EventsWith<Events extends EventSchemas, TypeOption> = {
 }[keyof Events & string];
 
 /**
- * Adds the event type to `Fields` as `type`, and to each member if `Fields` is a union. Unlike a plain intersection, it also works for
- * `Record<string, never>`, the type of an empty object.
+ * Adds the field `type` to `Fields`, or to each member if `Fields` is a union. An event without fields is a special case: its schema gives
+ * `Record<string, never>`, which forbids every field, including `type`.
  */
 export type Tagged<Type, Fields> =
   Fields extends Readonly<Record<string, never>>
@@ -56,10 +56,10 @@ export type TaggedUnlessOwn<Type, Fields> = Fields extends unknown
     : Tagged<Type, Fields>
   : never;
 
-/** The value that `event()` takes for a schema with this input. `type` may be left out even if the schema declares it. */
+/** The value that `event()` takes: the schema's input without `type`, which is already the first argument of `event()`. */
 export type EventFields<Fields> = Fields extends { readonly type: unknown } ? Omit<Fields, 'type'> : Fields;
 
-/** Where a record carries its event type: in a header, in a field of its value, or with `false` nowhere, if the topic has only one type. */
+/** Where a record carries its event type: in a header, or in a field of its value. Use `false` if the topic has only one type. */
 export type TypeSource = { readonly header: string } | { readonly jsonPointer: string } | false;
 
 /** Converts between a schema's input and a record's value. It never sees a tombstone. */
@@ -70,7 +70,7 @@ export interface TopicCodec {
   decode?(bytes: Buffer, context: CodecContext): unknown;
 }
 
-/** The options of `dedup` that can differ between a group's topics. */
+/** The deduplication options that a topic can set for itself, in place of the consumer's. */
 export type TopicDedup = Pick<
   DeduplicatorOptions<never, ConsumerMessage & { readonly decodedValue?: unknown }>,
   'key' | 'tenant' | 'fingerprint'
@@ -111,7 +111,7 @@ export interface DefineTopicOptions<
   readonly tombstones?: Tombstones | undefined;
 }
 
-/** The other fields of an event to publish, such as `idempotencyKey` and `headers`. */
+/** The third argument of `event()`: what an event has besides its topic and value, such as `idempotencyKey` and `headers`. */
 export type EventOptions = Omit<OutgoingEvent, 'topic' | 'value' | 'headers' | 'at'> & {
   /** The record's headers. A header whose value is `undefined` is left out. */
   readonly headers?:
