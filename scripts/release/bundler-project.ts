@@ -1,8 +1,4 @@
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { repositoryRoot } from '../workspaces.ts';
-
-const page = readFileSync(join(repositoryRoot, 'docs/reference/installation.md'), 'utf8');
+import { nextApp } from './next-app.ts';
 
 /** Sends and reads a record in every compression, and says which native packages that has loaded. */
 const work = `import { createConsumer } from 'sendonce/consumer';
@@ -33,7 +29,7 @@ export async function useEveryCodec() {
 }
 `;
 
-/** The files of the project that the release rehearsal bundles. The route that publishes is the manual's. */
+/** The files of the project that the release rehearsal bundles. */
 export const bundlerProject: Readonly<Record<string, string>> = {
   'package.json': '{ "private": true }',
   'work.mjs': work,
@@ -45,7 +41,28 @@ void useEveryCodec().then((result) => console.log(result));
   'app/codecs/route.js': `import { useEveryCodec } from '../../work.mjs';
 export const POST = async () => new Response(await useEveryCodec());
 `,
-  'app/orders/route.js': /```js\n(\/\/ app\/orders\/route\.js\n.*?)```/s.exec(page)![1]!,
+  ...nextApp,
+  'copies.mjs': `import { createRequire } from 'node:module';
+import pg from 'pg';
+import * as esm from 'sendonce';
+import { createMemoryCluster } from 'sendonce/transport-memory';
+
+const copies = [esm, ...['./minified.cjs', './node_modules/sendonce/dist/index.cjs'].map(createRequire(import.meta.url))];
+const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
+const kafka = createMemoryCluster();
+const transactionOf = async (db) => (await db.query('SELECT txid_current() AS id')).rows[0].id;
+let pairs = 0;
+for (const { createClient } of copies) {
+  const sendonce = await createClient({ kafka, postgres: pool, relay: false });
+  await sendonce.transaction(async ({ client }) => {
+    for (const joined of new Set(copies.map((copy) => copy.joined)))
+      if ((await transactionOf(joined(pool))) === (await transactionOf(client))) pairs++;
+  });
+  await sendonce.close();
+}
+await pool.end();
+console.log(pairs, 'pairs have joined');
+`,
   'webpack.cjs': `require('webpack')({ entry: './main.mjs', target: 'node', mode: 'production' }, (error, stats) => {
   if (error) throw error;
   console.log(stats.toString('errors-warnings'));

@@ -48,3 +48,16 @@ test('in virtual time', async () => {
   await runtime.runUntilSettled(producer.close());
   expect(cluster.records('payments')).toHaveLength(1);
 });
+
+test('service code that is loaded after a module reset finds the running handler', async () => {
+  const kafka = createMemoryCluster({ topics: { payments: {}, receipts: {} } });
+  const sendonce = await require('@sendonce/client').createClient({ kafka });
+  jest.resetModules();
+  const { currentContext } = require('@sendonce/client');
+  const handle = () => currentContext()?.publish({ topic: 'receipts', value: 'paid' });
+  await sendonce.consume({ groupId: 'ledger', topics: ['payments'], dedup: { store: memoryStore() }, handle });
+  await sendonce.publish(record);
+  await kafka.untilConsumed('ledger', { timeoutMs: 20_000 });
+  await sendonce.close();
+  expect(kafka.records('receipts')).toHaveLength(1);
+}, 30_000);

@@ -10,8 +10,13 @@ export function cleanEnvironment(): NodeJS.ProcessEnv {
 }
 
 /** Runs a program to its end, and resolves with all that it printed. */
-export async function run(program: string, args: readonly string[], cwd: string): Promise<string> {
-  const options = { cwd, env: cleanEnvironment(), maxBuffer: 64 * 1024 * 1024 };
+export async function run(
+  program: string,
+  args: readonly string[],
+  cwd: string,
+  variables: NodeJS.ProcessEnv = {},
+): Promise<string> {
+  const options = { cwd, env: { ...cleanEnvironment(), ...variables }, maxBuffer: 64 * 1024 * 1024 };
   try {
     const { stdout, stderr } = await promisify(execFile)(program, args, options);
     return stdout + stderr;
