@@ -1,20 +1,20 @@
 name: Release
-# With changesets on main it opens a pull request that raises the versions; when that is merged it publishes the packages.
+# Runs only on request, on main. While changesets exist, it opens a pull request that raises the versions. Run it again after merging that, to publish.
 # Set up once:
 # - Add the repository secret `NPM_TOKEN` for the first release. Afterwards, make `release.yml` each package's trusted
 #   publisher on npm, and remove the token.
 # - Allow workflows to create pull requests, under Settings, Actions.
-# - In a fork, replace the `@sendonce/` scope and run `npm install`. The workflow fills in the repository URL. npm
-#   signs provenance only for public repositories.
+# - In a fork, replace the name `sendonce` and the `@sendonce/` scope, and run `npm install`. The workflow fills in the
+#   repository URL. npm signs provenance only for public repositories.
 on:
-  push:
-    branches: [main]
+  workflow_dispatch:
 permissions: {}
 concurrency:
   group: release
 jobs:
   # Runs all of the project's code, and may change nothing. What it packed is what is published.
   test:
+    if: github.ref == 'refs/heads/main'
     runs-on: ubuntu-24.04
     timeout-minutes: 120 # the limits of the CI and nightly jobs together
     permissions:
@@ -30,13 +30,22 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version-file: .node-version
-      - run: sudo env "PATH=$PATH" bash .ci/run
-      - run: sudo env "PATH=$PATH" npm test -- --project long
-      - run: sudo chown -R "$USER" .
+      - run: npm ci --ignore-scripts
       - id: mode
         uses: changesets/action/select-mode@8488615a623b1b9c987934bb89eae8af6a946ac1 # v2.1.1
       - if: steps.mode.outputs.mode == 'publish'
-        run: node scripts/release/for-publication.ts "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" && npm run build
+        run: |
+          sudo env "PATH=$PATH" bash .ci/run
+          sudo env "PATH=$PATH" npm test -- --project long
+          sudo chown -R "$USER" .
+      - if: steps.mode.outputs.mode == 'publish'
+        run: node scripts/release/for-publication.ts "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" && npm run tarballs
+      - if: steps.mode.outputs.mode == 'publish'
+        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: sendonce
+          path: tarballs/sendonce-[0-9]*.tgz
+          if-no-files-found: error
       - id: pack
         if: steps.mode.outputs.mode == 'publish'
         uses: changesets/action/pack@8488615a623b1b9c987934bb89eae8af6a946ac1 # v2.1.1
@@ -71,6 +80,9 @@ jobs:
     permissions:
       contents: write # tags and releases
       id-token: write # provenance, and publishing without a token
+    env:
+      # npm signs provenance for public repositories alone.
+      NPM_CONFIG_PROVENANCE: ${{ !github.event.repository.private }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -82,9 +94,16 @@ jobs:
       - run: '[ -z "$NPM_TOKEN" ] || npm config set "$(npm config get registry | sed s/^https://):_authToken=$NPM_TOKEN"'
         env:
           NPM_TOKEN: ${{ secrets.NPM_TOKEN }}
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: sendonce
+          path: tarballs
+      # Changesets knows only workspaces, and sendonce is the root. It goes first, because a repeated run reaches this job only while
+      # a workspace is unpublished. The release rehearsal runs these lines.
+      - name: Publish sendonce
+        run: |
+          version=$(node -p "require('./package.json').version")
+          [ "$(npm view "sendonce@$version" version 2>/dev/null)" = "$version" ] || npm publish "./tarballs/sendonce-$version.tgz" --access public
       - uses: changesets/action/publish@8488615a623b1b9c987934bb89eae8af6a946ac1 # v2.1.1
         with:
           pack-dir-artifact-id: ${{ needs.test.outputs.packages }}
-        env:
-          # npm signs provenance for public repositories alone.
-          NPM_CONFIG_PROVENANCE: ${{ !github.event.repository.private }}

@@ -20,17 +20,19 @@ export function withRepositoryLinks(markdown: string, file: string, repository: 
  * its provenance, so it is written when it is known: whoever publishes from a copy of their own has another one.
  */
 export function prepareForPublication(repository: string): void {
-  for (const { folder } of publishedWorkspaces()) {
+  for (const folder of ['', ...publishedWorkspaces().map((workspace) => workspace.folder)]) {
     const manifestFile = join(repositoryRoot, folder, 'package.json');
     const manifest = {
       ...(JSON.parse(readFileSync(manifestFile, 'utf8')) as object),
+      // The root, which is the package `sendonce`, is private until now, so that nobody publishes a working tree by mistake.
+      private: undefined,
       homepage: `${repository}/tree/HEAD/${folder}#readme`,
       bugs: `${repository}/issues`,
-      repository: { type: 'git', url: `git+${repository}.git`, directory: folder },
+      repository: { type: 'git', url: `git+${repository}.git`, directory: folder || undefined },
     };
     writeFileSync(manifestFile, `${JSON.stringify(manifest, null, 2)}\n`);
     const page = join(repositoryRoot, folder, 'README.md');
-    writeFileSync(page, withRepositoryLinks(readFileSync(page, 'utf8'), `${folder}/README.md`, repository));
+    writeFileSync(page, withRepositoryLinks(readFileSync(page, 'utf8'), posix.join(folder, 'README.md'), repository));
   }
 }
 

@@ -23,11 +23,12 @@ import { examplesOf } from '../docs/examples.ts';
 import { localLinksOf } from '../docs/links.ts';
 import { entryPointsOf, type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 import { describeBundlers } from './bundlers.testkit.ts';
+import { itPublishes } from './registry.testkit.ts';
 import { run } from './run-program.ts';
 
 /**
- * A release without the last step: in a copy of what is committed the versions are raised and every check runs again, then the packages are
- * packed, installed in an empty project, and used there as people use them. Nothing is asked of a registry by our packages' names.
+ * Rehearses a release: in a copy of what is committed the versions are raised and every check runs again, then the packages are
+ * packed, installed in an empty project, and used there as people use them. Only a registry on loopback sees our packages' names.
  */
 const folder = mkdtempSync(join(tmpdir(), 'sendonce-release-'));
 const copy = join(folder, 'copy');
@@ -77,7 +78,7 @@ async function runJest(where: string, scope: string, node = process.execPath): P
   writeFileSync(join(root, 'example.test.js'), code.replaceAll('@sendonce/', `${scope}/`));
   const jest = [join(where, 'node_modules/jest/bin/jest.js'), '--rootDir', root, '--detectOpenHandles'];
   const output = await run(node, jest, where);
-  expect(output).toContain('3 passed');
+  expect(output).toContain('4 passed');
   expect(output).not.toContain('open handle');
 }
 
@@ -189,7 +190,7 @@ describe('the release', () => {
 
   it('is packed with its changelogs, its repository, and links that lead there', async () => {
     await run('node', ['scripts/release/for-publication.ts', repository], copy);
-    await run('npm', ['run', 'build'], copy);
+    await run('npm', ['run', 'tarballs'], copy);
     // As the workflow packs them, but for the list of what is to be published: that one asks the registry.
     const releases = published.map(({ folder, manifest: { name } }) => {
       const { version } = JSON.parse(readFileSync(join(copy, folder, 'package.json'), 'utf8')) as Manifest;
@@ -214,6 +215,8 @@ describe('the release', () => {
       expect(links.filter((target) => target !== '')).toEqual([]);
     }
   }, 600_000);
+
+  itPublishes(join(folder, 'published'), copy);
 });
 
 describe('the packages in an empty project', () => {
