@@ -39,7 +39,7 @@ export interface ClientAttempt extends AttemptOwner {
  * Returns the client's data for an attempt (one run of a handler or of a transaction's function), or `null` if the attempt belongs to a
  * deduplicator that is used without a client, or to another version of sendonce.
  */
-export function clientPartOf(attempt: object | null): ClientAttempt | null {
+export function clientPartOf(attempt: Attempt | null): ClientAttempt | null {
   // Only the client calls `setOwner`.
   return attempt instanceof Attempt ? (attempt.owner as ClientAttempt | null) : null;
 }

@@ -11,7 +11,6 @@
  * Finding an attempt does not prove that it is running. Timers, queues and pools inherit the async context of the code that created them, and
  * keep it after that code's transaction has ended. Callers therefore check {@link Attempt.isRunning}, or leave it to the session to refuse.
  */
-
 import { callSite } from '../model/call-site.ts';
 import type { Claim } from '../model/claim.ts';
 import { otherVersionError, sharedInVersion } from '../model/copies.ts';
@@ -34,8 +33,10 @@ export interface NestedScope {
   readonly client: unknown;
 }
 
-/** What the async context holds: an attempt, and how the running code relates to it. The attempt may be another version's. */
+/** What the async context holds: an attempt, and how the running code relates to it. */
 export interface Scope extends AnyScope {
+  /** This may be another version's attempt. Check `instanceof Attempt` before you use a member that {@link AnyAttempt} lacks. */
+  readonly attempt: Attempt | null;
   /** The innermost `sendonce.transaction` that the code is in, within the attempt's transaction. */
   readonly nested?: NestedScope;
   readonly mark?: CallbackMark;
@@ -109,7 +110,7 @@ class LocalAttempt implements AnyAttempt {
   }
 
   /** The attempt in whose transaction the caller's statements belong, or `null`. That attempt may have ended, or be another version's. */
-  static joinable({ attempt, side }: Scope = Attempt.scope()): AnyAttempt | null {
+  static joinable({ attempt, side }: Scope = Attempt.scope()): Attempt | null {
     return side === 'inside' && attempt?.session ? attempt : null;
   }
 
