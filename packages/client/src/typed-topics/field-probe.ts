@@ -16,7 +16,6 @@ import { type FieldPath, holderOf, type Probing, pathId, visitParts } from '@sen
 import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
 import { copyOf, type Fields } from './event-fields.ts';
 
-
 /** A schema's output, flattened for comparison. It maps the `pathId` of each nested value to that value. */
 export type Parts = ReadonlyMap<string, unknown>;
 

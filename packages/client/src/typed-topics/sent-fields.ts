@@ -23,7 +23,6 @@ import { copyOf, type Fields, isFields, plainCopyOf } from './event-fields.ts';
 import { byName, differences, FieldProbe, outputFor, type Parts, without } from './field-probe.ts';
 import { type Original, withGetters } from './getters.ts';
 
-
 export interface SentFields {
   /** The fields to send. */
   readonly fields: Fields;
