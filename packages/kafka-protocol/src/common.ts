@@ -39,6 +39,7 @@ export {
 } from './log/logger.ts';
 export { reasonOf } from './log/reason.ts';
 export { groupBy, type Resolvers, withResolvers } from './runtime/newer-builtins.ts';
+export { sharedByCopies } from './runtime/platform/shared-state.ts';
 export {
   afterMicrotasks,
   captureContext,
