@@ -39,6 +39,12 @@ interface Internals {
   readonly _requestHandler?: { readonly dataloader?: { readonly options?: Loaders } };
 }
 
+const unsupportedClient = `needs Prisma 7, or 6.19 with engineType = "client", and the adapter @prisma/adapter-pg. Prisma's Rust engine cannot join. To leave it:
+1. Run: npm install prisma@6.19 @prisma/client@6.19 @prisma/adapter-pg@6.19
+2. In the generator block of schema.prisma, set engineType = "client"
+3. Run: npx prisma generate
+4. Import PrismaPg from @prisma/adapter-pg, and use joined(new PrismaClient({ adapter: new PrismaPg({ connectionString }) })). If that URL has ?schema=NAME, also pass { schema: 'NAME' } as PrismaPg's second argument`;
+
 /** The Prisma engines and client prototypes that have already been patched. */
 const patched = new WeakSet<object>();
 
@@ -48,7 +54,7 @@ export function joinPrisma(prisma: object): void {
   const loaders = handler?.dataloader?.options;
   // Prisma's Rust engine is refused, because it calls the adapter without the caller's async context.
   if (engine?.name !== 'ClientEngine' || factory?.adapterName !== '@prisma/adapter-pg' || !loaders?.batchBy)
-    invalid('joined', 'needs Prisma 7, or 6.19 with engineType = "client", and the adapter @prisma/adapter-pg');
+    invalid('joined', unsupportedClient);
   if (patched.has(engine)) return;
   patched.add(engine);
   const database = databaseOf(factory.config);
