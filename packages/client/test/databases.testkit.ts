@@ -45,3 +45,10 @@ export function allowQueuedQueries(): void {
     process.noDeprecation = false;
   });
 }
+
+/** Returns `newDatabase` for databases in UTC, which is Sequelize's default, whatever the machine's time zone. */
+export const inUtc = (newDatabase) => async () => {
+  const database = await newDatabase();
+  await database.pool.query(`ALTER DATABASE ${database.name} SET timezone = 'UTC'; SET timezone = 'UTC'`);
+  return database;
+};

@@ -60,8 +60,11 @@ export function openPg({ pool }, wrap) {
   };
 }
 
-/** What holds for every library. `open` gives `add(run, leg, transaction?)`, `has(run, leg)` and `transaction(work)`. */
-export function itJoins(newDatabase, open) {
+/**
+ * What holds for every library. `open` gives `add(run, leg, transaction?)`, `has(run, leg)` and `transaction(work)`. `sharesPool` is whether
+ * the library uses the client's pool, on which alone the client sees writes without `joined`.
+ */
+export function itJoins(newDatabase, open, { sharesPool = true } = {}) {
   it('has one effect, with inner transactions as savepoints, and `outside` repeats without a warning', async () => {
     const { handle, add, transaction, legs, sendonce, kafka, said } = await startService(newDatabase, open);
     const book = (id, leg, end) =>
@@ -142,19 +145,20 @@ export function itJoins(newDatabase, open) {
     expect(said('SENDONCE_LATE_WORK')).toHaveLength(1);
   });
 
-  it('without `joined`, warns once of a write and names its place, but not of a read', async () => {
-    const { handle, add, has, legs, said, sendonce } = await startService(newDatabase, open, (same) => same);
-    await sendonce.transaction(() => has('a', '1'));
-    await add('a', '0');
-    expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
-    await handle('ab', async (id) => {
-      await add(id, '1');
+  if (sharesPool)
+    it('without `joined`, warns once of a write and names its place, but not of a read', async () => {
+      const { handle, add, has, legs, said, sendonce } = await startService(newDatabase, open, (same) => same);
+      await sendonce.transaction(() => has('a', '1'));
+      await add('a', '0');
+      expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([]);
+      await handle('ab', async (id) => {
+        await add(id, '1');
+      });
+      expect(await legs()).toEqual(['a0', 'a1', 'b1']);
+      expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([
+        expect.stringMatching(/insert into \S*legs"?, at .*test.joined[\w.-]+:\d+.*joined\(\)/i),
+      ]);
     });
-    expect(await legs()).toEqual(['a0', 'a1', 'b1']);
-    expect(said('SENDONCE_ESCAPED_WRITE')).toEqual([
-      expect.stringMatching(/insert into \S*legs"?, at .*test.joined[\w.-]+:\d+.*joined\(\)/i),
-    ]);
-  });
 
   it('reads, calls and writes, also in an inner transaction; the function of a call is outside', async () => {
     const { handle, add, has, transaction, legs, said } = await startService(newDatabase, open);

@@ -23,6 +23,8 @@ import type { DestinationCheck } from '../session/sender.ts';
 /** The part of `pg`'s pool that the destination check uses. */
 export interface JoinedPool {
   readonly options?: { readonly options?: unknown };
+  /** Set if a library may send settings of its own on each new connection, as Sequelize does with its time zone. */
+  readonly setsUpSessions?: true;
   query(sql: string): Promise<{ readonly rows: readonly Row[] }>;
 }
 
@@ -40,10 +42,16 @@ interface Difference {
 
 const unknown: Difference = { text: 'a pool could not be asked what it reaches' };
 
-/** Identifies a connection's destination. All columns are text, so that the application's type parsers do not change them. */
+/**
+ * Identifies a connection's destination. All columns are text, so that the application's type parsers do not change them. One time zone has
+ * many names, so `offsets` identifies it by its offsets on 1 January and 1 July.
+ */
 const selectDestination = `${onPrimary} SELECT pg_catalog.concat(oid, ' ', datname) AS database,
   CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time())::numeric(20, 3)::text END AS server,
-  pg_catalog.array_to_string(pg_catalog.current_schemas(false), ', ') AS search_path, current_user::text AS role
+  pg_catalog.array_to_string(pg_catalog.current_schemas(false), ', ') AS search_path, current_user::text AS role,
+  pg_catalog.current_setting('TimeZone') AS timezone,
+  ARRAY(SELECT pg_catalog.date_part('timezone', pg_catalog.date_trunc('year', pg_catalog.now()) + later)
+    FROM pg_catalog.unnest('{0, 6 months}'::interval[]) later)::text AS offsets
 FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()`;
 
 interface Comparison {
@@ -119,11 +127,16 @@ function differenceOf(
   database: PgDatabase<PostgresClient>,
 ): Difference | null {
   if (!isSameDatabase(theirs, ours)) return { isOtherDatabase: true, text: 'it reaches another server or database' };
-  const differences = ['search_path', 'role']
+  const hasOtherZone = pool.setsUpSessions && theirs.offsets !== ours.offsets;
+  const differences = ['search_path', 'role', ...(hasOtherZone ? ['timezone'] : [])]
     .filter((name) => theirs[name] !== ours[name])
     .map((name) => `its ${name} is "${theirs[name]}", but they run with "${ours[name]}"`);
   if (differences.length > 0) return { text: differences.join(', and ') };
-  const hasSameOptions = (pool.options?.options ?? '') === (database.startOptions ?? '');
+  const [theirOptions, ourOptions] = [String(pool.options?.options ?? ''), String(database.startOptions ?? '')];
+  // The client's pool needs further `options` to match the settings that a library sends.
+  const hasSameOptions = pool.setsUpSessions
+    ? ` ${ourOptions} `.includes(theirOptions && ` ${theirOptions} `)
+    : theirOptions === ourOptions;
   return hasSameOptions ? null : { text: 'the pools have different "options"' };
 }
 

@@ -11,7 +11,7 @@ export function noTransactionError(): SendonceError {
 
 /**
  * An open transaction: a `pg` client after BEGIN, a PGlite transaction, a handler's `client`, or what Drizzle, Kysely,
- * TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js passes to its transaction callback.
+ * TypeORM, Prisma, Knex, Sequelize, pg-promise, MikroORM or postgres.js passes to its transaction callback.
  */
 export type OutboxClient =
   | { query(sql: string, parameters: string[]): Promise<unknown> }
@@ -107,6 +107,8 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
       return connection.query(sql, parameters);
     };
   }
+  // A pg-promise transaction. Given plain text, it would put the parameters into the SQL, where `intercept` does not look for its mark.
+  if (has('txIf')) return (text, values) => client.query!({ text, values });
   // A postgres.js transaction.
   if (has('unsafe')) return (sql, parameters) => client.unsafe!(sql, parameters);
   // pg's Pool is in no transaction. It is refused without a query, which could wait for ever for the connection that the caller holds.
@@ -116,7 +118,7 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
   // A pg client, a PGlite transaction or a TypeORM manager.
   if (has('query')) return (sql, parameters) => client.query!(sql, parameters);
   throw new ConfigError(
-    'The transaction must be one of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js.',
+    'The transaction must be one of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, pg-promise, MikroORM or postgres.js.',
     ['client'],
   );
 }

@@ -6,7 +6,7 @@
  * handler's client to every repository would mean rewriting them. So `joined` intercepts the point at which a library takes a connection:
  *
  * 1. The library asks for a connection: through `connect` or `query` on a pool (`pg/pool-view.ts`), `createQueryRunner` in TypeORM
- *    (`typeorm.ts`), or Prisma's adapter (`joined-prisma.ts`).
+ *    (`typeorm.ts`), Prisma's adapter (`joined-prisma.ts`), or the library's own pool (`lent-connection.ts`).
  * 2. `joinedConnection` looks in the async context for an attempt: a run of a handler or of `sendonce.transaction`. If there is none, or
  *    the code runs in `outside()`, the library gets a connection from its own pool as usual.
  * 3. Otherwise the library gets a client that shares the attempt's connection. Its statements pass through sendonce's wrapper around that
@@ -23,27 +23,42 @@ import { Attempt } from '../session/attempt.ts';
 import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 import { joinPrisma, refusePrismaAdapter } from './joined-prisma.ts';
+import { joinKnex } from './knex.ts';
+import { joinPgPromise } from './pg-promise.ts';
+import { joinSequelize } from './sequelize.ts';
 import { joinTypeorm } from './typeorm.ts';
 
 /**
- * Makes a `pg` pool, a TypeORM `DataSource` or a `PrismaClient` work in the transaction of the running handler or `sendonce.transaction`,
- * where its own transactions become savepoints. Elsewhere it works as before. A data source or Prisma client is changed in place, so that
- * its repositories and extensions join too. A pool is not changed: only the pool that this function returns joins.
+ * Makes a `pg` pool, a TypeORM `DataSource`, a `PrismaClient`, a Sequelize or Knex instance, or a pg-promise database work in the transaction
+ * of the running handler or `sendonce.transaction`, where its own transactions become savepoints. Elsewhere it works as before. A pool is not
+ * changed: only the pool that this function returns joins. The others are changed in place, so that their models and repositories join too.
  *
  * ```ts
  * const db = drizzle({ client: joined(pool) });
  * ```
  * @throws {ConfigError} for any other object.
  */
-export function joined<Database extends PostgresPool | { createQueryRunner(): unknown } | { $connect(): unknown }>(
-  database: Database,
-): Database {
+export function joined<
+  Database extends
+    | PostgresPool
+    | { createQueryRunner(): unknown }
+    | { $connect(): unknown }
+    | { getQueryInterface(): unknown }
+    | { queryBuilder(): unknown }
+    | { readonly $pool: unknown },
+>(database: Database): Database {
   const has = (method: string): boolean => typeof (database as Record<string, unknown> | null)?.[method] === 'function';
   if (has('$connect')) joinPrisma(database);
   else if (has('createQueryRunner')) joinTypeorm(database);
+  else if (has('getQueryInterface')) joinSequelize(database);
+  else if (has('queryBuilder') && has('raw')) joinKnex(database);
+  else if (has('txIf') && '$pool' in database) joinPgPromise(database);
   else if (has('connect') && has('query') && !has('escapeLiteral')) return joinedPool(database);
   else
-    invalid('joined', "takes pg's Pool, a TypeORM DataSource or a PrismaClient. Give Drizzle or Kysely a joined pool");
+    invalid(
+      'joined',
+      "takes pg's Pool, a TypeORM DataSource, a PrismaClient, a Sequelize or Knex instance, or a pg-promise database. Give Drizzle or Kysely a joined pool",
+    );
   return database;
 }
 

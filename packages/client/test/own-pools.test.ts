@@ -1,0 +1,27 @@
+/** That Sequelize, pg-promise and Knex join at all. The rest is in own-pools.long.test.ts. */
+import { expect, it } from 'vitest';
+import { inUtc, useDatabases } from './databases.testkit.ts';
+import { startService } from './joined.testkit.ts';
+import { openKnex, openPgPromise, openSequelize } from './own-pools.testkit.ts';
+
+const newDatabase = inUtc(useDatabases());
+
+it.each([
+  ['Sequelize', openSequelize],
+  ['pg-promise', openPgPromise],
+  ['Knex', openKnex],
+])('the rows and events of a joined %s commit only with the transaction', async (_, open) => {
+  const { sendonce, add, transaction, legs, kafka, warnings } = await startService(newDatabase, open);
+  async function book(id) {
+    await add(id, '1');
+    await transaction((tx) =>
+      add(id, '2', tx).then(() => sendonce.publish({ topic: 'invoices', value: id }, { transaction: tx })),
+    );
+    if (id === 'a') throw new Error('declined');
+  }
+  await expect(sendonce.transaction(() => book('a'))).rejects.toThrow('declined');
+  await sendonce.transaction(() => book('b'));
+  await sendonce.idle();
+  const events = kafka.records('invoices').map(({ value }) => String(value));
+  expect([await legs(), events, warnings()]).toEqual([['b1', 'b2'], ['b'], []]);
+});

@@ -1,0 +1,79 @@
+/**
+ * Lends the handler's connection to a library that normally opens its own: Sequelize, pg-promise or Knex.
+ *
+ * Such a library treats a connection as its property. It stores its state there, such as a transaction's ID, and expects the type parsers with
+ * which it would have opened it. But the real connection belongs to the client's pool, and all of a handler's transactions share it. So each
+ * checkout is an object of its own, which keeps what the library writes on it, and passes the library's parsers with every query.
+ */
+import type { PostgresClient } from '../pg/pg-connection.ts';
+import { Attempt } from '../session/attempt.ts';
+import type { JoinedPool } from './destination.ts';
+import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
+
+type Method = (...args: unknown[]) => unknown;
+
+/** What an adapter knows of a library's own pool. Its members are read at each checkout, since a library may learn its settings late. */
+export interface LibraryPool extends JoinedPool {
+  readonly setsUpSessions: true;
+  /** The options with which the library creates a `pg` client. */
+  readonly options: Address & { readonly options?: unknown; readonly types?: unknown };
+}
+
+/** The first argument of `pg`'s `query`, unless that is text. Only a cursor or a stream has `submit` and `_result`. */
+interface Query {
+  readonly types?: unknown;
+  readonly submit?: unknown;
+  readonly _result?: { _types?: unknown };
+}
+
+const lent = new WeakSet<object>();
+
+/** Whether the connection is from {@link lentConnection}, so that it must not be returned to the library's pool. */
+export function isLent(connection: object): boolean {
+  return lent.has(connection);
+}
+
+/** Returns a connection in the caller's transaction, with the properties of `state`, or `null` if the caller is in no transaction. */
+export function lentConnection(pool: LibraryPool, state: object = {}): PostgresClient | null {
+  if (Attempt.joinable() === null) return null;
+  const { options } = pool;
+  const shared = joinedConnection(databaseOf(options), () => pool)!;
+  const query = queryWith.bind(null, shared.query as Method, options.types);
+  // The transaction handles a lost connection. The library's listener would look for its state on the real connection, and throw.
+  const unlessError =
+    (method: string): Method =>
+    (event, listener) => {
+      if (event !== 'error') Reflect.get(shared, method).call(shared, event, listener);
+      return connection;
+    };
+  const own: object = { ...state, query, on: unlessError('on'), removeListener: unlessError('removeListener') };
+  const connection = new Proxy(own, { get: (_, name) => Reflect.get(Object.hasOwn(own, name) ? own : shared, name) });
+  lent.add(connection);
+  return connection as PostgresClient;
+}
+
+function queryWith(send: Method, types: unknown, given: string | Query, ...rest: unknown[]): unknown {
+  if (typeof given !== 'string' && given.submit !== undefined) {
+    if (given._result !== undefined) given._result._types ??= types;
+    return send(given, ...rest);
+  }
+  // `pg` leaves its callback on a config object, and pg-promise reuses that object for a prepared statement.
+  const config =
+    typeof given === 'string' ? { text: given, types } : { ...given, types: given.types ?? types, callback: undefined };
+  const callback = rest.find((each) => typeof each === 'function');
+  // The callback is not passed on, because a connection on PGlite takes none.
+  const result = send(config, rest[0] === callback ? undefined : rest[0]) as Promise<unknown>;
+  if (callback === undefined) return result;
+  return void result.then(
+    (value) => process.nextTick(callback, null, value),
+    (error: unknown) => process.nextTick(callback, error),
+  );
+}
+
+/** Wraps a library's `transaction` method, so that sendonce can tell the queries of its callback, if it gets one, from concurrent ones. */
+export function markingCallback(transaction: Method): Method {
+  return function (this: unknown, ...args) {
+    const begin = (): unknown => transaction.apply(this, args);
+    return args.some((each) => typeof each === 'function') ? Attempt.withCallbackMark(begin) : begin();
+  };
+}

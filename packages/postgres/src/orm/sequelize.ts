@@ -1,0 +1,97 @@
+/**
+ * Makes a Sequelize 6 instance join the caller's transaction. Every query and transaction takes its connection from the instance's
+ * connection manager, also a read from a replica, so that is where the handler's connection is lent (see `lent-connection.ts`).
+ */
+import { invalid } from '../model/errors.ts';
+import { Attempt } from '../session/attempt.ts';
+import type { JoinedPool } from './destination.ts';
+import { isLent, type LibraryPool, lentConnection, markingCallback } from './lent-connection.ts';
+
+interface Config {
+  readonly username?: unknown;
+  readonly database?: unknown;
+  readonly dialectOptions?: object;
+  readonly replication?: { readonly write?: Config };
+}
+
+interface ConnectionManager {
+  readonly config: Config;
+  /** The database's types by their names. It is empty until Sequelize has loaded them. */
+  readonly nameOidMap: object;
+  getConnection(options?: object): Promise<object>;
+  releaseConnection(connection: object): unknown;
+  /** Early releases of Sequelize 6 lack this method. */
+  destroyConnection?(connection: object): unknown;
+  getTypeParser(oid: number): unknown;
+  _refreshDynamicOIDs(connection: object): Promise<void>;
+}
+
+interface Sequelize {
+  readonly connectionManager: ConnectionManager;
+  getDialect(): string;
+  runHooks(name: string, ...args: unknown[]): Promise<void>;
+  transaction(...args: unknown[]): unknown;
+}
+
+const joinedInstances = new WeakSet<object>();
+
+export function joinSequelize(given: object): void {
+  const sequelize = given as Sequelize;
+  if (!String(Reflect.get(given.constructor, 'version')).startsWith('6.') || sequelize.getDialect() !== 'postgres')
+    invalid('joined', "needs Sequelize 6 with the dialect 'postgres'");
+  if (joinedInstances.has(sequelize)) return;
+  joinedInstances.add(sequelize);
+  const manager = sequelize.connectionManager;
+  const pool = poolOf(manager);
+  const loadTypes = typeLoader(manager, pool);
+  const { getConnection } = manager;
+  manager.getConnection = async (options = {}) => {
+    const connection = lentConnection(pool);
+    if (connection === null) return getConnection.call(manager, options);
+    await loadTypes();
+    // Applications set the caller's tenant in these hooks.
+    await sequelize.runHooks('beforePoolAcquire', options);
+    await sequelize.runHooks('afterPoolAcquire', connection, options);
+    return connection;
+  };
+  for (const name of ['releaseConnection', 'destroyConnection'] as const) {
+    const giveBack = manager[name];
+    if (giveBack !== undefined)
+      manager[name] = (connection) => (isLent(connection) ? Promise.resolve() : giveBack.call(manager, connection));
+  }
+  const transaction = markingCallback(sequelize.transaction).bind(sequelize);
+  // The types are loaded before the callback is marked, because the first statement under a mark must be its BEGIN.
+  sequelize.transaction = (...args) => loadTypes()?.then(() => transaction(...args)) ?? transaction(...args);
+}
+
+function poolOf(manager: ConnectionManager): LibraryPool {
+  const types = { getTypeParser: manager.getTypeParser.bind(manager) };
+  return {
+    setsUpSessions: true,
+    get options() {
+      const config = manager.config.replication?.write ?? manager.config;
+      return { ...config.dialectOptions, ...config, user: config.username, types };
+    },
+    async query(sql) {
+      const connection = (await manager.getConnection()) as JoinedPool;
+      return connection.query(sql).finally(() => manager.releaseConnection(connection));
+    },
+  };
+}
+
+/**
+ * Sequelize builds its parsers from the database's types when it first connects. If a handler comes first, the returned function loads them
+ * on the handler's connection, since Sequelize may get none of its own: behind a full pooler, or in a test on PGlite.
+ */
+function typeLoader(manager: ConnectionManager, pool: LibraryPool): () => Promise<void> | null {
+  // Handlers do not share a load, because it fails with the transaction in which it runs.
+  const loads = new Map<Attempt, Promise<void>>();
+  const load = async (): Promise<void> => manager._refreshDynamicOIDs(lentConnection(pool)!);
+  return () => {
+    const attempt = Attempt.joinable();
+    if (attempt === null || 'text' in manager.nameOidMap) return null;
+    const loading = loads.get(attempt) ?? load().finally(() => loads.delete(attempt));
+    loads.set(attempt, loading);
+    return loading;
+  };
+}
