@@ -2,7 +2,7 @@ import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Finding } from '@sendonce/postgres';
 import type { Log } from '../model/log.ts';
 
-const join = 'Wrap your pool, DataSource or PrismaClient in joined(), or use the client that your function is given.';
+const join = 'Wrap your pool or ORM in joined(), or use the client that your function is given.';
 
 interface Warning {
   /** The code of the warning, or `null` for a line that is logged as information. */
@@ -89,7 +89,7 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
     problem:
       "runs a joined object's statements on a connection of the client's pool, which may give them another meaning",
     advice:
-      'Give both pools the same role, search_path and options. For a tenant, use one pool, and SET LOCAL search_path or ROLE in a transaction.',
+      "Give both pools the same role, search_path, timezone and options, as in new Pool({ options: '-c timezone=UTC' }). For a tenant, use one pool, and SET LOCAL search_path or ROLE in a transaction.",
   },
   'unknown-destination': {
     code: null,
