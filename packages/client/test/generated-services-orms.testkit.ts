@@ -9,8 +9,17 @@ import { onTestFinished } from 'vitest';
 const prismaLevels = { 'repeatable read': 'RepeatableRead', serializable: 'Serializable' };
 const withSqlState = (error) => {
   const { originalCode } = error.meta?.driverAdapterError?.cause ?? error.cause ?? {};
-  return Promise.reject(Object.assign(error, { code: originalCode ?? error.code }));
+  return Promise.reject(Object.assign(error, { code: originalCode ?? error.original?.code ?? error.code }));
 };
+
+async function savepointInSql(tx, work) {
+  await tx.query('SAVEPOINT step');
+  await work(tx).catch((error) => tx.query('ROLLBACK TO step').then(() => Promise.reject(error)));
+  await tx.query('RELEASE step');
+}
+
+/** The libraries that `npm test` leaves out are loaded only when they are used. */
+const ownPools = () => import('./own-pools.testkit.ts');
 
 /**
  * What we know of each library's transactions: on a `bare pool` only their statements, with a `callback` also which code is nested in them, and
@@ -21,6 +30,9 @@ export const kinds = {
   Kysely: 'bare pool',
   TypeORM: 'callback',
   Prisma: 'callback',
+  Sequelize: 'callback',
+  'pg-promise': 'callback',
+  Knex: 'callback',
   'sendonce.transaction': 'sendonce',
 };
 
@@ -64,11 +76,7 @@ export const orms = {
         query,
         transaction: (level, work) =>
           (level ? on.transaction().setIsolationLevel(level) : on.transaction()).execute((tx) => work(of(tx))),
-        async savepoint(work) {
-          await query('SAVEPOINT step');
-          await work(of(on)).catch((error) => query('ROLLBACK TO step').then(() => Promise.reject(error)));
-          await query('RELEASE step');
-        },
+        savepoint: (work) => savepointInSql(of(on), work),
         publish: (event) => sendonce.publish(event, { transaction: on }),
       };
     }
@@ -83,9 +91,48 @@ export const orms = {
         on
           .$transaction((tx) => work(of(tx)), { isolationLevel: prismaLevels[level], maxWait: 60_000, timeout: 60_000 })
           .catch(withSqlState),
-      savepoint: (work) => on.$transaction((tx) => work(of(tx))),
+      // Prisma 6 has no nested transactions.
+      savepoint: (work) => on.$transaction?.((tx) => work(of(tx))) ?? savepointInSql(of(on), work),
       publish: (event) => sendonce.publish(event, { transaction: on }),
     });
     return of(joined(new PrismaClient({ adapter: new PrismaPg(pool) })));
+  },
+  async Sequelize({ url, sendonce, joined }) {
+    const sequelize = joined((await ownPools()).newSequelize(url, { pool: { max: 20 } }));
+    const begin = (options, work) => sequelize.transaction(options, (tx) => work(of(tx))).catch(withSqlState);
+    const of = (transaction) => ({
+      query: (text, bind) => sequelize.query(text, { bind, transaction }).then(([rows]) => rows, withSqlState),
+      transaction: (level, work) => begin({ isolationLevel: level?.toUpperCase() }, work),
+      savepoint: (work) => begin({ transaction }, work),
+      publish: (event) => sendonce.publish(event, { transaction }),
+    });
+    return of(undefined);
+  },
+  async 'pg-promise'({ url, sendonce, joined }) {
+    const db = joined((await ownPools()).newPgPromise({ connectionString: url, max: 20 }));
+    const { TransactionMode, isolationLevel } = db.$config.pgp.txMode;
+    const levels = { 'repeatable read': isolationLevel.repeatableRead, serializable: isolationLevel.serializable };
+    const of = (on) => ({
+      query: (text, values) => on.any(text, values),
+      transaction: (level, work) =>
+        on.tx({ mode: new TransactionMode({ tiLevel: levels[level] }) }, (tx) => work(of(tx))),
+      savepoint: (work) => on.tx((tx) => work(of(tx))),
+      publish: (event) => sendonce.publish(event, { transaction: on }),
+    });
+    return of(db);
+  },
+  async Knex({ url, sendonce, joined }) {
+    const of = (on) => ({
+      query: async (text, values = []) => (await on.raw(text.replace(/\$\d/g, '?'), values)).rows,
+      transaction: (level, work) =>
+        on.transaction(async (tx) => {
+          // Knex 0.21 has no option for the level.
+          if (level) await tx.raw(`SET TRANSACTION ISOLATION LEVEL ${level}`);
+          return work(of(tx));
+        }),
+      savepoint: (work) => on.transaction((tx) => work(of(tx))),
+      publish: (event) => sendonce.publish(event, { transaction: on }),
+    });
+    return of(joined((await ownPools()).newKnex(url, { pool: { min: 0, max: 20 } })));
   },
 };

@@ -21,11 +21,11 @@ const numRuns = Number(process.env.PROPERTY_RUNS ?? 8);
 /** What the generated programs need of a release. */
 export const today = { createClient, joined, Attempt };
 
-/** Returns a function that gives the generated Prisma client's class, if `orm` needs it. */
-export function usePrisma(orm) {
+/** Returns a function that gives the generated Prisma client's class, if `orm` needs it. `require` chooses another installation. */
+export function usePrisma(orm, require = undefined) {
   let generated = null;
   beforeAll(async () => {
-    if (orm === 'Prisma') generated = await generatePrismaClient();
+    if (orm === 'Prisma') generated = await generatePrismaClient(require);
   });
   afterAll(() => generated?.remove());
   return () => generated?.PrismaClient;
@@ -80,8 +80,8 @@ export const rightResultOf = (program, orm) => ({
 });
 
 /** Runs generated service code on real Postgres, first on a plain pool and then in a handler. */
-export function itRunsServiceCode(newDatabase, orm) {
-  const prismaClient = usePrisma(orm);
+export function itRunsServiceCode(newDatabase, orm, require = undefined) {
+  const prismaClient = usePrisma(orm, require);
   const kind = kinds[orm];
   it.each(Object.keys(programs))(
     'gives %s code a serial result, or says why not',

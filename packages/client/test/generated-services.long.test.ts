@@ -1,8 +1,10 @@
 /** Generated service code, with the ORMs that generated-services.test.ts leaves out. */
 import { describe } from 'vitest';
-import { useDatabases } from './databases.testkit.ts';
+import { inUtc, useDatabases } from './databases.testkit.ts';
 import { itRunsServiceCode } from './generated-services-suite.testkit.ts';
 
-const newDatabase = useDatabases();
+const newDatabase = inUtc(useDatabases());
 
-describe.each(['Kysely', 'Prisma'])('D3: with %s, a handler', (orm) => itRunsServiceCode(newDatabase, orm));
+describe.each(['Kysely', 'Prisma', 'Sequelize', 'pg-promise', 'Knex'])('D3: with %s, a handler', (orm) =>
+  itRunsServiceCode(newDatabase, orm),
+);

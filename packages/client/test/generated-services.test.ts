@@ -1,4 +1,4 @@
-/** Generated service code. Kysely and Prisma are in generated-services.long.test.ts. */
+/** Generated service code. The other libraries are in generated-services.long.test.ts. */
 import { describe } from 'vitest';
 import { useDatabases } from './databases.testkit.ts';
 import { itRunsServiceCode } from './generated-services-suite.testkit.ts';

@@ -3,50 +3,24 @@ import { PGlite } from '@electric-sql/pglite';
 import { createPostgreSqlTypeParsers, defineEntity, MikroORM, p, RequestContext } from '@mikro-orm/postgresql';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
-import { and, eq } from 'drizzle-orm';
-import { drizzle } from 'drizzle-orm/node-postgres';
-import { pgTable, text } from 'drizzle-orm/pg-core';
 import knex from 'knex';
-import { Kysely, PostgresDialect } from 'kysely';
+import { PostgresDialect } from 'kysely';
 import { types as pgTypes, TypeOverrides } from 'pg';
-import { DataSource, EntitySchema } from 'typeorm';
+import { DataSource } from 'typeorm';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { joined, outside, typeormManager, withPrisma } from '../src/index.ts';
 import { order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
 import { barrier, itJoins, legsTable, startService } from './joined.testkit.ts';
+import { create, openDrizzle, openKysely, openTypeorm, typeormLeg, usingPrisma } from './joined-orms.testkit.ts';
 
 const newDatabase = useDatabases();
 
-describe('Drizzle', () => {
-  const legs = pgTable('legs', { run: text(), leg: text() });
-  itJoins(newDatabase, ({ pool }, wrap) => {
-    const db = drizzle({ client: wrap(pool) });
-    return {
-      add: (run, leg, on = db) => on.insert(legs).values({ run, leg }),
-      has: (run, leg) => db.$count(legs, and(eq(legs.run, run), eq(legs.leg, leg))),
-      transaction: (work) => db.transaction(work),
-    };
-  });
-});
+describe('Drizzle', () => itJoins(newDatabase, openDrizzle));
 
-describe('Kysely', () => {
-  itJoins(newDatabase, ({ pool }, wrap) => {
-    const db = new Kysely({ dialect: new PostgresDialect({ pool: wrap(pool) }) });
-    return {
-      add: (run, leg, on = db) => on.insertInto('legs').values({ run, leg }).execute(),
-      has: (run, leg) =>
-        db
-          .selectFrom('legs')
-          .selectAll()
-          .where((is) => is.and({ run, leg }))
-          .executeTakeFirst(),
-      transaction: (work) => db.transaction().execute(work),
-    };
-  });
-});
+describe('Kysely', () => itJoins(newDatabase, openKysely));
 
-describe('Knex', () => {
+describe('Knex on a joined pool', () => {
   itJoins(newDatabase, ({ pool }, wrap) => {
     const db = knex({ client: 'pg', connectionPool: wrap(pool) });
     return {
@@ -104,19 +78,7 @@ describe('MikroORM', () => {
 });
 
 describe('TypeORM', () => {
-  const key = { type: 'text', primary: true };
-  const Leg = new EntitySchema({ name: 'legs', columns: { run: key, leg: key } });
-  async function open({ url }, wrap) {
-    const source = await new DataSource({ type: 'postgres', url, entities: [Leg] }).initialize();
-    onTestFinished(() => source.isInitialized && source.destroy());
-    const injected = source.getRepository(Leg);
-    return {
-      postgres: wrap(source),
-      add: (run, leg, manager) => (manager?.getRepository(Leg) ?? injected).save({ run, leg }),
-      has: (run, leg) => injected.existsBy({ run, leg }),
-      transaction: (work) => source.transaction(work),
-    };
-  }
+  const [open, Leg] = [openTypeorm, typeormLeg];
   itJoins(newDatabase, open);
 
   it.each([
@@ -186,19 +148,12 @@ describe('Prisma', () => {
   });
   afterAll(() => generated.remove());
   const prismaOn = (pool) => new generated.PrismaClient({ adapter: new PrismaPg(pool) });
-  const create = (on, run, leg) => on.leg.create({ data: { run, leg } });
-  const using = (prisma) => ({
-    add: (run, leg, on = prisma) => create(on, run, leg),
-    addAll: (run, leg) => prisma.$transaction([create(prisma, run, leg), prisma.leg.count()]),
-    has: (run, leg) => prisma.leg.findUnique({ where: { run_leg: { run, leg } } }),
-    transaction: (work) => prisma.$transaction(work),
-  });
-  const open = ({ pool }, wrap) => using(wrap(prismaOn(pool)));
+  const open = ({ pool }, wrap) => usingPrisma(wrap(prismaOn(pool)));
   itJoins(newDatabase, open);
 
   describe('with an extension, on a joined pool', () => {
     const query = { $allOperations: async ({ args, query }) => await query(await args) };
-    itJoins(newDatabase, ({ pool }, wrap) => using(wrap(prismaOn(wrap(pool)).$extends({ query }))));
+    itJoins(newDatabase, ({ pool }, wrap) => usingPrisma(wrap(prismaOn(wrap(pool)).$extends({ query }))));
   });
 
   it('counts a transaction’s own time towards its timeout, but not its wait for another', async () => {

@@ -6,8 +6,9 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import type { PrismaPg } from '@prisma/adapter-pg';
 
-const schema = `generator client {
+const schemaFor = (engineType: string, needsUrl: boolean) => `generator client {
   provider            = "prisma-client"
+  engineType          = "${engineType}"
   output              = "generated"
   moduleFormat        = "esm"
   importFileExtension = "ts"
@@ -15,6 +16,7 @@ const schema = `generator client {
 
 datasource db {
   provider = "postgresql"
+  ${needsUrl ? 'url = env("DATABASE_URL")' : ''}
 }
 
 model Leg {
@@ -42,14 +44,23 @@ export interface GeneratedPrisma {
   remove(): Promise<void>;
 }
 
-/** Runs `prisma generate` without any download. */
-export async function generatePrismaClient(): Promise<GeneratedPrisma> {
-  const cli = dirname(createRequire(import.meta.url).resolve('prisma/package.json'));
+/** Runs `prisma generate` without any download. `require` chooses the installation, and `library` is Prisma 6's Rust engine. */
+export async function generatePrismaClient(
+  require: NodeJS.Require = createRequire(import.meta.url),
+  engineType: 'client' | 'library' = 'client',
+): Promise<GeneratedPrisma> {
+  const cli = dirname(require.resolve('prisma/package.json'));
+  const schema = schemaFor(engineType, require('prisma/package.json').version.startsWith('6.'));
   const cwd = await mkdtemp(join(tmpdir(), 'sendonce-prisma-'));
   await writeFile(join(cwd, 'schema.prisma'), schema);
   await symlink(dirname(cli), join(cwd, 'node_modules'), 'junction');
-  // The CLI downloads its migration engine unless this names an existing file. Generating does not use that engine.
-  const env = { ...process.env, PRISMA_SCHEMA_ENGINE_BINARY: process.execPath, CHECKPOINT_DISABLE: '1' };
+  // The CLI downloads its engines unless these variables name existing files. Generating does not use the engines.
+  const env = {
+    ...process.env,
+    PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+    PRISMA_QUERY_ENGINE_LIBRARY: process.execPath,
+    CHECKPOINT_DISABLE: '1',
+  };
   await promisify(execFile)(process.execPath, [join(cli, 'build/index.js'), 'generate', '--no-hints'], { cwd, env });
   const { PrismaClient } = (await import(join(cwd, 'generated/client.ts'))) as GeneratedPrisma;
   return { PrismaClient, remove: () => rm(cwd, { recursive: true }) };
