@@ -1,8 +1,8 @@
 /** That Sequelize, pg-promise and Knex join at all. The rest is in own-pools.long.test.ts. */
 import { expect, it } from 'vitest';
-import { inUtc, useDatabases } from './databases.testkit.ts';
+import { inUtc, start, useDatabases } from './databases.testkit.ts';
 import { startService } from './joined.testkit.ts';
-import { openKnex, openPgPromise, openSequelize } from './own-pools.testkit.ts';
+import { newPgPromise, openKnex, openPgPromise, openSequelize } from './own-pools.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 
@@ -24,4 +24,8 @@ it.each([
   await sendonce.idle();
   const events = kafka.records('invoices').map(({ value }) => String(value));
   expect([await legs(), events, warnings()]).toEqual([['b1', 'b2'], ['b'], []]);
+});
+
+it('createClient asks for a pool instead of a pg-promise database', async () => {
+  await expect(start(newPgPromise((await newDatabase()).url))).rejects.toThrow("must be pg's Pool");
 });

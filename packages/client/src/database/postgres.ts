@@ -25,8 +25,8 @@ export const readPostgres: FieldReader<Postgres> = (given, field) => {
     methods.every((method) => typeof (given as Record<string, unknown> | null)?.[method] === 'function');
   if (has('createQueryRunner')) return readPostgres(poolOf(given as DataSource, field), field);
   // `escapeLiteral` identifies a single pg Client. It is refused, since the relay's statements would run inside the application's
-  // transactions.
-  if ((has('connect', 'query') && !has('escapeLiteral')) || has('exec', 'transaction'))
+  // transactions. `txIf` identifies a pg-promise database, whose methods have a pool's names but other results.
+  if ((has('connect', 'query') && !has('escapeLiteral') && !has('txIf')) || has('exec', 'transaction'))
     return poolBehind(given as Postgres);
   // The value is not echoed: it may be a URL with a password.
   throw new ConfigError(
