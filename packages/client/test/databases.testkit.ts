@@ -47,7 +47,7 @@ export function allowQueuedQueries(): void {
 }
 
 /** Returns `newDatabase` for databases in UTC, which is Sequelize's default, whatever the machine's time zone. */
-export const inUtc = (newDatabase) => async () => {
+export const inUtc = (newDatabase: ReturnType<typeof useDatabases>) => async () => {
   const database = await newDatabase();
   await database.pool.query(`ALTER DATABASE ${database.name} SET timezone = 'UTC'; SET timezone = 'UTC'`);
   return database;

@@ -19,7 +19,7 @@ async function savepointInSql(tx, work) {
 }
 
 /** The libraries that `npm test` leaves out are loaded only when they are used. */
-const ownPools = () => import('./own-pools.testkit.ts');
+const ownPools = () => import('./joined-own-pools.testkit.ts');
 
 /**
  * What we know of each library's transactions: on a `bare pool` only their statements, with a `callback` also which code is nested in them, and

@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -50,7 +50,8 @@ export async function generatePrismaClient(
   engineType: 'client' | 'library' = 'client',
 ): Promise<GeneratedPrisma> {
   const cli = dirname(require.resolve('prisma/package.json'));
-  const schema = schemaFor(engineType, require('prisma/package.json').version.startsWith('6.'));
+  const { version } = JSON.parse(await readFile(join(cli, 'package.json'), 'utf8')) as { version: string };
+  const schema = schemaFor(engineType, version.startsWith('6.'));
   const cwd = await mkdtemp(join(tmpdir(), 'sendonce-prisma-'));
   await writeFile(join(cwd, 'schema.prisma'), schema);
   await symlink(dirname(cli), join(cwd, 'node_modules'), 'junction');

@@ -24,7 +24,7 @@ interface Internals {
   };
 }
 
-interface Database {
+interface PgPromiseDatabase {
   readonly $pool: { readonly options: LibraryPool['options'] };
   readonly $config: {
     readonly $npm?: Partial<Internals>;
@@ -39,7 +39,7 @@ const views = new WeakMap<object, object>();
 const patched = new WeakSet<object>();
 
 export function joinPgPromise(given: object): void {
-  const database = given as Database;
+  const database = given as PgPromiseDatabase;
   const { $npm: internals, options } = database.$config;
   if (!internals?.connect?.pool || !internals.task?.execute)
     invalid('joined', 'does not know this version of pg-promise');
@@ -70,7 +70,7 @@ function patch({ connect, task }: Internals): void {
   };
 }
 
-function poolOf(database: Database): LibraryPool {
+function poolOf(database: PgPromiseDatabase): LibraryPool {
   const { options } = database.$pool;
   return {
     setsUpSessions: true,

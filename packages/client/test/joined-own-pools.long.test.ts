@@ -5,8 +5,8 @@ import { describe, expect, it } from 'vitest';
 import { joined } from '../src/index.ts';
 import { inUtc, useDatabases } from './databases.testkit.ts';
 import { itJoins, startService } from './joined.testkit.ts';
-import { openKnex, openPgPromise, openSequelize } from './own-pools.testkit.ts';
-import { describeOwnPools } from './own-pools-suite.testkit.ts';
+import { openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
+import { describeOwnPools } from './joined-own-pools-suite.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 

@@ -5,8 +5,8 @@ import { joined } from '../src/index.ts';
 import { start } from '../src/testkit/service.testkit.ts';
 import { allowQueuedQueries, newCluster } from './databases.testkit.ts';
 import { itJoins, legsTable, startService, until } from './joined.testkit.ts';
-import { newKnex, newPgPromise, openKnex, openPgPromise, openSequelize } from './own-pools.testkit.ts';
-import { knexUses, moodType, pgPromiseUses, selectTypes, sequelizeUses } from './own-pools-uses.testkit.ts';
+import { newKnex, newPgPromise, openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
+import { knexUses, moodType, pgPromiseUses, selectTypes, sequelizeUses } from './joined-own-pools-uses.testkit.ts';
 
 const plain = (same) => same;
 

@@ -1,8 +1,8 @@
-/** That Sequelize, pg-promise and Knex join at all. The rest is in own-pools.long.test.ts. */
+/** That Sequelize, pg-promise and Knex join at all. The rest is in joined-own-pools.long.test.ts. */
 import { expect, it } from 'vitest';
 import { inUtc, start, useDatabases } from './databases.testkit.ts';
 import { startService } from './joined.testkit.ts';
-import { newPgPromise, openKnex, openPgPromise, openSequelize } from './own-pools.testkit.ts';
+import { newPgPromise, openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 

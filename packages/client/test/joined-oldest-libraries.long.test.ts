@@ -8,8 +8,8 @@ import { orms } from './generated-services-orms.testkit.ts';
 import { itRunsServiceCode, usePrisma } from './generated-services-suite.testkit.ts';
 import { itJoins, openPg } from './joined.testkit.ts';
 import { openDrizzle, openKysely, openTypeorm, usingPrisma } from './joined-orms.testkit.ts';
-import { newPgPromise } from './own-pools.testkit.ts';
-import { describeOwnPools } from './own-pools-suite.testkit.ts';
+import { newPgPromise } from './joined-own-pools.testkit.ts';
+import { describeOwnPools } from './joined-own-pools-suite.testkit.ts';
 
 const { requireOldest, oldest } = await vi.hoisted(async () => {
   const requireOldest = await (await import('@sendonce/test-services/oldest-libraries')).oldestLibraries();
