@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { createDeduplicator } from '../src/index.ts';
 import { FailoverClient } from '../src/redis/failover-client.ts';
 import { redisStore } from '../src/redis/index.ts';
-import type { Ioredis } from '../src/redis/spare-connection.ts';
+import { type Ioredis, ioredisConnection } from '../src/redis/ioredis.ts';
 import { messageOf } from '../src/testing/messages.ts';
 
 const versions = { newest: Redis, oldest: OldestRedis as unknown as typeof Redis };
@@ -37,7 +37,14 @@ function deduplicatorOf(client: Redis) {
 async function failoverClientOf(client: Redis) {
   const warn = vi.fn();
   await client.ping();
-  return { warn, failover: new FailoverClient(client as unknown as Ioredis, { probeKey: 'probe', warn, silenceMs }) };
+  return {
+    warn,
+    failover: new FailoverClient(ioredisConnection(client as unknown as Ioredis), {
+      probeKey: 'probe',
+      warn,
+      silenceMs,
+    }),
+  };
 }
 
 async function failOver(formerPrimary: 'demoted' | 'vanished'): Promise<void> {

@@ -1,9 +1,9 @@
 import { fieldOf, messageOf, RunningItems } from '@sendonce/kafka-protocol/common';
 import { StoreUnavailableError, setTimeoutAfterIo, withTimeout } from '@sendonce/postgres';
-import { type RedisArgument, type RedisClient, withoutKeyPrefix } from './client.ts';
-import { type Ioredis, isConnected, openSpare } from './spare-connection.ts';
+import type { RedisArgument, RedisClient } from './client.ts';
+import type { Connection, Fault, Spare } from './connection.ts';
 
-// In a failover, a managed Redis moves its address to the promoted replica. ioredis reconnects only when its connection closes, so by
+// In a failover, a managed Redis moves its address to the promoted replica. A client reconnects only when its connection closes, so by
 // default it stays with the former primary, which either rejects every write with READONLY, or has vanished and never responds.
 //
 // Reconnecting the application's client would interrupt its own commands and subscriptions. So after READONLY, or after a silence, the
@@ -13,10 +13,8 @@ import { type Ioredis, isConnected, openSpare } from './spare-connection.ts';
 // Silence alone decides nothing. The commands keep waiting while the spare opens, which takes more round trips than they need. A Redis that
 // is merely slow therefore responds on the old connection first, and the spare is closed unused.
 
-type Fault = 'read-only' | 'silent';
-
 export interface FailoverOptions {
-  /** The name of a key that the store may write and that never exists, including ioredis's `keyPrefix`. */
+  /** The name of a key that the store may write and that never exists, including the client's `keyPrefix`. */
   readonly probeKey: string;
   readonly warn: (message: string) => void;
   /** How long a connection may be silent before a spare is tried. The first spare gets twice as long to open. */
@@ -35,13 +33,13 @@ const isReadOnly = (error: unknown): boolean => isReply(error) && /\bREADONLY\b/
 /** Sends the store's commands to the primary, also after a failover. Like `withoutKeyPrefix`, its `callBuffer` adds no `keyPrefix`. */
 export class FailoverClient implements RedisClient {
   readonly isCluster = false;
-  readonly #client: Ioredis;
+  readonly #client: Connection;
   readonly #options: FailoverOptions;
   readonly #silenceMs: number;
   /** For each unanswered command, the function that sends it again. */
   readonly #unanswered = new RunningItems<() => void>();
   #current: RedisClient;
-  #spare: Ioredis | null = null;
+  #spare: Spare | null = null;
   #opening: Promise<void> | null = null;
   #openingMs: number;
   #openedAtMs = Number.NEGATIVE_INFINITY;
@@ -51,12 +49,12 @@ export class FailoverClient implements RedisClient {
   #isWatching = false;
   #wasReadOnly = false;
 
-  constructor(client: Ioredis, options: FailoverOptions) {
+  constructor(client: Connection, options: FailoverOptions) {
     this.#client = client;
     this.#options = options;
     this.#silenceMs = options.silenceMs ?? 3_000;
     this.#openingMs = 2 * this.#silenceMs;
-    this.#current = withoutKeyPrefix(client);
+    this.#current = client.commands;
   }
 
   call(...command: [string, ...RedisArgument[]]): Promise<unknown> {
@@ -99,7 +97,7 @@ export class FailoverClient implements RedisClient {
           if (connection !== this.#current) return;
           this.#wasReadOnly ||= isReadOnly(error);
           forget();
-          reject(isReadOnly(error) ? replicaError() : error);
+          reject(isReadOnly(error) ? replicaError(this.#client) : error);
         };
         connection[method](...command).then(onReply, onError);
       };
@@ -125,7 +123,7 @@ export class FailoverClient implements RedisClient {
       this.#isWatching = false;
       if (this.#silentSinceMs === null) return;
       // The silence of a client that is reconnecting says nothing about its next connection.
-      if (!isConnected(this.#client)) {
+      if (!this.#client.isConnected()) {
         this.#silentSinceMs = null;
         return;
       }
@@ -138,7 +136,7 @@ export class FailoverClient implements RedisClient {
   /** Tries one spare, which concurrent callers share. Never rejects. */
   async #recover(fault: Fault): Promise<void> {
     const isDue = fault === 'silent' || performance.now() - this.#openedAtMs >= pauseMs;
-    if (this.#opening === null && isDue && isConnected(this.#client))
+    if (this.#opening === null && isDue && this.#client.isConnected())
       this.#opening = this.#trySpare(fault)
         .catch(() => {})
         .finally(() => {
@@ -150,13 +148,13 @@ export class FailoverClient implements RedisClient {
 
   async #trySpare(fault: Fault): Promise<void> {
     const [connection, silentSinceMs] = [this.#current, this.#silentSinceMs];
-    const spare = openSpare(this.#client, (closed) => {
-      if (closed === this.#spare) this.#switchTo(null);
+    const spare = this.#client.openSpare(() => {
+      if (spare === this.#spare) this.#switchTo(null);
     });
     // The response to a command that ioredis has given up on goes unnoticed, so a working connection gets a new one to respond to.
     if (fault === 'silent') this.call('PING').catch(() => {});
     // The PING makes the spare lose the race when a paused server responds on both connections at once.
-    const opened = this.#tryWrite(withoutKeyPrefix(spare)).then(() => spare.call('PING'));
+    const opened = this.#tryWrite(spare.commands).then(() => spare.commands.call('PING'));
     const result = await withTimeout(opened, this.#openingMs, 'a spare').then(
       () => 'writable',
       (error: unknown) => (error instanceof StoreUnavailableError ? 'late' : 'refused'),
@@ -164,33 +162,32 @@ export class FailoverClient implements RedisClient {
     const isNeeded = connection === this.#current && (fault === 'read-only' || this.#silentSinceMs === silentSinceMs);
     this.#openingMs =
       isNeeded && result === 'late' ? Math.min(2 * this.#openingMs, longestOpeningMs) : 2 * this.#silenceMs;
-    if (!isNeeded || result !== 'writable') return spare.disconnect();
+    if (!isNeeded || result !== 'writable') return spare.close();
     const wasOnClient = this.#spare === null;
     this.#switchTo(spare);
-    // With `socketTimeout`, the application's client leaves a silent connection by itself.
-    if (wasOnClient && (fault === 'read-only' || fieldOf(this.#client.options, 'socketTimeout') === undefined))
-      this.#options.warn(warnings[fault]);
+    const remedy = this.#client.remedyFor(fault);
+    if (wasOnClient && remedy !== null) this.#options.warn(warningOf(fault, remedy));
   }
 
   /** Continues on `spare`, or with `null` on the application's client. */
-  #switchTo(spare: Ioredis | null): void {
+  #switchTo(spare: Spare | null): void {
     const previous = this.#spare;
     this.#spare = spare;
-    this.#current = withoutKeyPrefix(spare ?? this.#client);
+    this.#current = (spare ?? this.#client).commands;
     this.#silentSinceMs = null;
-    previous?.disconnect();
+    previous?.close();
     for (const send of [...this.#unanswered]) send();
   }
 }
 
-const continues = 'Deduplication continues on the new connection, but your own commands on that client do not.';
-const warnings: Readonly<Record<Fault, string>> = {
-  'read-only': `The Redis client is connected to a replica, as after a failover, while a new connection reaches the primary. ${continues} Set ioredis's reconnectOnError, as docs/reference/redis.md shows.`,
-  silent: `The Redis client's connection does not respond, while a new one does. ${continues} If the cause is a failover, set ioredis's socketTimeout, as docs/reference/redis.md shows. Give blocking commands a client of their own.`,
-};
+function warningOf(fault: Fault, remedy: string): string {
+  const continues = 'Deduplication continues on the new connection, but your own commands on that client do not.';
+  return fault === 'read-only'
+    ? `The Redis client is connected to a replica, as after a failover, while a new connection reaches the primary. ${continues} To move them, ${remedy}, as docs/reference/redis.md shows.`
+    : `The Redis client's connection does not respond, while a new one does. ${continues} If the cause is a failover, ${remedy}, as docs/reference/redis.md shows. Give blocking commands a client of their own.`;
+}
 
-function replicaError(): Error {
-  const message =
-    "READONLY: Redis is a replica, and a new connection reached no primary. Unless a failover is under way, use the primary's address, and set ioredis's reconnectOnError";
+function replicaError(client: Connection): Error {
+  const message = `READONLY: Redis is a replica, and a new connection reached no primary. Unless a failover is under way, use the primary's address, and ${client.remedyFor('read-only')}`;
   return Object.assign(new Error(message), { name: 'ReplyError' });
 }

@@ -19,9 +19,9 @@ import { ignoredKeyPrefix, keyHead, leaseHead, type RedisClient, withoutKeyPrefi
 import { withoutCommand } from './client-errors.ts';
 import { refuseEviction } from './eviction.ts';
 import { FailoverClient } from './failover-client.ts';
+import { canDuplicate, ioredisConnection } from './ioredis.ts';
 import { RedisLeases } from './leases.ts';
 import { sentinelWarning } from './sentinel.ts';
-import { canDuplicate } from './spare-connection.ts';
 
 export type { RedisArgument, RedisClient, RedisNode } from './client.ts';
 
@@ -107,7 +107,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
     const byDefault = wanted === true && keyPrefix !== '' ? 'write' : 'ignore';
     const unprefixed = new Map<string, Unprefixed>();
     const plain = canDuplicate(client)
-      ? new FailoverClient(client, {
+      ? new FailoverClient(ioredisConnection(client), {
           probeKey: `${leaseHead(keyPrefix + prefix)}probe:`,
           warn: (message) => this.#warn('SENDONCE_REDIS_STALE_CONNECTION', message),
         })

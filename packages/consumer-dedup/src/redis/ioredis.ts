@@ -1,5 +1,6 @@
 import { fieldOf } from '@sendonce/kafka-protocol/common';
-import type { RedisClient } from './client.ts';
+import { type RedisClient, withoutKeyPrefix } from './client.ts';
+import type { Connection, Spare } from './connection.ts';
 
 /** The part of ioredis's `Redis` with which the store opens a connection of its own. */
 export interface Ioredis extends RedisClient {
@@ -15,16 +16,19 @@ export function canDuplicate(client: RedisClient): client is Ioredis {
   return !client.isCluster && ['duplicate', 'on', 'off'].every((name) => typeof fieldOf(client, name) === 'function');
 }
 
-/** Whether the client has a connection that it takes for open. Otherwise it is closed, or reconnects by itself. */
-export function isConnected({ status }: Ioredis): boolean {
-  return status === 'ready' || status === 'connect';
+export function ioredisConnection(client: Ioredis): Connection {
+  return {
+    commands: withoutKeyPrefix(client),
+    isConnected: () => client.status === 'ready' || client.status === 'connect',
+    openSpare: (onClose) => openSpare(client, onClose),
+    remedyFor(fault) {
+      if (fault === 'read-only') return "set ioredis's reconnectOnError";
+      return fieldOf(client.options, 'socketTimeout') === undefined ? "set ioredis's socketTimeout" : null;
+    },
+  };
 }
 
-/**
- * Opens a connection with the settings of the application's client, and calls `onClose` when it has closed. It never reconnects, and it
- * closes when the client's connection does, so the application has nothing more to close.
- */
-export function openSpare(client: Ioredis, onClose: (spare: Ioredis) => void): Ioredis {
+function openSpare(client: Ioredis, onClose: () => void): Spare {
   // The application may have chosen its database with SELECT, which only `condition` shows.
   const db = fieldOf(fieldOf(client, 'condition'), 'select');
   const spare = client.duplicate({
@@ -40,11 +44,11 @@ export function openSpare(client: Ioredis, onClose: (spare: Ioredis) => void): I
   const close = (): void => {
     client.off('close', close);
     spare.disconnect();
-    onClose(spare);
+    onClose();
   };
   client.on('close', close);
   spare.on('end', close);
   // Every error also rejects the spare's commands.
   spare.on('error', () => {});
-  return spare;
+  return { commands: withoutKeyPrefix(spare), close: () => spare.disconnect() };
 }
