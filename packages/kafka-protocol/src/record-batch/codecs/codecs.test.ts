@@ -281,6 +281,10 @@ describe('without the native packages', () => {
     expect(await importNative('snappy', 'no-such-package')).toBeNull();
     expect(await importNative('snappy', 'snappy')).toHaveProperty('compressSync');
   });
+
+  test('an unsupported version of a package counts as not installed', async () => {
+    expect(await importNative('snappy', 'snappy', undefined, (found) => 'missing' in found)).toBeNull();
+  });
 });
 
 describe('zstd', () => {

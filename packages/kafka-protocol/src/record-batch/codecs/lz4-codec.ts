@@ -9,9 +9,12 @@ const asyncFromBytes = 64 * 1024;
 
 type Lz4Package = Pick<typeof import('lz4-napi'), 'compressFrame' | 'compressFrameSync' | 'decompressFrameSync'>;
 
+/** Versions before 2.9 cannot read or write frames synchronously. */
+const isSupported = (lz4: object): boolean => 'decompressFrameSync' in lz4;
+
 /** @throws {ConfigError} when `importPackage` rejects. */
 export async function loadLz4Codec(importPackage?: () => Promise<unknown>): Promise<CompressionCodec> {
-  const lz4 = await importNative<Lz4Package>('lz4', 'lz4-napi', importPackage);
+  const lz4 = await importNative<Lz4Package>('lz4', 'lz4-napi', importPackage, isSupported);
   if (lz4 === null) return await loadPortableLz4();
   return {
     name: 'lz4',

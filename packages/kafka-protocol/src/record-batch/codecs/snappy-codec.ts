@@ -7,6 +7,9 @@ const asyncFromBytes = 64 * 1024;
 
 type SnappyPackage = Pick<typeof import('snappy'), 'compress' | 'compressSync' | 'uncompressSync'>;
 
+/** Only versions before 7 have this function, and their `compress` takes a callback. */
+const isSupported = (snappy: object): boolean => !('isValidCompressed' in snappy);
+
 async function loadPortableCodec(): Promise<CompressionCodec> {
   const { compress, decompress } = await import('@stablelib/snappy');
   return {
@@ -19,7 +22,7 @@ async function loadPortableCodec(): Promise<CompressionCodec> {
 
 /** @throws {ConfigError} when `importPackage` rejects. */
 export async function loadSnappyCodec(importPackage?: () => Promise<unknown>): Promise<CompressionCodec> {
-  const snappy = await importNative<SnappyPackage>('snappy', 'snappy', importPackage);
+  const snappy = await importNative<SnappyPackage>('snappy', 'snappy', importPackage, isSupported);
   if (snappy === null) return await loadPortableCodec();
   return {
     name: 'snappy',
