@@ -94,6 +94,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       'commander',
       'pg',
       'ioredis',
+      'redis',
       'preact/hooks',
       'rolldown',
     ],
