@@ -6,3 +6,5 @@ export { storedKeysOf } from './key/stored-keys.ts';
 export { type CallSummary, callSummaries } from './model/call-rows.ts';
 export { clientSettings } from './options.ts';
 export { keyTablesSetup } from './postgres/inspection.ts';
+export { isRedisReady, redisClientProblem } from './redis/libraries.ts';
+export { isNodeRedis, type NodeRedis, openNodeRedisCopy } from './redis/node-redis.ts';

@@ -80,10 +80,8 @@ describe('when Redis is unavailable', () => {
   });
 
   it('a client of another library is refused, with the remedy', () => {
-    const nodeRedis = { isOpen: false, sendCommand() {} };
-    expect(() => redisStore({ client: nodeRedis as never })).toThrow(
-      /node-redis .* not supported.*npm install ioredis/,
-    );
+    const other = { isOpen: false, sendCommand() {} };
+    expect(() => redisStore({ client: other as never })).toThrow(/node-redis .* not supported.*npm install ioredis/);
   });
 
   it('a server that has forgotten the scripts is sent them again', async () => {

@@ -36,12 +36,17 @@ export function leaseHead(prefix: string): string {
   return `${prefix}\0`;
 }
 
+/** Early versions of ioredis 4 lack `isCluster`. */
+export function isCluster(client: RedisClient): boolean {
+  return client.isCluster ?? 'slots' in client;
+}
+
 /**
  * Returns a view of the same connection that does not apply ioredis's `keyPrefix`. The store adds that prefix itself, because whether
  * ioredis applies it to a script's keys, and to names that are not text, depends on the ioredis version.
  */
 export function withoutKeyPrefix(client: RedisClient): RedisClient {
-  if (!client.options?.keyPrefix) return client;
+  if (!client.options?.keyPrefix && isCluster(client) === Boolean(client.isCluster)) return client;
   const options = { ...client.options, keyPrefix: '' };
   const { callBuffer } = client;
   const view = new Proxy(client, {
@@ -52,7 +57,7 @@ export function withoutKeyPrefix(client: RedisClient): RedisClient {
     },
   });
   return {
-    isCluster: client.isCluster,
+    isCluster: isCluster(client),
     call: (...command) => client.call(...command),
     callBuffer: (...command) => callBuffer.apply(view, command),
     nodes: (role) => client.nodes?.(role) ?? [client],

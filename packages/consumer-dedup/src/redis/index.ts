@@ -15,24 +15,25 @@ import type {
   StoreWarner,
 } from '../model/store.ts';
 import { announce } from './announcements.ts';
-import { ignoredKeyPrefix, keyHead, leaseHead, type RedisClient, withoutKeyPrefix } from './client.ts';
+import { ignoredKeyPrefix, keyHead, leaseHead, type RedisClient } from './client.ts';
 import { withoutCommand } from './client-errors.ts';
 import { refuseEviction } from './eviction.ts';
 import { FailoverClient } from './failover-client.ts';
-import { canDuplicate, ioredisConnection } from './ioredis.ts';
 import { RedisLeases } from './leases.ts';
+import { type AdaptedClient, type AnyRedisClient, adapt, redisClientProblem } from './libraries.ts';
 import { sentinelWarning } from './sentinel.ts';
 
 export type { RedisArgument, RedisClient, RedisNode } from './client.ts';
+export type { AnyRedisClient, Ioredis4Client, NodeRedisClient } from './libraries.ts';
 
-export interface RedisStoreOptions {
+export interface RedisStoreOptions<Client extends AnyRedisClient = RedisClient> {
   /**
-   * An ioredis `Redis` (with or without Sentinel) or `Cluster`, version 5 or later, without
-   * `enableAutoPipelining`. The caller must close it.
+   * An ioredis `Redis` (with or without Sentinel) or `Cluster`, without `enableAutoPipelining`, or the result of node-redis's
+   * `createClient`. Both need version 4 or later. The caller must close it.
    */
-  readonly client: RedisClient;
+  readonly client: Client;
   /**
-   * The prefix of all keys, after ioredis's own `keyPrefix`.
+   * The prefix of all keys, after the client's own `keyPrefix`.
    * @defaultValue `'sendonce:'`
    */
   readonly prefix?: string | undefined;
@@ -60,16 +61,13 @@ const defaultPrefix = 'sendonce:';
  * effect are separate steps: see the crash table in docs/reference/deduplication.md for the remaining
  * duplicate window.
  */
-export function redisStore(options: RedisStoreOptions): LeaseStore {
+export function redisStore(options: RedisStoreOptions<AnyRedisClient>): LeaseStore {
   checkOptions(options, ['client', 'prefix', 'allowEviction', 'unprefixedKeys']);
-  const { client, prefix = defaultPrefix } = options;
-  if (typeof client?.callBuffer !== 'function') {
-    throw new DedupConfigError(
-      "client: must be ioredis's Redis or Cluster; node-redis (the package redis) is not supported. Run `npm install ioredis`, and pass `new Redis(url)`",
-      ['client'],
-    );
-  }
-  if (client.options?.enableAutoPipelining === true) {
+  const { prefix = defaultPrefix } = options;
+  const problem = redisClientProblem(options.client);
+  if (problem !== null) throw new DedupConfigError(`client: ${problem}`, ['client']);
+  const client = adapt(options.client);
+  if (client.ioredis?.options?.enableAutoPipelining === true) {
     // With auto-pipelining, ioredis omits the name of a command that is sent with `call`.
     throw new DedupConfigError(
       'client: has enableAutoPipelining, with which ioredis corrupts commands; use a client without it, since the store batches its own requests',
@@ -90,8 +88,8 @@ type Unprefixed = 'ignore' | 'read' | 'write';
 class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   readonly kind = 'lease';
   readonly name = 'redis';
-  readonly #client: RedisClient;
-  /** What the store sends its commands through. Its `callBuffer` does not add ioredis's `keyPrefix`. */
+  readonly #client: AdaptedClient;
+  /** What the store sends its commands through. Its `callBuffer` does not add the client's `keyPrefix`. */
   readonly #plain: RedisClient;
   readonly #prefix: string;
   readonly #allowEviction: boolean;
@@ -101,17 +99,17 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   readonly #unprefixed: Map<string, Unprefixed>;
   #warn: StoreWarner = (code, message) => warn({}, code, message);
 
-  constructor(client: RedisClient, prefix: string, options: RedisStoreOptions) {
-    const keyPrefix = client.options?.keyPrefix ?? '';
+  constructor(client: AdaptedClient, prefix: string, options: RedisStoreOptions<AnyRedisClient>) {
+    const { keyPrefix, connection } = client;
     const wanted = flagOrAuto('unprefixedKeys', options.unprefixedKeys);
     const byDefault = wanted === true && keyPrefix !== '' ? 'write' : 'ignore';
     const unprefixed = new Map<string, Unprefixed>();
-    const plain = canDuplicate(client)
-      ? new FailoverClient(ioredisConnection(client), {
+    const plain = connection
+      ? new FailoverClient(connection, {
           probeKey: `${leaseHead(keyPrefix + prefix)}probe:`,
           warn: (message) => this.#warn('SENDONCE_REDIS_STALE_CONNECTION', message),
         })
-      : withoutKeyPrefix(client);
+      : client.commands;
     super(new RedisLeases(plain, keyPrefix + prefix), new RedisLeases(plain, prefix), (namespace) => {
       const use = unprefixed.get(namespace) ?? byDefault;
       return use === 'ignore' ? () => noAliases : (request) => [unprefixedAlias(request, use === 'write')];
@@ -135,7 +133,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
     } catch (error) {
       throw withoutCommand(error);
     }
-    const warning = sentinelWarning(this.#client);
+    const warning = this.#client.ioredis && sentinelWarning(this.#client.ioredis);
     if (warning !== null) this.#warn('SENDONCE_WEAK_GUARANTEES', warning);
   }
 
@@ -150,7 +148,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   async findLegacyKeys(query: LegacyKeysQuery): Promise<LegacyKeysAnswer> {
     try {
       const warnings = this.#searchesUnprefixed ? await this.#findUnprefixed(query) : [];
-      if (!this.#client.options?.keyPrefix) await this.#legacy.register(query);
+      if (this.#client.keyPrefix === '') await this.#legacy.register(query);
       if (query.scopedKey === null) return { keys: 'absent', warnings };
       // A warning means that keys without `keyPrefix` were found. Such keys may also be in format 1 (without a topic or tenant), so report
       // format 1 as present for as long as they are read or written.
@@ -162,7 +160,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   }
 
   announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {
-    const prefix = (this.#client.options?.keyPrefix ?? '') + this.#prefix;
+    const prefix = this.#client.keyPrefix + this.#prefix;
     return announce(this.#plain, prefix, namespace, entry, keepMs);
   }
 
@@ -177,7 +175,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
     // Write unprefixed keys only if the installed ioredis is a version with which earlier releases omitted the prefix. With any other
     // version, the keys that were found may belong to an application that has no `keyPrefix`. If we wrote such keys too, that application
     // would skip its own messages as duplicates of ours.
-    const writes = await ignoredKeyPrefix(this.#plain);
+    const writes = this.#client.ioredis !== null && (await ignoredKeyPrefix(this.#plain));
     this.#unprefixed.set(namespace, writes ? 'write' : 'read');
     const sideBySide = writes ? '' : ' Set unprefixedKeys: true while consumers with such an ioredis still run.';
     return [

@@ -1,5 +1,5 @@
 import { fieldOf } from '@sendonce/kafka-protocol/common';
-import { type RedisClient, withoutKeyPrefix } from './client.ts';
+import { isCluster, type RedisClient, withoutKeyPrefix } from './client.ts';
 import type { Connection, Spare } from './connection.ts';
 
 /** The part of ioredis's `Redis` with which the store opens a connection of its own. */
@@ -13,7 +13,7 @@ export interface Ioredis extends RedisClient {
 
 /** Whether this is a standalone or Sentinel client of ioredis, and not a Cluster or a wrapper. */
 export function canDuplicate(client: RedisClient): client is Ioredis {
-  return !client.isCluster && ['duplicate', 'on', 'off'].every((name) => typeof fieldOf(client, name) === 'function');
+  return !isCluster(client) && ['duplicate', 'on', 'off'].every((name) => typeof fieldOf(client, name) === 'function');
 }
 
 export function ioredisConnection(client: Ioredis): Connection {

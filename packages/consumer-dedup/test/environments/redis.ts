@@ -1,6 +1,6 @@
 import { startRedis, startRedisCluster } from '@sendonce/test-services/databases';
-import { Cluster, Redis } from 'ioredis';
-import { redisStore } from '../../src/redis/index.ts';
+import { Cluster, type ClusterNode, Redis } from 'ioredis';
+import { type AnyRedisClient, redisStore } from '../../src/redis/index.ts';
 import type { EnvironmentDefinition, RunningEnvironment } from './environment.ts';
 
 export const redis: EnvironmentDefinition = {
@@ -17,22 +17,33 @@ export const redis: EnvironmentDefinition = {
   },
 };
 
-export const redisCluster: EnvironmentDefinition = {
-  name: 'a Redis Cluster of three nodes',
-  kind: 'lease',
-  concurrent: true,
-  async start() {
-    const service = await startRedisCluster();
-    const client = new Cluster([...service.nodes], { keyPrefix: 'app:' });
-    return redisEnvironment(client, async () => {
-      client.disconnect();
-      await service.close();
-    });
-  },
-};
+export const redisCluster = redisClusterOf(
+  'a Redis Cluster of three nodes',
+  (nodes) => new Cluster(nodes, { keyPrefix: 'app:' }),
+);
 
-function redisEnvironment(client: Redis | Cluster, close: () => Promise<void>): RunningEnvironment {
-  const store = () => redisStore({ client });
+export function redisClusterOf(name: string, connect: (nodes: ClusterNode[]) => Cluster): EnvironmentDefinition {
+  return {
+    name,
+    kind: 'lease',
+    concurrent: true,
+    async start() {
+      const service = await startRedisCluster();
+      const client = connect([...service.nodes]);
+      return redisEnvironment(client, async () => {
+        client.disconnect();
+        await service.close();
+      });
+    },
+  };
+}
+
+export function redisEnvironment(
+  client: Redis | Cluster,
+  close: () => Promise<void>,
+  storeClient: AnyRedisClient = client,
+): RunningEnvironment {
+  const store = () => redisStore({ client: storeClient });
   return {
     kind: 'lease',
     concurrent: true,

@@ -1,0 +1,57 @@
+import { startManagedRedis, startRedis } from '@sendonce/test-services/databases';
+import { Redis } from 'ioredis';
+import { createClient, createClientPool, createCluster, createSentinel } from 'redis';
+import { expect, it } from 'vitest';
+import { redisStore } from '../src/redis/index.ts';
+import { closing, deduplicatorOf, nodeRedis, testLibrary, waiting } from './redis-libraries.testkit.ts';
+
+testLibrary('node-redis', nodeRedis(createClient));
+
+it('applies keyPrefix as ioredis does', async () => {
+  await using redis = await startRedis({ own: true });
+  const options = { keyPrefix: 'shop:' };
+  await deduplicatorOf(closing(await nodeRedis(createClient, options)(redis.url))).process(['a']);
+  expect(await deduplicatorOf(closing(new Redis(redis.url, options))).process(['a'])).toEqual(['duplicate']);
+  expect(await deduplicatorOf(closing(new Redis(redis.url))).process(['a'])).toEqual(['processed']);
+});
+
+it('names the remedy for a client that is not connected, and works once it is', async () => {
+  await using redis = await startRedis({ own: true });
+  const client = closing(createClient({ url: redis.url }).on('error', () => {}));
+  const { store, process } = deduplicatorOf(client);
+  await expect(store.ping!()).rejects.toThrow('connect()');
+  await client.connect();
+  expect(await process(['a'])).toEqual(['processed']);
+});
+
+it('follows a failover with the URL’s user and database, although the user may not run CLIENT', async () => {
+  await using redis = await startManagedRedis();
+  for (const url of redis.serverUrls)
+    await closing(new Redis(url)).call('ACL', 'SETUSER', 'app', 'on', '>secret', '~*', '+@all', '-client');
+  const client = await nodeRedis(createClient)(`${redis.url.replace('//', '//app:secret@')}/3`);
+  const { process } = deduplicatorOf(closing(client));
+  await process(['a']);
+  await redis.promote('demoted').then(redis.moveAddress);
+  expect(await process(['a', 'b'])).toEqual(['duplicate', 'processed']);
+  expect(await closing(new Redis(redis.serverUrls[1])).client('LIST')).toMatch(/db=3 .*user=app/);
+  await client.disconnect();
+});
+
+it('closes the spare when a client that never reconnects loses its connection', async () => {
+  await using redis = await startManagedRedis();
+  const client = await nodeRedis(createClient, { socket: { reconnectStrategy: false } })(redis.url);
+  await redis.promote('demoted').then(redis.moveAddress);
+  expect(await deduplicatorOf(client).process(['a'])).toEqual(['processed']);
+  await closing(new Redis(redis.serverUrls[0])).client('KILL', 'TYPE', 'NORMAL');
+  await expect.poll(() => redis.connections.open, waiting).toBe(0);
+});
+
+it('refuses a Cluster, a Sentinel client and a pool, with the remedy', () => {
+  const remedy = /createCluster, createSentinel and createClientPool are not supported.*npm install ioredis/;
+  // @ts-expect-error The types refuse it too.
+  expect(() => redisStore({ client: createCluster({ rootNodes: [] }) })).toThrow(remedy);
+  // @ts-expect-error The types refuse it too.
+  expect(() => redisStore({ client: createSentinel({ name: 'main', sentinelRootNodes: [] }) })).toThrow(remedy);
+  // @ts-expect-error The types refuse it too.
+  expect(() => redisStore({ client: createClientPool({}, { minimum: 0 }) })).toThrow(remedy);
+});

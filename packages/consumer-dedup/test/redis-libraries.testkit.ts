@@ -1,0 +1,179 @@
+import { startManagedRedis, startRedis } from '@sendonce/test-services/databases';
+import { Redis } from 'ioredis';
+import type { createClient } from 'redis';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { createDeduplicator } from '../src/index.ts';
+import { FailoverClient } from '../src/redis/failover-client.ts';
+import { type AnyRedisClient, redisStore } from '../src/redis/index.ts';
+import { adapt } from '../src/redis/libraries.ts';
+import { messageOf } from '../src/testing/messages.ts';
+import { testConformance } from './conformance.testkit.ts';
+import { redisEnvironment } from './environments/redis.ts';
+import { startLossyRedis } from './lossy-redis.testkit.ts';
+
+type Client = AnyRedisClient & { select(database: number): unknown; disconnect(): unknown };
+type Connect = (url: string) => Promise<Client>;
+
+export const waiting = { timeout: 30_000, interval: 10 };
+const silenceMs = 50;
+
+/** `create` is the `createClient` of any version, whose clients must therefore have a type that the store takes. */
+export function nodeRedis(create: () => AnyRedisClient, options: object = {}): Connect {
+  return async (url) => {
+    const client = (create as typeof createClient)({ url, ...options }).on('error', () => {});
+    await client.connect();
+    return client;
+  };
+}
+
+export function closing<C extends Client>(client: C): C {
+  const disconnect = async (): Promise<unknown> => client.disconnect();
+  // node-redis rejects if the test has already closed it.
+  onTestFinished(() => void disconnect().catch(() => {}));
+  return client;
+}
+
+export function deduplicatorOf(client: AnyRedisClient) {
+  const warnings: string[] = [];
+  const store = redisStore({ client });
+  const logger = ({ message }: { message: string }): void => void warnings.push(message);
+  const dedup = createDeduplicator({ store, namespace: 'n', leaseMs: 600_000, logger });
+  const process = async (
+    keys: readonly (string | Buffer)[],
+    handler: (key: unknown) => unknown = () => {},
+  ): Promise<string[]> => {
+    const messages = keys.map((key) => messageOf(key));
+    const outcomes = await dedup.processBatch(messages, async (fresh) => {
+      for (const { headers } of fresh) await handler(headers['idempotency-key']);
+    });
+    return outcomes.map(({ status }) => status);
+  };
+  return { store, process, warnings };
+}
+
+export function testLibraryConformance(name: string, connect: Connect): void {
+  testConformance({
+    name,
+    kind: 'lease',
+    concurrent: true,
+    async start() {
+      const service = await startRedis();
+      const [client, counter] = [await connect(service.url), new Redis(service.url)];
+      const close = async (): Promise<void> => {
+        await Promise.all([client.disconnect(), counter.disconnect()]);
+        await service.close();
+      };
+      return redisEnvironment(counter, close, client);
+    },
+  });
+}
+
+/** Tests what depends on the client library: stored keys, broken connections and failovers. */
+export function testLibrary(name: string, connect: Connect): void {
+  async function startManaged() {
+    const redis = await startManagedRedis();
+    onTestFinished(() => redis[Symbol.asyncDispose]() as Promise<void>);
+    return { redis, client: closing(await connect(redis.url)) };
+  }
+
+  async function failoverOf(client: Client) {
+    const warn = vi.fn();
+    const connection = adapt(client).connection!;
+    await connection.commands.call('PING');
+    return { warn, failover: new FailoverClient(connection, { probeKey: 'probe', warn, silenceMs }) };
+  }
+
+  describe(name, () => {
+    it('shares its keys with the newest ioredis', async () => {
+      await using redis = await startRedis({ own: true });
+      const own = deduplicatorOf(closing(await connect(redis.url)));
+      const other = deduplicatorOf(closing(new Redis(redis.url)));
+      const keys = ['a', 'é', Buffer.of(255, 0), 'b', 'ü', Buffer.of(254, 0)];
+      const first = [...(await own.process(keys.slice(0, 3))), ...(await other.process(keys.slice(3)))];
+      expect(first).toEqual(Array(6).fill('processed'));
+      expect([...(await own.process(keys)), ...(await other.process(keys))]).toEqual(Array(12).fill('duplicate'));
+    });
+
+    it('D4: a lost request or response of a claim or a mark neither repeats an effect nor waits for a lease', async () => {
+      await using redis = await startRedis({ own: true });
+      await using proxy = await startLossyRedis(Number(new URL(redis.url).port));
+      const client = closing(await connect(`redis://127.0.0.1:${proxy.port}`));
+      const { process } = deduplicatorOf(client);
+      // These load the scripts, so that no lost response is a NOSCRIPT error.
+      for (const keys of [['x'], ['y', 'z']]) await process(keys);
+      for (const lost of ['request', 'response'] as const)
+        for (const nth of [1, 2])
+          for (const names of [['a'], ['a', 'b', 'c']]) {
+            const keys = names.map((key) => key + proxy.cuts);
+            const handler = vi.fn();
+            proxy.cutAt(nth, lost);
+            await expect.poll(() => process(keys, handler), waiting).toEqual(keys.map(() => 'duplicate'));
+            expect(handler.mock.calls.flat()).toEqual(keys);
+          }
+      expect(proxy.cuts).toBe(8);
+      await client.disconnect();
+    });
+
+    it('D4: a handler that runs during a failover is marked on the new primary, in the selected database', async () => {
+      const { redis, client } = await startManaged();
+      await client.select(2);
+      const { process, warnings } = deduplicatorOf(client);
+      await process(['a']);
+      expect(await process(['b'], () => redis.promote('demoted').then(redis.moveAddress))).toEqual(['processed']);
+      expect(await process(['a', 'b', 'c'])).toEqual(['duplicate', 'duplicate', 'processed']);
+      expect(warnings).toEqual([expect.stringContaining('connected to a replica')]);
+      await client.disconnect();
+      await expect.poll(() => redis.connections, waiting).toEqual({ accepted: 2, open: 0 });
+    });
+
+    it('D6: messages and ping fail while the address leads to a replica, and succeed once it has moved', async () => {
+      const { redis, client } = await startManaged();
+      const { store, process } = deduplicatorOf(client);
+      await process(['a']);
+      await redis.promote('demoted');
+      expect(await process(['b'])).toEqual(['failed']);
+      await expect(store.ping!()).rejects.toThrow(/READONLY.*primary's address/);
+      redis.moveAddress();
+      await vi.waitFor(() => store.ping!(), waiting);
+      expect(await process(['b'])).toEqual(['processed']);
+    });
+
+    it('a command for a vanished primary is answered by the new one, also if the address moves late', async () => {
+      const { redis, client } = await startManaged();
+      const { failover, warn } = await failoverOf(client);
+      await redis.promote('vanished');
+      const answered = failover.call('SET', 'key', 'value');
+      await expect.poll(() => redis.connections.accepted, waiting).toBeGreaterThan(2);
+      redis.moveAddress();
+      expect(await answered).toBe('OK');
+      expect(warn).toHaveBeenCalledOnce();
+      await client.disconnect();
+      await expect.poll(() => redis.connections.open, waiting).toBe(0);
+    });
+
+    it.for([
+      ['the client’s', 0],
+      ['the spare’s', 1],
+    ] as const)('the store returns to the client when %s connection breaks', async ([, server]) => {
+      const { redis, client } = await startManaged();
+      const { failover } = await failoverOf(client);
+      const idOfClient = () => adapt(client).commands.call('CLIENT', 'ID');
+      await redis.promote('demoted').then(redis.moveAddress);
+      await vi.waitFor(() => failover.call('SET', 'key', 'value'), waiting);
+      const ids = [await idOfClient(), await failover.call('CLIENT', 'ID')];
+      await closing(new Redis(redis.serverUrls[server])).client('KILL', 'ID', Number(ids[server]));
+      await vi.waitFor(async () => expect(await failover.call('CLIENT', 'ID')).toBe(await idOfClient()), waiting);
+      await expect.poll(() => redis.connections.open, waiting).toBe(1);
+    });
+
+    it('a slow Redis is not taken for dead', async () => {
+      const { redis, client } = await startManaged();
+      const { failover, warn } = await failoverOf(client);
+      redis.latencyMs = 4 * silenceMs;
+      for (const count of [1, 2, 3]) expect(await failover.call('INCR', 'count')).toBe(count);
+      expect(redis.connections.accepted).toBeGreaterThan(1);
+      await expect.poll(() => redis.connections.open, waiting).toBe(1);
+      expect(warn).not.toHaveBeenCalled();
+    });
+  });
+}
