@@ -1,5 +1,5 @@
 import type { ClientOf, PGliteDatabaseLike, PostgresPool } from '@sendonce/consumer-dedup/postgres';
-import type { RedisClient } from '@sendonce/consumer-dedup/redis';
+import type { AnyRedisClient } from '@sendonce/consumer-dedup/redis';
 import { outsideCallers, platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { OutboxRelay } from '@sendonce/outbox';
 import { guardCluster } from '@sendonce/outbox/internal';
@@ -35,7 +35,7 @@ export type KeyStoreOf<Database, Redis> = Redis extends undefined
  */
 export async function createClient<
   Database extends Postgres | DataSource | undefined = undefined,
-  Redis extends RedisClient | undefined = undefined,
+  Redis extends AnyRedisClient | undefined = undefined,
 >(
   options: ClientOptions<Database, Redis> = {},
 ): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>> {

@@ -1,15 +1,17 @@
 import { startManagedRedis } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Redis } from 'ioredis';
+import { createClient as createRedis } from 'redis';
 import { expect, it, onTestFinished } from 'vitest';
 import { createClient } from '../src/index.ts';
 
 const waiting = { timeout: 60_000, interval: 20 };
 
-/** A mailer that passes a plain `new Redis(url)` to the client. */
-async function startMailer() {
+/** A mailer that passes a Redis client without options to the client. */
+async function startMailer(library: 'ioredis' | 'node-redis' = 'ioredis') {
   const redis = await startManagedRedis();
-  const client = new Redis(redis.url).on('error', () => {});
+  const client = library === 'ioredis' ? new Redis(redis.url) : await createRedis({ url: redis.url }).connect();
+  client.on('error', () => {});
   const warnings: string[] = [];
   const sendonce = await createClient({
     kafka: createMemoryCluster({ topics: { orders: { partitions: 3 } } }),
@@ -18,7 +20,7 @@ async function startMailer() {
   });
   onTestFinished(async () => {
     await sendonce.close();
-    client.disconnect();
+    await client.disconnect();
     await redis[Symbol.asyncDispose]();
   });
   const sent: string[] = [];
@@ -30,8 +32,13 @@ async function startMailer() {
   return { redis, sendonce, warnings, sent, publish };
 }
 
-it.for(['demoted', 'vanished'] as const)('continues after a failover in which the primary has %s', async (former) => {
-  const { redis, sendonce, warnings, sent, publish } = await startMailer();
+it.for([
+  ['demoted', 'ioredis'],
+  ['vanished', 'ioredis'],
+  ['demoted', 'node-redis'],
+  ['vanished', 'node-redis'],
+] as const)('continues after a failover in which the primary has %s (%s)', async ([former, library]) => {
+  const { redis, sendonce, warnings, sent, publish } = await startMailer(library);
   await redis.promote(former);
   redis.moveAddress();
   await publish('a', 'b', 'c', 'd');

@@ -1,7 +1,8 @@
 import type { DedupStore } from '@sendonce/consumer-dedup';
+import { isRedisReady } from '@sendonce/consumer-dedup/internal';
 import { pgliteStore, postgresStore } from '@sendonce/consumer-dedup/postgres';
-import { type RedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
-import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyRedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { createOutbox, type Outbox, type OutboxOptions } from '@sendonce/outbox';
 import { observePGlite, observePool, type Transactions } from '@sendonce/postgres';
 import { mergedOutboxHooks } from '../model/hooks.ts';
@@ -13,7 +14,7 @@ import { locateTables } from './tables.ts';
 
 export interface DatabaseSettings {
   readonly postgres: Postgres | undefined;
-  readonly redis: RedisClient | undefined;
+  readonly redis: AnyRedisClient | undefined;
   readonly schema: string | undefined;
   readonly migrate: boolean;
   readonly rerunHandlers?: boolean;
@@ -54,7 +55,7 @@ export async function openDatabases(
 ): Promise<Databases> {
   const inRedis = redis && redisStore({ ...(storeOptions as object), client: redis });
   inRedis?.warnThrough?.((code, message) => log(message, { code }));
-  const isConnected = (): boolean => fieldOf(redis, 'status') === 'ready';
+  const isConnected = (): boolean => isRedisReady(redis);
   const redisProbe = inRedis ? new Probe('Redis', () => inRedis.ping!(), isConnected) : null;
   if (postgres === undefined) return { postgres: null, redisProbe, store: inRedis ?? null };
 

@@ -1,7 +1,8 @@
 import type { ConsumerHooks } from '@sendonce/consumer';
 import type { DedupHooks } from '@sendonce/consumer-dedup';
+import { redisClientProblem } from '@sendonce/consumer-dedup/internal';
 import type { PostgresPoolOptions, PostgresStoreOptions } from '@sendonce/consumer-dedup/postgres';
-import type { RedisClient, RedisStoreOptions } from '@sendonce/consumer-dedup/redis';
+import type { AnyRedisClient, RedisClient, RedisStoreOptions } from '@sendonce/consumer-dedup/redis';
 import { type AnyLogger, ConfigError } from '@sendonce/kafka-protocol/common';
 import {
   duration,
@@ -40,7 +41,7 @@ export interface ClientTelemetry extends CallTelemetry {
 
 export interface ClientOptions<
   Database extends Postgres | DataSource | undefined = Postgres | undefined,
-  Redis extends RedisClient | undefined = RedisClient | undefined,
+  Redis extends AnyRedisClient | undefined = RedisClient | undefined,
 > {
   /**
    * Kafka's connection settings, or an in-memory cluster. `propertiesFile` names a Java or librdkafka properties file. Settings given here
@@ -57,7 +58,7 @@ export interface ClientOptions<
    */
   readonly postgres?: Database;
   /**
-   * An ioredis client. Consumers then keep their keys in Redis, also if `postgres` is set. The client does not close it.
+   * An ioredis or node-redis client. Consumers then keep their keys in Redis, also if `postgres` is set. The client does not close it.
    * @defaultValue none
    */
   readonly redis?: Redis;
@@ -128,7 +129,7 @@ export interface ClientOptions<
 export interface Settings {
   readonly kafka: TransportSource;
   readonly postgres: Postgres | undefined;
-  readonly redis: RedisClient | undefined;
+  readonly redis: AnyRedisClient | undefined;
   readonly schema: string | undefined;
   readonly migrate: boolean;
   readonly rerunHandlers: boolean;
@@ -173,17 +174,16 @@ const readKafka: FieldReader<TransportSource> = (given = {}, field) => {
   return { transport: () => createKafkaTransport(options) };
 };
 
-/** The error does not describe the value, which may be a URL with a password. */
-const readRedis: FieldReader<RedisClient> = (given, field) => {
-  if (typeof (given as Partial<RedisClient> | null)?.callBuffer === 'function') return given as RedisClient;
-  throw new ConfigError(
-    `${field} must be ioredis's Redis or Cluster; node-redis (the package redis) is not supported. Run \`npm install ioredis\`, and pass \`new Redis(url)\`.`,
-    [field],
-  );
+const readRedis: FieldReader<AnyRedisClient> = (given, field) => {
+  const problem = redisClientProblem(given);
+  if (problem !== null) throw new ConfigError(`${field} ${problem}.`, [field]);
+  return given as AnyRedisClient;
 };
 
 /** @throws {ConfigError} naming the invalid option. */
-export function resolveOptions(options: ClientOptions<Postgres | DataSource | undefined>): Settings {
+export function resolveOptions(
+  options: ClientOptions<Postgres | DataSource | undefined, AnyRedisClient | undefined>,
+): Settings {
   // Without this check, the service would start on an older Node, and fail later with a TypeError.
   if (typeof Promise.withResolvers !== 'function')
     throw new ConfigError(`sendonce needs Node 22.12 or newer, and this is ${process.version}. Upgrade Node.`, []);
