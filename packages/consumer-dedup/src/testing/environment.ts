@@ -9,6 +9,18 @@ export interface StoreTraits {
   readonly kind: DedupStore['kind'];
   /** Whether the store can process several keys concurrently. PGlite cannot, because it has only one connection. */
   readonly concurrent: boolean;
+  /** Adds the cases in which a handler disturbs a transaction store's transaction. A store that fails them loses events. */
+  readonly handlerStatements?: HandlerStatements | undefined;
+}
+
+/** Statements that a handler sends with its context's client. Each rejects if the store or the database refuses it. */
+export interface HandlerStatements {
+  /** Begins a transaction, as code does that does not know of the store's. */
+  begin(context: AnyContext): Promise<unknown>;
+  commit(context: AnyContext): Promise<unknown>;
+  rollback(context: AnyContext): Promise<unknown>;
+  /** Sends a statement that the database rejects. */
+  fail(context: AnyContext): Promise<unknown>;
 }
 
 /** What the suite needs to know about a store. All stores of one environment see the same keys. */

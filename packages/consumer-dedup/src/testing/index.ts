@@ -6,18 +6,25 @@ import { batchCases } from './batch-cases.ts';
 import type { ConformanceCase } from './environment.ts';
 import { casesOf } from './fixture.ts';
 import { groupCases } from './group-cases.ts';
+import { handlerCases } from './handler-cases.ts';
 import { leaseCases } from './lease-cases.ts';
 import { noteCases } from './note-cases.ts';
 import { singleCases } from './single-cases.ts';
 import { transactionCases } from './transaction-cases.ts';
 
-export type { AnyContext, ConformanceCase, ConformanceEnvironment, StoreTraits } from './environment.ts';
+export type {
+  AnyContext,
+  ConformanceCase,
+  ConformanceEnvironment,
+  HandlerStatements,
+  StoreTraits,
+} from './environment.ts';
 
 export const conformanceCases: readonly ConformanceCase[] = [
   ...casesOf([...singleCases, ...batchCases]),
   ...casesOf(leaseCases, 'lease'),
   ...casesOf(transactionCases, 'transaction'),
-  ...casesOf([...noteCases, ...groupCases]),
+  ...casesOf([...noteCases, ...groupCases, ...handlerCases]),
 ];
 
 export {

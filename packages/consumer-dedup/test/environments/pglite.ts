@@ -1,12 +1,13 @@
 import { PGlite } from '@electric-sql/pglite';
 import { pgliteStore } from '../../src/postgres/index.ts';
 import type { EnvironmentDefinition } from './environment.ts';
-import { createEffects, writeEffect } from './postgres.ts';
+import { createEffects, handlerStatements, writeEffect } from './postgres.ts';
 
 export const pglite: EnvironmentDefinition = {
   name: 'PGlite',
   kind: 'transaction',
   concurrent: false,
+  handlerStatements,
   async start() {
     const db = await PGlite.create();
     await db.exec(createEffects);
@@ -15,6 +16,7 @@ export const pglite: EnvironmentDefinition = {
     return {
       kind: 'transaction',
       concurrent: false,
+      handlerStatements,
       rounds: 200,
       store: () => pgliteStore({ db }),
       async isolatedStore() {

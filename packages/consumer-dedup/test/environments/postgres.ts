@@ -1,15 +1,23 @@
 import { type PostgresVersion, startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
 import { postgresStore } from '../../src/postgres/index.ts';
-import type { AnyContext } from '../../src/testing/index.ts';
+import type { AnyContext, HandlerStatements } from '../../src/testing/index.ts';
 import type { EnvironmentDefinition, RunningEnvironment } from './environment.ts';
 
 export const createEffects = 'CREATE TABLE IF NOT EXISTS effects (name text NOT NULL); CREATE INDEX ON effects (name)';
+
+export const handlerStatements: HandlerStatements = {
+  begin: (context) => clientOf(context).query('BEGIN'),
+  commit: (context) => clientOf(context).query('COMMIT'),
+  rollback: (context) => clientOf(context).query('ROLLBACK'),
+  fail: (context) => clientOf(context).query('SELECT 1 / 0'),
+};
 
 export const postgres: EnvironmentDefinition = {
   name: 'Postgres',
   kind: 'transaction',
   concurrent: true,
+  handlerStatements,
   async start() {
     const service = await startPostgres();
     return postgresEnvironment(service.url, service.url, () => service.close());
@@ -22,6 +30,7 @@ export function postgresOf(version: PostgresVersion): EnvironmentDefinition {
     name: `Postgres ${version}`,
     kind: 'transaction',
     concurrent: true,
+    handlerStatements,
     async start() {
       const service = await startPostgres({ version });
       return postgresEnvironment(service.url, service.url, () => service.close());
@@ -33,6 +42,7 @@ export const pgBouncer: EnvironmentDefinition = {
   name: 'Postgres behind PgBouncer in transaction mode',
   kind: 'transaction',
   concurrent: true,
+  handlerStatements,
   async start() {
     const service = await startPostgres();
     return postgresEnvironment(await service.startPgBouncer(), service.url, () => service.close());
@@ -52,6 +62,7 @@ async function postgresEnvironment(
   return {
     kind: 'transaction',
     concurrent: true,
+    handlerStatements,
     rounds: 1000,
     store: () => postgresStore({ pool }),
     async isolatedStore() {
@@ -77,7 +88,10 @@ async function postgresEnvironment(
 
 /** With the transaction's client, so that the row commits with the claim. */
 export async function writeEffect(context: AnyContext, name: string): Promise<void> {
+  await clientOf(context).query('INSERT INTO effects (name) VALUES ($1)', [name]);
+}
+
+function clientOf(context: AnyContext): Pick<pg.PoolClient, 'query'> {
   if (!('client' in context)) throw new Error('a transaction store was expected');
-  const client = context.client as Pick<pg.PoolClient, 'query'>;
-  await client.query('INSERT INTO effects (name) VALUES ($1)', [name]);
+  return context.client as pg.PoolClient;
 }
