@@ -84,6 +84,13 @@ export const programs = {
     homebrew: 'pgpool-ii',
     long: true,
   },
+  mariadb: {
+    names: ['mariadbd'],
+    usedFor: 'the manual’s store for another database',
+    debian: ['mariadb-server-core'],
+    homebrew: 'mariadb',
+    long: true,
+  },
   redis: {
     names: ['redis-server'],
     usedFor: 'the deduplicator’s Redis store, and the demo on real services',

@@ -1,4 +1,5 @@
 export { type ManagedRedis, startManagedRedis } from './managed-redis.ts';
+export { startMariadb } from './mariadb.ts';
 export { startPgpool } from './pgpool.ts';
 export { type PostgresOptions, type PostgresService, startPostgres } from './postgres.ts';
 export { type PostgresVersion, postgresVersions } from './postgres-versions.ts';

@@ -28,3 +28,8 @@ export function postgresIsReady(port: number): Promise<boolean> {
 export function redisIsReady(port: number): Promise<boolean> {
   return respondsWith(port, Buffer.from('PING\r\n'), '+PONG');
 }
+
+/** MariaDB speaks first, once it has started. */
+export function mariadbIsReady(port: number): Promise<boolean> {
+  return respondsWith(port, Buffer.alloc(0), '');
+}
