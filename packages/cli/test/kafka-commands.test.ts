@@ -99,7 +99,7 @@ test('doctor shows accepted findings, and does not fail on them', async () => {
 test('doctor runs the other checks if a variable names a server whose driver is not installed', async () => {
   const { environment } = await start({ brokers: 3, topics: { orders: sound } });
   const withoutDrivers = `import { registerHooks } from 'node:module';
-    registerHooks({ resolve: (name, context, next) => next(/^(pg|ioredis)$/.test(name) ? 'not-installed' : name, context) });`;
+    registerHooks({ resolve: (name, context, next) => next(/^(pg|ioredis|redis)$/.test(name) ? 'not-installed' : name, context) });`;
   const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, 'doctor'], {
     env: {
       ...environment,

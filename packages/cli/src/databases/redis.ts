@@ -1,68 +1,63 @@
+import { isNodeRedis, type NodeRedis } from '@sendonce/consumer-dedup/internal';
+import { fieldOf } from '@sendonce/kafka-protocol/common';
 import type { Redis } from 'ioredis';
 import { factOf, type RedisNodeFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
 import { checkUrl, loadDriver, variableOf } from './drivers.ts';
+import { ioredisServer, nodeRedisServer, type RedisCall, type RedisServer } from './redis-drivers.ts';
 
 export const howToSetRedis = 'Set --redis or REDIS_URL.';
 
-/** A client that has not connected yet; `null` if nothing names a server. */
-export async function openRedis(flag: string | undefined, session: Session): Promise<Redis | null> {
+/** Returns the server without connecting to it, or `null` if nothing names one. */
+export async function openRedis(flag: string | undefined, session: Session): Promise<RedisServer | null> {
   const { environment, timeoutMs, config } = session;
-  const options = {
-    lazyConnect: true,
-    enableReadyCheck: false,
-    retryStrategy: null,
-    connectTimeout: timeoutMs,
-    commandTimeout: timeoutMs,
-  };
-  // A Cluster is not copied, since `readRedis` finds the nodes of a cluster from the address of one.
-  if (flag === undefined && config?.redis?.isCluster === false) return config.redis.duplicate(options);
+  const configured = flag === undefined ? config?.redis : undefined;
+  if (isNodeRedis(configured)) return nodeRedisServer(configured, timeoutMs);
+  // A Cluster has no connector. It is not copied, since `readRedis` finds the nodes of a cluster from the address of one.
+  if (fieldOf(configured, 'isCluster') === false || fieldOf(configured, 'connector') !== undefined)
+    return ioredisServer(configured as Redis, timeoutMs);
   const url = flag ?? variableOf(environment, 'REDIS_URL');
   if (url === undefined) return null;
   checkUrl(url, /^rediss?:\/\//, '--redis or REDIS_URL', 'redis://host:6379');
-  const { Redis } = await loadDriver('ioredis', () => import('ioredis'));
-  return new Redis(url, options);
+  return loadDriver('ioredis', () => import('ioredis')).then(
+    // Early versions have only the default export.
+    (ioredis) => ioredisServer(new (ioredis.default as unknown as typeof Redis)(url, { lazyConnect: true }), timeoutMs),
+    async (missing: unknown) => {
+      const nodeRedis = await import('redis').catch(() => null);
+      // Version 3, which lacks `createCluster`, has another API.
+      if (nodeRedis?.createCluster === undefined) throw missing;
+      return nodeRedisServer(nodeRedis.createClient({ url, RESP: 2 }) as unknown as NodeRedis, timeoutMs);
+    },
+  );
 }
 
 /** Reads the server, or every node of its cluster, and disconnects. Rejects if it cannot connect. */
-export async function readRedis(client: Redis): Promise<RedisNodeFacts[]> {
-  return connected(client, async () => {
-    const info = await factOf(infoOf(client));
-    if (info instanceof Unknown || info.get('cluster_enabled') !== '1') return [{ name: nameOf(client), info }];
-    const nodes = await factOf(client.call('CLUSTER', 'NODES').then(String));
+export async function readRedis(server: RedisServer): Promise<RedisNodeFacts[]> {
+  return connected(server, async (call) => {
+    const info = await factOf(infoOf(call));
+    if (info instanceof Unknown || info.get('cluster_enabled') !== '1') return [{ name: server.name, info }];
+    const nodes = await factOf(call('CLUSTER', 'NODES').then(String));
     if (nodes instanceof Unknown) return [{ name: 'the cluster', info: nodes }];
     return Promise.all(
       Array.from(nodes.matchAll(/^\S+ (\S*):(\d+)@/gm), async ([, host, port]) => {
-        const node = client.duplicate({ ...(host && { host }), port: Number(port) });
-        return { name: nameOf(node), info: await factOf(connected(node, () => infoOf(node))) };
+        const node = server.at({ ...(host && { host }), port: Number(port) });
+        return { name: node.name, info: await factOf(connected(node, infoOf)) };
       }),
     );
   });
 }
 
-const nameOf = ({ options }: Redis): string => `${options.host}:${options.port}`;
-
-async function connected<T>(client: Redis, read: () => Promise<T>): Promise<T> {
-  // Commands reject with "Connection is closed", and only the event has the cause.
-  let cause: unknown;
-  client.on('error', (error) => {
-    cause ??= error;
-  });
-  try {
-    await client.connect();
-    await client.ping().catch((error: Error) => {
+function connected<T>(server: RedisServer, read: (call: RedisCall) => Promise<T>): Promise<T> {
+  return server.use(async (call) => {
+    await call('ping').catch((error: Error) => {
       if (!error.message.startsWith('NOPERM')) throw error;
     });
-    return await read();
-  } catch (error) {
-    throw cause ?? error;
-  } finally {
-    client.disconnect();
-  }
+    return read(call);
+  });
 }
 
 /** `INFO` works where a hosting service has disabled `CONFIG`. */
-async function infoOf(client: Redis): Promise<Map<string, string>> {
-  const fields = (await client.info()).matchAll(/^(\w+):(.*)/gm);
+async function infoOf(call: RedisCall): Promise<Map<string, string>> {
+  const fields = String(await call('info')).matchAll(/^(\w+):(.*)/gm);
   return new Map(Array.from(fields, ([, name = '', value = '']) => [name, value]));
 }

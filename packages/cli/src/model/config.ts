@@ -1,6 +1,5 @@
 import type { ClientOptions } from '@sendonce/client';
 import type { ConfiguredKafka } from '@sendonce/consumer/program';
-import type { Redis } from 'ioredis';
 import type { CustomTypesConfig } from 'pg';
 
 /** The options of `createClient` that the command uses, from the module that `--config` names. */
@@ -8,7 +7,7 @@ export interface Config extends Pick<ClientOptions, 'schema' | 'producer' | 'out
   readonly kafka?: ConfiguredKafka | undefined;
   /** Only a command that opens the database checks it, so `--postgres` can replace one that is of no use here. */
   readonly postgres?: unknown;
-  readonly redis?: Redis | undefined;
+  readonly redis?: unknown;
   readonly store?: { readonly table?: string | undefined } | undefined;
   /** The type parsers that `pg` had before the module was loaded, which may have replaced them for the whole process. */
   readonly types?: CustomTypesConfig | undefined;
