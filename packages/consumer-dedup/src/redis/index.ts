@@ -26,12 +26,12 @@ import { sentinelWarning } from './sentinel.ts';
 export type { RedisArgument, RedisClient, RedisNode } from './client.ts';
 export type { AnyRedisClient, Ioredis4Client, NodeRedisClient } from './libraries.ts';
 
-export interface RedisStoreOptions<Client extends AnyRedisClient = RedisClient> {
+export interface RedisStoreOptions<Redis extends AnyRedisClient = RedisClient> {
   /**
    * An ioredis `Redis` (with or without Sentinel) or `Cluster`, without `enableAutoPipelining`, or the result of node-redis's
    * `createClient`. Both need version 4 or later. The caller must close it.
    */
-  readonly client: Client;
+  readonly client: Redis;
   /**
    * The prefix of all keys, after the client's own `keyPrefix`.
    * @defaultValue `'sendonce:'`

@@ -47,7 +47,7 @@ export function nodeRedisConnection(client: NodeRedis): Connection {
   const askForDatabase = async (): Promise<void> => {
     hasAsked = true;
     try {
-      database = /\bdb=(\d+)/.exec(String(await send(client, ['CLIENT', 'INFO'], asText)))?.[1] ?? null;
+      database = /\bdb=(\d+)/.exec(String(await send(client, ['client', 'info'], asText)))?.[1] ?? null;
     } catch (error) {
       hasAsked = isReply(error);
     }
