@@ -28,7 +28,8 @@ it('the manual’s store passes the conformance suite', async () => {
 it('D3: the suite fails that store if a handler’s BEGIN can commit the key', async () => {
   const plain = readFileSync(store!.file, 'utf8')
     .replace('XA START ?', 'BEGIN')
-    .replace('XA END ?', 'DO 0')
+    .replaceAll('XA END ?', 'DO 0')
+    .replace('XA ROLLBACK ?', 'ROLLBACK')
     .replace('XA COMMIT ? ONE PHASE', 'COMMIT');
   expect((await reportOf(plain)).match(/^not ok.*/gm)).toEqual([expect.stringContaining('own transaction')]);
 });
