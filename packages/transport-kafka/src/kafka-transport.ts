@@ -24,6 +24,7 @@ import type {
   ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
 import { leadsAll, topicsOf } from '@sendonce/kafka-protocol/transport';
+import { withListenerAdvice } from './advertised-address.ts';
 import { AnyBroker } from './any-broker.ts';
 import { BrokerLinks, produceConnection } from './broker-links.ts';
 import { ApiCall, submit } from './connection/api-call.ts';
@@ -236,12 +237,13 @@ export class KafkaTransport implements ProtocolTransport {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#assertOpen();
+      const link = this.#brokerLinks.to(brokerId, connection);
       const fail = (error: Error): void => {
         if (error instanceof TransportError && error.code === 'CLUSTER_CHANGED')
           this.#dropControlLinksOnce(spec.clusterId);
-        reject(error);
+        reject(link.hasConnected ? error : withListenerAdvice(error, brokerId));
       };
-      this.#brokerLinks.to(brokerId, connection).submit(new ApiCall(spec, resolve, fail), timeoutMs);
+      link.submit(new ApiCall(spec, resolve, fail), timeoutMs);
     });
   }
 

@@ -39,6 +39,8 @@ const renewalPauseMs = 200;
  */
 export class BrokerLink {
   readonly address: string;
+  /** Whether the link has ever had a connection. */
+  hasConnected = false;
   readonly #options: LinkOptions;
   #state: LinkState = { name: 'idle' };
   /** Calls not yet sent. Callers bound the queue: five Produce requests, or one other request at a time. */
@@ -155,6 +157,7 @@ export class BrokerLink {
   #go(to: LinkState): void {
     assertTransition(this.#state, to);
     this.#state = to;
+    this.hasConnected ||= this.isConnected;
   }
 
   /** Shares the connection attempt with concurrent callers. */
