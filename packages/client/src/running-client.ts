@@ -127,9 +127,10 @@ export class RunningClient implements Client {
     } catch (error) {
       // With an outbox, a service must be able to start and accept events while Kafka is down.
       if (settings.waitForBrokersMs !== undefined || !isKafkaOutage(error)) throw error;
-      log(`Kafka is unavailable. These topics are created when it returns: ${names.join(', ')}.`, {
-        code: 'SENDONCE_WAITING_FOR_BROKERS',
-      });
+      // The error adds the advice to set waitForBrokersMs to its cause, which is needless for a client that goes on trying.
+      const cause = isKafkaOutage(error.cause) ? error.cause : error;
+      const message = `Kafka is unavailable. ${reasonOf(cause)} These topics are created when it returns: ${names.join(', ')}.`;
+      log(message, { code: 'SENDONCE_WAITING_FOR_BROKERS', err: cause });
       const creating = ensure(Number.POSITIVE_INFINITY).catch((err: unknown) => {
         if (this.#state === 'running') log(reasonOf(err), { code: 'SENDONCE_MISSING_TOPIC', err });
       });
