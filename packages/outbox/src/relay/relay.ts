@@ -62,6 +62,8 @@ const measureEveryMs = 2_000;
 const pausePerMeasuredMs = 50;
 /** A topic or the database counts as unresponsive after this long. */
 const unresponsiveAfterMs = 5_000;
+/** A topic's wait without a known cause is logged after this long, since the producer takes over five seconds to report a cause. */
+const unexplainedAfterMs = 10_000;
 const maxClosingFlushMs = 5_000;
 
 function readTimeout(call: string, options: RelayCloseOptions, byDefault: number): number {
@@ -271,7 +273,16 @@ export class Relay implements OutboxRelay {
     return producer.guarantees.acks === 'all' ? null : "The producer could lose records: create it with acks: 'all'.";
   }
 
-  #blockedTopics(): BlockedTopic[] {
+  /** Returns why the producer is still retrying a topic's records, if it knows. */
+  #producerProblemOf(topic: string): string | null {
+    const { blocked } = this.#settings.producer.health();
+    const source = blocked.find(({ name }) =>
+      ['the cluster', `partition ${topic}`].includes(name.replace(/-\d+$/, '')),
+    );
+    return source === undefined ? null : `No record has been acknowledged. ${source.reason}`;
+  }
+
+  #blockedTopics(withoutCauseAfterMs = unresponsiveAfterMs): BlockedTopic[] {
     const { runtime } = this.#settings;
     return [...this.#forwarder.buffer.topics.values()].flatMap((topic) => {
       const { name, rows, lanes, error, progressAtMs, sendingRows, sendingSinceMs } = topic;
@@ -279,14 +290,14 @@ export class Relay implements OutboxRelay {
       // Only time in flight counts against the topic. A row that is not in flight waits for the database.
       const silentMs = sendingRows === 0 ? 0 : Math.min(waitedMs, runtime.monotonicMs() - sendingSinceMs);
       if (rows === 0 || (error === null && silentMs < unresponsiveAfterMs)) return [];
+      const cause = error === null ? this.#producerProblemOf(name) : reasonOf(error);
+      if (cause === null && silentMs < withoutCauseAfterMs) return [];
       const id = [...lanes.values()].reduce(
         (least, lane) => Math.min(least, lane.rows[0]?.id ?? least),
         Number.MAX_SAFE_INTEGER,
       );
       const reason =
-        error === null
-          ? 'No record has been acknowledged. Its brokers may be slow or unreachable, or the topic may not exist.'
-          : reasonOf(error);
+        cause ?? 'No record has been acknowledged. Its brokers may be slow or unreachable, or the topic may not exist.';
       const since = new Date(runtime.wallClockMs() - waitedMs).toISOString();
       return [{ topic: name, id: String(id), reason, since }];
     });
@@ -303,7 +314,7 @@ export class Relay implements OutboxRelay {
     const { state } = this.#settings.producer;
     if (producerProblem !== null && state !== 'initializing')
       report('producer', `does not publish. ${producerProblem}`, {});
-    for (const { topic, reason } of this.#blockedTopics()) {
+    for (const { topic, reason } of this.#blockedTopics(unexplainedAfterMs)) {
       const err = this.#forwarder.buffer.topics.get(topic)!.error ?? undefined;
       report(`topic ${topic}`, `keeps retrying topic ${topic}: ${reason}`, { topic, err });
     }
