@@ -1,6 +1,6 @@
 /** The transport contract. */
 
-export { type CoordinatorKey, lookUpCoordinator } from './coordinator-lookup.ts';
+export { type CoordinatorKey, lookUpCoordinator, noCoordinatorAdvice } from './coordinator-lookup.ts';
 export { paddedApiVersions } from './padded-api-versions.ts';
 export { leadsAll, resultsAfterCopies, topicsOf } from './request-copies.ts';
 export { SilenceWatch, type WatchedConnection } from './silence-watch.ts';

@@ -1,6 +1,7 @@
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 import { ConfigError, ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
+import { noCoordinatorAdvice } from '@sendonce/kafka-protocol/transport';
 import { ProducerClosedError, TransactionError, type TransactionOutcome } from '../errors.ts';
 
 /** Transaction errors. Each gives the cause, the outcome and what to do. */
@@ -60,8 +61,9 @@ export function noIdentityError(
     return refusal('transactions need Kafka 2.5 or later. Upgrade the brokers.', 'TRANSACTIONS_UNSUPPORTED');
   }
   const isLate = action === 'late';
+  const advice = hasCode(cause, code.COORDINATOR_NOT_AVAILABLE) ? ` ${noCoordinatorAdvice}` : '';
   return refusal(
-    `could not obtain a producer ID${isLate ? ` within maxBlockMs (${maxBlockMs} ms)` : ''}. ${cause.message}`,
+    `could not obtain a producer ID${isLate ? ` within maxBlockMs (${maxBlockMs} ms)` : ''}. ${cause.message}${advice}`,
     'NO_PRODUCER_ID',
     isLate,
   );
