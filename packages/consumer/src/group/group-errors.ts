@@ -1,5 +1,6 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { noCoordinatorAdvice } from '@sendonce/kafka-protocol/transport';
 
 /**
  * - `none`: success.
@@ -97,7 +98,9 @@ export class GroupLookupError extends SendonceError {
   readonly errorCode: number;
 
   constructor(what: string, code: 'NO_COORDINATOR' | 'OFFSETS_UNKNOWN', errorCode: number) {
-    super(`${what}: ${groupErrorText(errorCode)}`, { code, retriable: true });
+    const remedy =
+      code === 'NO_COORDINATOR' && errorCode === COORDINATOR_NOT_AVAILABLE ? ` ${noCoordinatorAdvice}` : '';
+    super(`${what}: ${groupErrorText(errorCode)}${remedy}`, { code, retriable: true });
     this.errorCode = errorCode;
   }
 }

@@ -25,6 +25,7 @@ export interface OngoingError {
 }
 
 interface TrackedError extends OngoingError {
+  readonly failedAtMs: number;
   reportedAtMs: number | null;
 }
 
@@ -79,6 +80,7 @@ export class OngoingErrors {
       error,
       offset,
       graceEndMs: sinceMs + graceMs,
+      failedAtMs: this.#deps.runtime.monotonicMs(),
       reportedAtMs: known?.reportedAtMs ?? null,
     };
     this.#known.set(source, ongoing);
@@ -129,6 +131,12 @@ export class OngoingErrors {
 
   find(source: string): OngoingError | undefined {
     return this.#known.get(source);
+  }
+
+  /** Returns the error of `source` if it has last occurred at `atMs` or later, even within its grace period. */
+  findSince(source: string, atMs: number): OngoingError | null {
+    const known = this.#known.get(source);
+    return known !== undefined && known.failedAtMs >= atMs ? known : null;
   }
 
   /** Returns whether `source` has an error that has outlasted its grace period. */

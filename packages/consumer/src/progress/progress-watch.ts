@@ -25,6 +25,11 @@ import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from '
 import type { PartitionFacts, StandstillCause } from './standstill.ts';
 
 const checkEveryMs = 5_000;
+/**
+ * How long a group request's error explains a wait for partitions. The error stays until a join has ended, so an older one may be from before
+ * a join that only waits for other members.
+ */
+const explainsForMs = 10_000;
 
 interface Dependencies {
   readonly runtime: Runtime;
@@ -104,7 +109,10 @@ export class ProgressWatch {
     const isCause = (source: string): boolean =>
       source === groupSource || (standstill.cause === 'unassigned' && locationOf(source).topic !== undefined);
     const error = errors.all.find(({ source }) => isCause(source) && errors.isLasting(source));
-    return error === undefined ? standstill : { ...standstill, cause: 'error', reason: error.reason };
+    if (error !== undefined) return { ...standstill, cause: 'error', reason: error.reason };
+    const recent = standstill.cause === 'joining' ? errors.findSince(groupSource, nowMs - explainsForMs) : null;
+    if (recent === null) return standstill;
+    return { ...standstill, reason: `The consumer is joining its group, and a request has failed: ${recent.reason}` };
   }
 
   #check(): void {
