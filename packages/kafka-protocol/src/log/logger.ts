@@ -2,6 +2,7 @@ import { guarded } from '../hooks/guarded.ts';
 import { emitWarning } from '../runtime/platform-calls.ts';
 import { withoutCredentials } from './credentials.ts';
 import { type LoggedError, loggedError } from './logged-error.ts';
+import { thrownAt } from './thrown-at.ts';
 
 /** What a log line is about. Each field is present only where it applies. */
 export interface LogFields {
@@ -55,7 +56,11 @@ export function log(
   details: LogDetails,
 ): void {
   if (logger !== undefined) guarded(() => writeLog(logger, level, message, details));
-  else if (level === 'warn') emitWarning(withoutCredentials(message), details.code!);
+  else if (level === 'warn') {
+    // A logger gets the stack in `err`. Without one, a warning about a record is the only place that shows where its handler failed.
+    const trace = details.offset === undefined ? null : thrownAt(details.err);
+    emitWarning(withoutCredentials(message), details.code!, trace === null ? undefined : withoutCredentials(trace));
+  }
 }
 
 /** Returns or throws what the logger does, which may be a promise that rejects. */

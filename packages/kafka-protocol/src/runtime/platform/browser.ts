@@ -48,7 +48,8 @@ export const afterMicrotasks: typeof node.afterMicrotasks = (callback) => endOfT
 
 export const writeUtf8: typeof node.writeUtf8 = (buffer, text, at) => buffer.write(text, at);
 
-export const warn: typeof node.warn = (message, code) => console.warn(`${code}: ${message}`);
+export const warn: typeof node.warn = (message, code, detail) =>
+  console.warn(`${code}: ${message}${detail === undefined ? '' : `\n${detail}`}`);
 
 export const inspected: typeof node.inspected = (value) => String(value);
 

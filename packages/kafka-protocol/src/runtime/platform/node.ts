@@ -46,8 +46,8 @@ export const writeUtf8: (buffer: Buffer, text: string, at: number) => number =
     : (buffer, text, at) => buffer.write(text, at);
 
 /** Emits a warning to the operator. */
-export const warn = (message: string, code: string): void =>
-  process.emitWarning(message, { type: 'SendonceWarning', code });
+export const warn = (message: string, code: string, detail?: string): void =>
+  process.emitWarning(message, { type: 'SendonceWarning', code, ...(detail !== undefined && { detail }) });
 
 export const inspected = (value: object): string => inspect(value, { breakLength: Number.POSITIVE_INFINITY });
 
