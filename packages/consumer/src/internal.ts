@@ -14,6 +14,7 @@ export type { JoinedGeneration } from './group/group-member.ts';
 export { markAsOutage } from './middleware/delivery.ts';
 export type { HandlerHost, RunHandler } from './model/handler-host.ts';
 export { type RecordFormat, recordFormatIn } from './model/record-format.ts';
+export { consumerOptionNames } from './options.ts';
 export { timestampOfDeleted } from './partition/commit-metadata.ts';
 export type { Driver } from './partition/driver.ts';
 export type { FetchedBatch } from './partition/fetched-batch.ts';

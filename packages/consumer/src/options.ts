@@ -408,6 +408,8 @@ const readers: FieldReaders<GivenOptions> = {
   runtime,
 };
 
+export const consumerOptionNames: readonly string[] = Object.keys(readers);
+
 /**
  * Validates options and fills in defaults.
  * @throws {ConfigError} naming each invalid option and how to fix it.

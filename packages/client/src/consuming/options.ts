@@ -1,9 +1,11 @@
 import type { BatchMarks, ConsumerMessage, ConsumerOptions, FailureAction, Redactor } from '@sendonce/consumer';
+import { consumerOptionNames } from '@sendonce/consumer/internal';
 import type { DeduplicatorOptions, LeaseStore } from '@sendonce/consumer-dedup';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import {
   arrayOf,
   callback,
+  checkFields,
   duration,
   flag,
   isPlainObject,
@@ -77,6 +79,10 @@ export interface ConsumeOptions<
 
 /** The options from which the client builds a failure policy. */
 const policyOptions = ['deadLetterTopic', 'attempts', 'retryDelaysMs', 'redact'] as const;
+/** The consumer's options that `consume` accepts only as `undefined`. */
+const reservedOptions = ['transport', 'transactions'];
+const isOffered = (name: string): boolean => !reservedOptions.includes(name);
+const optionNames = [...consumerOptionNames.filter(isOffered), ...policyOptions];
 
 /** Whether the options turn deduplication off. */
 export function isPlain(given: object): boolean {
@@ -86,7 +92,8 @@ export function isPlain(given: object): boolean {
 /** Validates the client's own options; the consumer and the deduplicator validate the rest. @throws {ConfigError} */
 export function readConsumeOptions(given: ConsumeOptions, store: KeyStore): ConsumeOptions {
   if (!isPlainObject(given as unknown)) throw new ConfigError('consume needs an object of options.', ['options']);
-  partOptions('transport', 'transactions')(given, 'consume');
+  partOptions(...reservedOptions)(given, 'consume');
+  checkFields('consume', Object.fromEntries(Object.entries(given).filter(([name]) => isOffered(name))), optionNames);
   const options = {
     ...withDefinedTopics(given),
     groupId: text(given.groupId, 'groupId'),
