@@ -2,12 +2,13 @@ import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { connectionChecks } from './connection-checks.ts';
 import { postgresChecks, redisChecks } from './database-checks.ts';
 import type { Finding } from './finding.ts';
+import { internalTopicsCheck } from './internal-topic-checks.ts';
 import { producerChecks } from './producer-checks.ts';
 import { writeCachingCheck } from './replication-checks.ts';
 import { topicChecks } from './topic-checks.ts';
 
 const checks: readonly string[] = [
-  ...[...connectionChecks, 'kafka.topics', ...topicChecks, writeCachingCheck, ...producerChecks],
+  ...[...connectionChecks, internalTopicsCheck, 'kafka.topics', ...topicChecks, writeCachingCheck, ...producerChecks],
   ...['postgres', 'postgres.connection', ...postgresChecks, 'redis', 'redis.connection', ...redisChecks],
 ];
 

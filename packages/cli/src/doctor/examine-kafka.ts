@@ -1,5 +1,6 @@
 import type { Connection } from '@sendonce/consumer/program';
 import { metadata } from '@sendonce/kafka-protocol';
+import { readBrokerConfigs } from '../kafka/broker-configs.ts';
 import { Cluster } from '../kafka/cluster.ts';
 import { readProducers } from '../kafka/producers.ts';
 import { withConfigs } from '../kafka/topic-configs.ts';
@@ -7,6 +8,7 @@ import { factOf, type ProducerFacts, partitionsOf, Unknown } from '../model/fact
 import type { Session } from '../model/session.ts';
 import { checkConnection, checkFailedConnection } from './connection-checks.ts';
 import { type Finding, findingOf, notConnected, skipped } from './finding.ts';
+import { checkInternalTopics, internalTopics } from './internal-topic-checks.ts';
 import { checkProducers, producerChecks } from './producer-checks.ts';
 import { checkTopics, type TopicExpectations, topicChecks } from './topic-checks.ts';
 import { isEventHubs } from './topic-settings.ts';
@@ -24,6 +26,7 @@ export async function examineKafka(
     await cluster.connect();
     const brokers = await Promise.all(
       (await cluster.brokerIds()).map(async (id) => ({
+        id,
         name: `broker ${id}`,
         response: await factOf(cluster.request(id, metadata, { topics: [] })),
       })),
@@ -39,8 +42,10 @@ export async function examineKafka(
       partitions instanceof Unknown ? [{ name, state: partitions }] : [],
     );
     const partitions = layouts.flatMap(partitionsOf);
+    const reached = brokers.find(({ response }) => !(response instanceof Unknown));
     return [
       ...checkConnection({ options, limits: transport.limits ?? [], brokers }),
+      ...(reached ? await examineInternalTopics(cluster, reached.id, brokers.length) : []),
       ...checkTopics(topics, expected),
       ...(isEventHubs(layouts)
         ? producerChecks.map((check) => findingOf(check, skipped('The service does not describe producers.', null)))
@@ -49,4 +54,12 @@ export async function examineKafka(
   } catch (error) {
     return [...checkFailedConnection(error), ...notConnected('Kafka', [...topicChecks, ...producerChecks])];
   }
+}
+
+async function examineInternalTopics(cluster: Cluster, brokerId: number, brokerCount: number): Promise<Finding[]> {
+  // Only a request by name tells a missing topic from one that this user may not describe.
+  const layouts = await factOf(cluster.topics(internalTopics.map(({ name }) => name)));
+  if (layouts instanceof Unknown || layouts.every(({ partitions }) => partitions !== null)) return [];
+  const factors = internalTopics.map(({ factor }) => factor);
+  return checkInternalTopics({ brokerCount, layouts, settings: await readBrokerConfigs(cluster, brokerId, factors) });
 }
