@@ -27,6 +27,8 @@ export interface BrokerSetup {
   /** The port that the PROXIED listener advertises, where there is a proxy. */
   readonly advertisedProxyPort?: number | undefined;
   readonly secured?: (SecuredListeners & { readonly certificates: Certificates }) | undefined;
+  /** Replaces every setting except `log.dirs`. */
+  readonly replacement?: Readonly<Record<string, string>> | undefined;
   readonly overrides?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 
@@ -104,7 +106,7 @@ export function brokerProperties(setup: BrokerSetup): string {
     ...(secured ? securityProperties(secured) : {}),
     ...setup.overrides,
   };
-  return `${Object.entries(properties)
+  return `${Object.entries(setup.replacement ? { ...setup.replacement, 'log.dirs': setup.logDir } : properties)
     .map(([name, value]) => `${name}=${value}`)
     .join('\n')}\n`;
 }

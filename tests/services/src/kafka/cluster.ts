@@ -23,6 +23,8 @@ export interface KafkaOptions {
   readonly version?: KafkaVersion;
   /** More lines of `server.properties`, for every broker. */
   readonly config?: Readonly<Record<string, string | number | boolean>>;
+  /** A single broker's whole `server.properties` except `log.dirs`, instead of the tests' usual settings. */
+  readonly properties?: (ports: BrokerPorts) => Readonly<Record<string, string>>;
   /** Each broker's `broker.rack`. */
   readonly racks?: readonly string[];
   /** Ports of a proxy, one for each broker: a listener advertises them; `proxiedPorts` says where the proxy must lead. */
@@ -134,6 +136,7 @@ export async function startOwnKafka(options: KafkaOptions = {}): Promise<KafkaCl
           voters,
           advertisedProxyPort: advertise?.[i],
           secured: secured && certificates ? { ...secured, certificates } : undefined,
+          replacement: options.properties?.(own),
           overrides: { ...options.config, ...(racks && { 'broker.rack': racks[i]! }) },
         });
         writeFileSync(propertiesFile, text);
