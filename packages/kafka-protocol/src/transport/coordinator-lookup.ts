@@ -14,7 +14,7 @@ export interface CoordinatorKey {
  * The advice for COORDINATOR_NOT_AVAILABLE at a client's start. A cluster with too few brokers to create the coordinator's internal topic
  * returns only that code, as does one whose coordinator is restarting.
  */
-export const noCoordinatorAdvice =
+export const noCoordinatorAdvice: string =
   'If the cluster has only one or two brokers, set their offsets.topic.replication.factor to 1, and for transactions also transaction.state.log.replication.factor and transaction.state.log.min.isr. Otherwise, check that the brokers are running.';
 
 /** From this version on, the response has one entry per key (KIP-699). */
