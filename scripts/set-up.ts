@@ -1,8 +1,8 @@
 import {
-  type Program,
   installPrograms,
   mayInstall,
   missingPrograms,
+  type Program,
   whatIsMissing,
 } from '@sendonce/test-services/programs';
 
