@@ -90,7 +90,7 @@ describe('another copy of the same version', () => {
 
   it.each([
     ['in topics', (topic) => ({ topics: [topic], decode: undefined })],
-    ['as a decode function', (topic) => ({ decode: first.decodeFunctionOf(topic) })],
+    ['as a decode function', (topic) => ({ decode: own.decodeFunctionOf(topic) })],
   ])('defines a topic whose rules hold %s, and rejects an event at once', async (_, optionsFor) => {
     const { sendonce, kafka } = await start({ postgres: (await newDatabase()).pool });
     const topic = first.defineTopic('orders', {

@@ -1,11 +1,4 @@
-import {
-  fieldOf,
-  issuesText,
-  messageOf,
-  type ProbeResult,
-  runProbes,
-  sharedByCopies,
-} from '@sendonce/kafka-protocol/common';
+import { fieldOf, issuesText, messageOf, type ProbeResult, runProbes } from '@sendonce/kafka-protocol/common';
 import { type FieldReader, fail } from '@sendonce/kafka-protocol/option-reader';
 import type { DecodeContext, DecodeFunction, Decoder, ValueSchema } from '../model/decoder.ts';
 import { type RecordFormat, recordFormatIn } from '../model/record-format.ts';
@@ -26,19 +19,13 @@ const utf16be = new TextDecoder('utf-16be', { fatal: true });
  * the mode to `exact` if the value has long numbers, and the step can then set it to `rounded` and decode again. The map's key is the
  * call's context object, because that object reaches the decode function even if the application wraps the function in one of its own.
  */
-export const longNumberModes: WeakMap<DecodeContext, 'exact' | 'rounded'> = sharedByCopies(
-  'long number modes',
-  new WeakMap(),
-);
+export const longNumberModes: WeakMap<DecodeContext, 'exact' | 'rounded'> = new WeakMap();
 
 /** The rules of the topic definition that decoded a value, by the context object of that call. The decoding step reads them here. */
-export const rulesByContext: WeakMap<DecodeContext, object> = sharedByCopies('topic rules', new WeakMap());
+export const rulesByContext: WeakMap<DecodeContext, object> = new WeakMap();
 
 /** Thrown by a topic definition's decoder for a tombstone that the definition skips. The decoding step then drops the message. */
-export const skippedTombstone: Error = sharedByCopies(
-  'skipped tombstone',
-  new Error("The topic's definition skips tombstones. Let this error propagate."),
-);
+export const skippedTombstone: Error = new Error("The topic's definition skips tombstones. Let this error propagate.");
 
 /** Reads the `decode` option. Some libraries' schemas are also functions, so the test for a schema comes before the test for a function. */
 export const decodeFunction: FieldReader<DecodeFunction<unknown>> = (given, field) => {
