@@ -15,7 +15,7 @@ export async function readBody(response: Response, maxBytes: number): Promise<st
     return null;
   }
   const { chunks, isWhole } = await readChunks(reader, limit);
-  return isWhole ? utf8.decode(Buffer.concat(chunks)) : null;
+  return isWhole ? textOf(Buffer.concat(chunks)) : null;
 }
 
 /** Returns the body's first `maxBytes`. */
@@ -23,7 +23,13 @@ export async function readStart(response: Response, maxBytes: number): Promise<s
   const reader = readerOf(response);
   if (reader === null) return response.text();
   const { chunks } = await readChunks(reader, maxBytes);
-  return utf8.decode(Buffer.concat(chunks).subarray(0, maxBytes));
+  return textOf(Buffer.concat(chunks).subarray(0, maxBytes));
+}
+
+/** Like Node's `response.text()`, this drops a second byte order mark. PHP sends one for each source file that has one. */
+function textOf(bytes: Uint8Array): string {
+  const text = utf8.decode(bytes);
+  return text.startsWith('\uFEFF') ? text.slice(1) : text;
 }
 
 type Reader = ReadableStreamDefaultReader<Uint8Array>;

@@ -71,6 +71,7 @@ it('keeps the application’s headers', async () => {
 
 it.each([
   ['JSON', reply(201, '12', { 'content-type': 'application/vnd.api+json; charset=utf-8' }), 12],
+  ['JSON after two byte order marks', reply(200, '\uFEFF\uFEFF[1]', json), [1]],
   ['undeclared JSON', reply(200, '{"id":1}'), { id: 1 }],
   ['nothing', reply(202, '', json), undefined],
   ['text', reply(200, '[ok]'), '[ok]'],
