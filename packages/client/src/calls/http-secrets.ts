@@ -1,10 +1,13 @@
 /** Masks a request's credentials in the provider's response, which may quote them. Handlers branch on that body, so all else stays as it is. */
 
-/** The end of a name says what its value is: `X-Auth-Token` and `X-Signature-256` hold credentials, and `authorization_id` does not. */
-const credentialName =
-  /(auth|authori[sz]ation|authentication|(?<!(idempotency|page|sort)[-_]?)(key|token)|secret|passw(or)?d|cookie|sig|signature)([-_]?(v|sha)?\d+)?$/i;
+const credentialName = /auth|key|token|secret|passw|cookie|sig/i;
+/** The parts of a name that only look like those of a credential. A name that is in doubt counts as a credential's. */
+const ordinaryWords =
+  /authori[sz]ation[-_]?id|author(?!i[sz])|(idempotency|page|sort)[-_]?(key|token)|keyword|(as|con|de)sign/gi;
 /** Whoever knows a webhook's path can post to it. */
 const webhook = /\b(web)?hooks?[./]./i;
+/** A long path segment with a digit or a capital letter may be a token, as in Telegram's `/bot<token>/sendMessage`. */
+const opaqueSegment = /\/(?=[^/]{16})[^/]*[\dA-Z]/;
 /** Shorter values are not masked, since they would match ordinary words. */
 const minSecretLength = 8;
 const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi;
@@ -33,9 +36,12 @@ function credentialsOf({ url, headers }: Request): string[] {
   // A provider may quote a parameter either decoded or as it was sent.
   const asSent = new URLSearchParams(search.replace(/[%+]/g, encodeURIComponent));
   const values = [...headers, ...searchParams, ...asSent].flatMap(([name, value]) => {
-    if (!credentialName.test(name)) return [];
+    if (!credentialName.test(name.replace(ordinaryWords, '-'))) return [];
     const withoutScheme = name.endsWith('authorization') ? value.replace(/^[\w-]+ /, '') : value;
     return [value, ...withoutScheme.split(/[\s;]+/)];
   });
-  return webhook.test(hostname + pathname) ? [pathname + search, pathname, ...values] : values;
+  // A parameter of any name, such as `appid` or `code`, may hold a credential, so a quoted URL with a query is masked.
+  if (search !== '') values.push(pathname + search);
+  if (webhook.test(hostname + pathname) || opaqueSegment.test(pathname)) values.push(pathname);
+  return values;
 }

@@ -162,6 +162,8 @@ it('keeps credentials out of its errors', async () => {
 
 it.each([
   ['/payments', {}, { type: 'https://provider.example/payments/declined', instance: '/payments' }],
+  ['/v1/payment_method_domains/42', {}, { instance: '/v1/payment_method_domains/42' }],
+  ['/charges/ch_0123456789abcdef', {}, { id: 'ch_0123456789abcdef' }],
   ['/v1/webhooks', {}, { instance: '/v1/webhooks' }],
   ['/?authorization_id=48151623&keyword=declined', {}, { id: 48151623, code: 'declined' }],
   ['/?assignee=somebody&sort_key=created_at&idempotency_key=order-42', {}, ['somebody', 'created_at', 'order-42']],
@@ -176,7 +178,12 @@ it.each([
   ['/?apiKey=48151623', {}, '{"key":48151623,"n":1}', { key: '***', n: 1 }],
   ['/', { 'x-signature-256': 'ab+cd/"ef' }, '["bad ab\\u002Bcd\\/\\"ef"]', ['bad ***']],
   ['/', { cookie: 'a=1; session=abc' }, '{"session=abc":null}', { '***': null }],
-  ['/?sig=ab%2fcd+efgh', {}, 'Cannot GET /?sig=ab%2fcd+efgh', 'Cannot GET /?sig=***'],
+  ['/?sig=ab%2fcd+efgh', {}, 'Bad sig=ab%2fcd+efgh', 'Bad sig=***'],
+  ['/bot12:made-up-token/send', {}, 'Cannot GET /bot12:made-up-token/send', 'Cannot GET ***'],
+  ['/v2/MadeUpKeyOfLetters?a=1', {}, '{"path":"/v2/MadeUpKeyOfLetters"}', { path: '***' }],
+  ['/weather?appid=abcdefgh', {}, 'Cannot GET /weather?appid=abcdefgh', 'Cannot GET ***'],
+  ['/?auth[token]=abcdefgh', {}, 'Bad abcdefgh', 'Bad ***'],
+  ['/', { 'x-auth-pass': 'abcdefgh', 'x-api-key-live': 'ijklmnop' }, '["abcdefgh","ijklmnop"]', ['***', '***']],
   ['/?token=abcdefgh', {}, `${'€'.repeat(16_380)}abcdefgh!?`, `${'€'.repeat(16_380)}***!`],
 ])('masks a credential of %s, and keeps the body’s structure', async (path, headers, sent, body) => {
   const { url } = await provider(reply(401, sent));
