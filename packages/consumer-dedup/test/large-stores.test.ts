@@ -56,6 +56,14 @@ describe('Postgres', () => {
     expect([await search(store, 'ledger'), await search(store, 'mailer')]).toEqual(['present', 'absent']);
   });
 
+  it('finds the format 1 keys that two groups have written since their last search, as during a rollback', async () => {
+    const { pool, table, store, add } = await open();
+    expect(await search(store, 'ledger')).toBe('absent');
+    for (const namespace of ['audit', 'ledger']) await add(namespace, ['a']);
+    await pool.query(`UPDATE ${table}_surveys SET surveyed_at = now() - interval '1 day'`);
+    expect(await search(store, 'ledger')).toBe('present');
+  });
+
   it('finds a format 1 key behind many tenants', async () => {
     const { store, add } = await open();
     await add('ledger', [...ofTenants(500), 'payment-1']);

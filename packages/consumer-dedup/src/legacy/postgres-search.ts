@@ -6,9 +6,8 @@
 //
 // - The last search found format 1 keys, or their release has set the tables up since. The walk is not trusted then, because it visits only
 //   the first tenants of each topic, and could miss a key such as `orders/42` among the others.
-// - The walk has stopped at a key of this namespace.
-// - The walk has stopped at another namespace's key, and this namespace was never searched. A group with `scope: 'namespace'` always has
-//   such keys, so it costs each other group one scan.
+// - The walk has stopped. Even if that key is another namespace's, this one's may lie behind it. A group with `scope: 'namespace'` always
+//   has such keys, so it costs each other group one scan in each retention period.
 
 import type { Query, Row, Value } from '@sendonce/postgres';
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
@@ -46,19 +45,19 @@ RETURNING has_legacy_keys::text AS found`,
   const since = `now() - $2::float8 * interval '1 ms'`;
   const [state] = await query(
     `SELECT CASE WHEN ${migration1RanLast} OR set_up_at > ${since} THEN true WHEN surveyed_at > ${since} THEN has_legacy_keys END::text AS found,
-  CASE WHEN has_legacy_keys OR set_up_at > coalesce(surveyed_at, '-infinity') THEN 'suspect' WHEN surveyed_at IS NULL THEN 'new' END AS history
+  (has_legacy_keys OR set_up_at > coalesce(surveyed_at, '-infinity'))::text AS is_suspect
 FROM (SELECT max(applied_at) AS set_up_at FROM ${versions} WHERE version = 1) first_release LEFT JOIN ${surveys} ON namespace = $1`,
     retentionMs,
   );
-  const { found, history } = state!;
+  const { found, is_suspect } = state!;
   if (found !== null) return answerOf(found);
 
   await send(`SELECT set_config('statement_timeout', '${searchTimeoutMs}', true), set_config('jit', 'off', true)`);
-  if (history !== 'suspect') {
+  if (is_suspect !== 'true') {
     // The key tables are never analyzed, so the planner is told to use their indexes.
     await send(allowScans('off'));
     const stops = await query(keys.map((table) => `(${walkSql(table, surveys)})`).join(' UNION ALL '), scopedKey);
-    if (!stops.some((stop) => history === 'new' || stop.is_own === 'true')) return save('false');
+    if (stops.length === 0) return save('false');
     await send(allowScans('on'));
   }
 
@@ -89,14 +88,14 @@ const allowScans = (value: 'on' | 'off'): string =>
  */
 function walkSql(table: string, surveys: string): string {
   const isOtherCurrent = `stored.namespace <> $1 AND (SELECT NOT has_legacy_keys FROM ${surveys} WHERE namespace = stored.namespace)`;
-  return `WITH RECURSIVE walk (next_key, topic, tenants, is_own) AS (
-  SELECT ''::bytea, '', 0, false
+  return `WITH RECURSIVE walk (next_key, topic, tenants) AS (
+  SELECT ''::bytea, '', 0
   UNION ALL
   SELECT decode(CASE WHEN visited < ${maxTenantsPerTopic} THEN scope[1] || '/' || scope[2] ELSE scope[1] END || '0', 'escape'),
-    scope[1], visited, ${isOwnOriginal}
+    scope[1], visited
   FROM walk,
-    LATERAL (SELECT encode(key, 'escape') AS name, namespace, note FROM ${table} WHERE key >= next_key ORDER BY key LIMIT 1) stored,
+    LATERAL (SELECT encode(key, 'escape') AS name, namespace FROM ${table} WHERE key >= next_key ORDER BY key LIMIT 1) stored,
     regexp_match(CASE WHEN name ~ $2 OR ${isOtherCurrent} THEN name END, '^([^/]*)/([^/]*)/') scope,
     LATERAL (SELECT CASE WHEN scope[1] = topic THEN tenants + 1 ELSE 1 END AS visited) counted
-) SELECT is_own::text FROM walk WHERE next_key IS NULL`;
+) SELECT tenants FROM walk WHERE next_key IS NULL`;
 }
