@@ -376,7 +376,7 @@ describe('D3: a caught', () => {
   it.each([
     ['an UnprocessableError', () => new UnprocessableError('stale'), 1, ['UNPROCESSABLE']],
     ['an UnprocessableError with its cause', (cause) => new UnprocessableError('no', { cause }), 1, ['UNPROCESSABLE']],
-    ['another error', () => Object.assign(new Error('a stale edit'), { code: 'OUTDATED' }), 2, ['OUTDATED']],
+    ['another error', () => Object.assign(new Error('a stale edit'), { code: 'OUTDATED' }), 3, []],
     ['the same error', (error) => error, 3, []],
     ['a wrapper', (cause) => new Error('query failed', { cause }), 3, []],
   ])('40001 of the application may be followed by %s', async (_, errorFor, expectedRuns, deadLetters) => {

@@ -2,19 +2,16 @@
  * Decides whether a serialization failure or deadlock runs the handler again, if the handler has thrown something else.
  *
  * A conflict that Postgres has detected always does, since the next run may not meet it. But the application's functions raise the same
- * SQLSTATEs, as for a stale version, and may do so for ever. The consumer waits for a conflict to pass, without counting attempts, so the
- * handler's own error must be able to take its place: an `UnprocessableError` at once, and any other after the transaction's last attempt.
+ * SQLSTATEs, as for a stale version, and may do so for ever. The consumer waits for a conflict to pass, without counting attempts, so an
+ * `UnprocessableError` takes its place. Any other error may only wrap the conflict, and does not.
  */
-import { causesOf, fieldOf } from '@sendonce/kafka-protocol/common';
+import { causesOf } from '@sendonce/kafka-protocol/common';
 import { isRaisedByApplication, wantsRetry } from '../model/sql-state.ts';
 
 /** The consumer's `UnprocessableError`, which this package cannot import, has this property. */
 const unprocessableMark = Symbol.for('@sendonce/consumer/UnprocessableError');
-/** Prisma and Sequelize 6 pass a conflict on without making it their error's `cause`. */
-const wrapperNames = /^(Prisma|DriverAdapter|Sequelize)/;
 
 const isUnprocessable = (error: unknown): boolean => unprocessableMark in Object(error);
-const isWrapper = (error: unknown): boolean => wrapperNames.test(String(fieldOf(error, 'name')));
 const involves = (error: unknown, matches: (cause: unknown) => boolean): boolean =>
   [error, ...causesOf(error)].some(matches);
 
@@ -24,9 +21,7 @@ export function isConflict(error: unknown): boolean {
 }
 
 /** Chooses between what the handler has thrown and the `retryCause` that its session has recorded, which may be `null`. */
-export function decidingError(thrown: unknown, retryCause: unknown, isLastAttempt: boolean): unknown {
+export function decidingError(thrown: unknown, retryCause: unknown): unknown {
   if (retryCause === null) return thrown;
-  if (!isRaisedByApplication(retryCause)) return retryCause;
-  if (involves(thrown, isUnprocessable)) return thrown;
-  return isLastAttempt && !involves(thrown, wantsRetry) && !involves(thrown, isWrapper) ? thrown : retryCause;
+  return isRaisedByApplication(retryCause) && involves(thrown, isUnprocessable) ? thrown : retryCause;
 }

@@ -74,7 +74,6 @@ interface Plan<Client> {
   readonly timeouts: Timeouts;
   /** The number of this attempt, starting at 1. */
   readonly attempt: number;
-  readonly maxAttempts: number;
   /** The isolation level to begin with, or `null` for the database's default. */
   readonly isolationLevel: IsolationLevel | null;
   readonly maxTransactionMs: number | null;
@@ -365,7 +364,7 @@ export class Transaction<Client> implements SessionHost {
       return result;
     } catch (caught) {
       await this.#closeSession();
-      const error = this.#decidingError(caught);
+      const error = decidingError(caught, this.#retryCause);
       if (!willRestart(error)) await command('rollback to');
       throw error;
     }
@@ -449,11 +448,7 @@ export class Transaction<Client> implements SessionHost {
     if (this.#suspension?.failure) return this.#suspension.failure;
     if (this.#connection?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
     if (error instanceof StoreUnavailableError) return error;
-    return this.#connection?.outage ?? this.#decidingError(error);
-  }
-
-  #decidingError(thrown: unknown): unknown {
-    return decidingError(thrown, this.#retryCause, this.attempt >= this.#plan.maxAttempts);
+    return this.#connection?.outage ?? decidingError(error, this.#retryCause);
   }
 
   #requireConnection(): Connection<Client> {

@@ -90,7 +90,6 @@ export class Transactions<Client> {
 
   async #run<T>(timeouts: RunOptions, work: (transaction: Transaction<Client>) => Promise<T>): Promise<T> {
     const { database } = this;
-    const handovers = this.#handovers;
     const { maxAttempts, maxTransactionMs } = this.#rules;
     let { isolationLevel } = this.#rules;
     // A handler that was started by another handler takes no pool slot, since it could wait for ever for the slot that its caller holds. It
@@ -98,7 +97,7 @@ export class Transactions<Client> {
     const takesSlot = timeouts.takesPoolSlot && !Attempt.find(({ session }) => session?.holdsSlotOf(database));
     const slots = takesSlot ? database.limiter : undefined;
     for (let attempt = 1; ; attempt++) {
-      const plan = { database, slots, handovers, timeouts, attempt, maxAttempts, isolationLevel, maxTransactionMs };
+      const plan = { database, slots, handovers: this.#handovers, timeouts, attempt, isolationLevel, maxTransactionMs };
       const transaction = new Transaction(plan);
       const forget = this.#open.add(transaction);
       try {
