@@ -7,7 +7,7 @@ const slow = [
   // These run whole clients through long stories.
   'tests/simulation/**',
   'packages/{client,consumer}/src/scenarios/**',
-  'packages/consumer/src/tools/**',
+  'packages/consumer/src/operations/topics/**',
   'apps/payments-demo/src/system/**',
   // These start PGlite, other processes, or clients that wait on real sockets.
   'packages/consumer-dedup/src/postgres/**',

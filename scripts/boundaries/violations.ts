@@ -20,10 +20,10 @@ export interface BoundaryInput {
 
 const packageNameOf = (specifier: string) => specifier.match(/^(@[^/]+\/)?[^/]+/)![0];
 
-/** The layer of a shipped file: its folder in the package's `src`, or the file itself if it is in `src` directly. */
+/** The layer of a shipped file is its folder in `src` or `src/common`, or the file itself if it is directly in one of them. */
 function layerOf(path: string, workspace: Workspace | undefined): string | null {
   const inWorkspace = path.slice((workspace?.folder.length ?? 0) + 1);
-  const layer = /^src\/[^/]+/.exec(inWorkspace)?.[0];
+  const layer = /^src\/(common\/)?[^/]+/.exec(inWorkspace)?.[0];
   return workspace === undefined || layer === undefined || isTestCode(inWorkspace)
     ? null
     : `${workspace.folder}/${layer}`;

@@ -19,11 +19,11 @@ const areas: Readonly<Record<string, Area>> = {
     sources: [
       'packages/producer-core/src/partition/{batch-line,gate,leader-log,partition,resolution}.ts',
       'packages/producer-core/src/protocol/reply-table.ts',
-      'packages/kafka-protocol/src/time/retry-policy.ts',
+      'packages/kafka-protocol/src/common/time/retry-policy.ts',
       'packages/transport-memory/src/log/{validation,batch-check,record-walk,producer-state}.ts',
     ],
     tests: [
-      'packages/kafka-protocol/src/time/*.test.ts',
+      'packages/kafka-protocol/src/common/time/*.test.ts',
       'packages/producer-core/src/{partition,pool,producer,protocol,sender,time,transaction}/*.test.ts',
       'packages/producer-core/src/{observe,scenarios}/{health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
       'packages/transport-memory/src/log/{validation,producer-state,batch-check,record-walk}.test.ts',

@@ -65,11 +65,7 @@ export type { OffsetTransaction, TransactionRunner } from './model/transaction-r
 export { UnprocessableError, type UnprocessableErrorOptions } from './model/unprocessable-error.ts';
 export type { AttemptInfo, AttemptWatch } from './model/watch.ts';
 export type { ConsumerEvent, ConsumerLogger } from './observe/events.ts';
-export type { ConsumerOptions, InTransaction } from './options.ts';
-export type { PartitionState } from './partition/partition.ts';
-export type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';
-export type { StandstillCause } from './progress/standstill.ts';
-export { type MessagesOfOptions, messagesOf } from './tools/messages-of.ts';
+export { type MessagesOfOptions, messagesOf } from './operations/topics/messages-of.ts';
 export {
   type ReplayDeadLettersOptions,
   type ReturnedCounts,
@@ -77,4 +73,8 @@ export {
   type ReturnParkedOptions,
   replayDeadLetters,
   returnParked,
-} from './tools/replay-dead-letters.ts';
+} from './operations/topics/replay-dead-letters.ts';
+export type { ConsumerOptions, InTransaction } from './options.ts';
+export type { PartitionState } from './partition/partition.ts';
+export type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';
+export type { StandstillCause } from './progress/standstill.ts';

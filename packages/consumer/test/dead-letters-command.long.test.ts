@@ -11,7 +11,7 @@ import { createProducer, type ProducerRecord } from '@sendonce/producer-core';
 import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test } from 'vitest';
 import { createConsumer } from '../src/index.ts';
-import { run } from '../src/program/run.ts';
+import { run } from '../src/operations/command/run.ts';
 import { slowDown } from '../src/testkit/slow-cluster.testkit.ts';
 
 const logger = { info: () => {}, warn: () => {} };

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
-import { runAsProcess } from './process.ts';
-import { run } from './run.ts';
+// The executable keeps its released path, which lock files and container commands name.
+import { runAsProcess } from '../operations/command/process.ts';
+import { run } from '../operations/command/run.ts';
 
 await runAsProcess(run);

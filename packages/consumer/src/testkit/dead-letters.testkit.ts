@@ -1,7 +1,7 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import { type ConsumerMessage, messagesOf, type ReplayDeadLettersOptions, replayDeadLetters } from '../index.ts';
-import { TopicReader } from '../tools/topic-reader.ts';
+import { TopicReader } from '../operations/topics/topic-reader.ts';
 import type { SimulatedGroup } from './simulated-group.testkit.ts';
 
 /** Returns the committed messages of a topic that no earlier call of this function has returned. */

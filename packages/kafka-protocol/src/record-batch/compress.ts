@@ -1,5 +1,5 @@
-import { ConfigError } from '../errors/errors.ts';
-import type { CompressionCodec } from './codecs/codec.ts';
+import { ConfigError } from '../common/errors/errors.ts';
+import type { CompressionCodec } from '../common/formats/compression-codec.ts';
 import { batchHeaderBytes, sealCompressedBatch } from './header.ts';
 
 type Compressor = Omit<CompressionCodec, 'decompress'> & Partial<Pick<CompressionCodec, 'decompress'>>;

@@ -1,6 +1,6 @@
-import type { Runtime } from '../runtime/runtime.ts';
-import { AdaptiveTimeout } from '../time/adaptive-timeout.ts';
-import { scheduleLastCall } from '../time/last-call.ts';
+import type { Runtime } from '../common/runtime/runtime.ts';
+import { AdaptiveTimeout } from '../common/time/adaptive-timeout.ts';
+import { scheduleLastCall } from '../common/time/last-call.ts';
 
 // A lost response leaves a connection open and silent for the whole request timeout (T4). After three seconds of silence the
 // transport opens a second connection, and drops the first only if the second responds before it, or is refused. A broker that

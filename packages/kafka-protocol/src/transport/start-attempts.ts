@@ -1,6 +1,6 @@
-import { TransportError } from '../errors/errors.ts';
-import type { Runtime } from '../runtime/runtime.ts';
-import { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
+import { TransportError } from '../common/errors/errors.ts';
+import type { Runtime } from '../common/runtime/runtime.ts';
+import { backoffMs, type RetryPolicyOptions } from '../common/time/retry-policy.ts';
 
 export interface StartAttemptsOptions {
   /** The subject of the log message, e.g. "The producer payments". */

@@ -1,5 +1,5 @@
-import { ConfigError } from '../../errors/errors.ts';
-import type { CodecName } from './codec.ts';
+import { ConfigError } from '../../common/errors/errors.ts';
+import type { CodecName } from '../../common/formats/compression-codec.ts';
 import type * as node from './node-codecs.ts';
 
 const absent = (name: CodecName) => async () => {

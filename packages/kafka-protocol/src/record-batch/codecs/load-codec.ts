@@ -1,6 +1,6 @@
 import { codecLoaders } from '#codecs';
-import { ConfigError } from '../../errors/errors.ts';
-import type { CodecName, CompressionCodec } from './codec.ts';
+import { ConfigError } from '../../common/errors/errors.ts';
+import type { CodecName, CompressionCodec } from '../../common/formats/compression-codec.ts';
 
 /**
  * Loads a codec on demand. Gzip and zstd are built into Node. Snappy and lz4 use the native packages `snappy` and `lz4-napi`, and

@@ -1,8 +1,8 @@
 import { constants as bufferConstants } from 'node:buffer';
 import { promisify } from 'node:util';
 import zlib from 'node:zlib';
-import { ConfigError } from '../../errors/errors.ts';
-import type { CompressionCodec } from './codec.ts';
+import { ConfigError } from '../../common/errors/errors.ts';
+import type { CompressionCodec } from '../../common/formats/compression-codec.ts';
 import { decompressedTooLarge, decompressionFailed } from './decompression-error.ts';
 
 /** From here on the thread pool frees the event loop of a tenth of a millisecond a batch at least; below, it only adds latency. */

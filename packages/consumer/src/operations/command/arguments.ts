@@ -1,0 +1,120 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { longestTimerMs, oneOf, optional, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
+import type { Command } from 'commander';
+import type { ConsumerMessage } from '../../model/message.ts';
+import type { ConnectionFlags } from './connection.ts';
+import { filterOf, hasFilter, withFilterOptions } from './filter.ts';
+import { kafkaFlagsOf, withKafkaOptions } from './parser.ts';
+
+/** The options that only some actions take. */
+const optionsOf = {
+  list: ['all'],
+  replay: ['dry-run', 'compression', 'to', 'for-group', 'force'],
+  discard: ['dry-run', 'compression', 'force'],
+};
+
+/** The parsed command line. */
+export interface Arguments {
+  readonly action: keyof typeof optionsOf;
+  readonly topic: string;
+  readonly to: string | undefined;
+  readonly forGroup: string | undefined;
+  readonly force: boolean;
+  readonly isDryRun: boolean;
+  readonly isJson: boolean;
+  readonly isAll: boolean;
+  readonly compression: CompressionName;
+  readonly groupId: string;
+  readonly timeoutMs: number;
+  readonly select: (message: ConsumerMessage) => boolean;
+  readonly connection: ConnectionFlags;
+}
+
+/**
+ * Declares the command's arguments, and returns a function that reads them after parsing. The action is an argument and not a subcommand,
+ * so that options may precede it.
+ */
+export function declareArguments(command: Command, name: string): () => Arguments {
+  command
+    .description('list the messages in a dead-letter topic, and replay or discard them')
+    .argument('<action>')
+    .argument('<topic>')
+    .addHelpText(
+      'after',
+      `
+Actions; messages that a filter leaves out stay in the topic:
+  ${name} list TOPIC      Show the messages that are neither replayed nor discarded.
+  ${name} replay TOPIC    Send them back to the groups in which they failed, exactly once.
+  ${name} discard TOPIC   Give them up, so that they no longer count.`,
+    )
+    .option('--json', 'one JSON object per line, with values and headers')
+    .option('--all', 'list: include resolved messages, and show the state of each')
+    .option('--dry-run', 'replay, discard: show the selected messages, and write nothing')
+    .option('--to <topic>', 'replay: to a retry topic of the group; default: the original topic')
+    .option('--for-group <id>', 'replay: for this group, as after a rename; also repeats unread replays')
+    .option('--force', 'replay: even if it is refused; discard: every message, without a filter')
+    .option('--compression <name>', 'gzip, snappy, lz4 or zstd, for messages that only fit compressed')
+    .option(
+      '--replay-group <id>',
+      'the consumer group and transactional ID, the same for every run; default: TOPIC.return',
+    )
+    .option('--timeout <seconds>', 'fail after this long without progress; default: 30');
+  withKafkaOptions(withFilterOptions(command)).addHelpText(
+    'after',
+    '\nExit codes: 0 done, 1 failed, 2 invalid arguments or a refused replay, 3 incomplete, 130 interrupted.',
+  );
+  const given: GivenOption[] = [];
+  for (const option of command.options)
+    command.on(`option:${option.name()}`, (value) => given.push({ name: option.name(), value }));
+  return () => readArguments(command, given);
+}
+
+interface GivenOption {
+  readonly name: string;
+  readonly value: string | undefined;
+}
+
+/** Refuses repeated, misplaced and valueless options, which could make a run change other messages than the operator meant. */
+function checkOptions(command: Command, action: Arguments['action'], given: readonly GivenOption[]): void {
+  for (const [index, { name, value }] of given.entries()) {
+    const refuse = (problem: string): never => {
+      throw new ConfigError(`--${name} ${problem}.`, [name]);
+    };
+    if (name !== 'header' && given.findIndex((other) => other.name === name) < index) refuse('is given twice');
+    // With an unset shell variable, as in `--key $KEY --dry-run`, an option would take the next one as its value, and the run would be
+    // real.
+    if (command.options.some(({ long }) => long === value?.split('=')[0])) refuse('has no value');
+    if (Object.values(optionsOf).flat().includes(name) && !optionsOf[action].includes(name))
+      refuse(`is not an option of ${action}`);
+  }
+}
+
+/** @throws {ConfigError} */
+function readArguments(command: Command, given: readonly GivenOption[]): Arguments {
+  const [action, topic] = command.args;
+  const flags = command.opts();
+  // The error does not quote the arguments, since a misplaced one may be a password.
+  if ((action !== 'list' && action !== 'replay' && action !== 'discard') || !topic)
+    throw new ConfigError('Expected "list TOPIC", "replay TOPIC" or "discard TOPIC".', ['command']);
+  checkOptions(command, action, given);
+  if (action === 'discard' && !hasFilter(flags) && !flags.force && !flags.dryRun)
+    throw new ConfigError('This discards every message of the topic. Add a filter, or confirm with --force.', [
+      'force',
+    ]);
+  return {
+    action,
+    topic,
+    to: optional(text)(flags.to, '--to'),
+    forGroup: optional(text)(flags.forGroup, '--for-group'),
+    force: flags.force ?? false,
+    isDryRun: flags.dryRun ?? false,
+    isJson: flags.json ?? false,
+    isAll: flags.all ?? false,
+    compression: oneOf(['none', 'gzip', 'snappy', 'lz4', 'zstd'], 'none')(flags.compression, '--compression'),
+    groupId: text(flags.replayGroup ?? `${topic}.return`, '--replay-group'),
+    timeoutMs: 1_000 * wholeNumber(30, { min: 1, max: Math.floor(longestTimerMs / 1_000) })(flags.timeout, '--timeout'),
+    select: filterOf(flags, { isForChange: action !== 'list' }),
+    connection: kafkaFlagsOf(command),
+  };
+}

@@ -1,0 +1,21 @@
+import type { Writable } from 'node:stream';
+import type { ConsumerMessage } from '../../model/message.ts';
+import type { ConfiguredKafka, Environment } from './connection.ts';
+
+/** Looks up the external calls that each dead letter's handler has made. It passes any failure to `report`, and never rejects. */
+export type CallLookup = (
+  letters: readonly ConsumerMessage[],
+  report: (line: string) => void,
+) => Promise<readonly (readonly { readonly json: object; readonly line: string }[])[]>;
+
+/** What the program gets from its process, passed in so that tests and the `sendonce` command can supply their own. */
+export interface Surroundings {
+  readonly environment: Environment;
+  readonly stdout: Writable;
+  readonly stderr: Writable;
+  readonly interrupt: AbortSignal;
+  /** Looks up recorded calls. Only the `sendonce` command supplies this, since `sendonce-dead-letters` has no database. */
+  readonly callsOf?: CallLookup | undefined;
+  /** Returns the Kafka options of `--config`, once the arguments are parsed. Only the `sendonce` command has that flag. */
+  readonly configuredKafka?: (() => ConfiguredKafka | undefined) | undefined;
+}

@@ -1,0 +1,236 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { expect, test, vi } from 'vitest';
+import { forbidNewTopics, recordsIn, returnFrom } from '../../../testkit/dead-letters.testkit.ts';
+import { compacted, Ledger, only } from '../../../testkit/replayed-ledger.testkit.ts';
+import { groupProtocols, numbers, SimulatedGroup } from '../../../testkit/simulated-group.testkit.ts';
+
+const refusal = (text: string) => ({ code: 'CONFIG', fields: ['force'], message: expect.stringContaining(text) });
+
+test.for([
+  [['a1!', 'a2', 'b1!', 'c1', 'c2!'], 1],
+  [['a1!', 'a2!', 'a3'], 2],
+  [['a1!', 'a2!', 'b1'], 0],
+  [['a1!', 'a2', 'a3!'], 1],
+] as const)('a replay after %j reports %i dead letters behind later events of their key', async ([values, late]) => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    await ledger.start();
+    await ledger.publish(...values);
+    await ledger.replay();
+    expect([ledger.late, ledger.risks.length]).toEqual([late, Math.min(late, 1)]);
+  });
+});
+
+test('events are compared by their first position, however often they are replayed', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    await ledger.start();
+    await ledger.publish('a1!', 'a2!', 'b1!', 'b2!', 'c1!', 'c2');
+    const lateAfter = async (...values: string[]): Promise<number> => {
+      await ledger.replay({ select: only(...values) });
+      await ledger.settle();
+      return ledger.late;
+    };
+    ledger.failing.delete('a1!');
+    // The replay of a1 follows a2 in the log, but is the earlier event.
+    expect([await lateAfter('a1!'), await lateAfter('a2!')]).toEqual([0, 0]);
+    // After failing again, b1 follows b2 in the dead-letter topic.
+    expect([await lateAfter('b1!'), await lateAfter('b1!', 'b2!')]).toEqual([0, 1]);
+    // No record follows the second failure of c1.
+    expect([await lateAfter('c1!'), await lateAfter('c1!')]).toEqual([1, 1]);
+  });
+});
+
+test('a later event that the group has yet to handle counts, and one without a key does not', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    const consumer = await ledger.start();
+    ledger.failing.add('keyless');
+    await ledger.send(['keyless', 'other']);
+    await ledger.publish('a1!');
+    consumer.pause([{ topic: 'payments', partition: 0 }]);
+    await ledger.send(['a2'], 0, { key: 'a' });
+    expect(await ledger.replay()).toMatchObject({ returned: 2 });
+    expect(ledger.late).toBe(1);
+  });
+});
+
+test.for(groupProtocols)(
+  'a replay for a group that is not reading runs, with a warning (%s protocol)',
+  async (groupProtocol) => {
+    const ledger = new Ledger();
+    await ledger.play(async () => {
+      const consumer = await ledger.start({ groupProtocol });
+      await ledger.publish('a1!', 'b1!', 'c1!', 'd1!', 'e1!');
+      await ledger.start({ groupProtocol, groupId: 'shop', topics: ['prices'] });
+      await ledger.start({ groupProtocol, groupId: 'analytics', handle() {} });
+      await ledger.until(() => ledger.cluster.committedOffset('analytics', 'payments', 0) === 5);
+      await consumer.close();
+      for (const [value, options, risk] of [
+        ['a1!', {}, '"ledger" has no member, so'],
+        ['b1!', { to: 'ledger.retry-1' }, '"ledger" has no member and no offsets'],
+        ['c1!', { forGroup: 'ledger-2' }, '"ledger-2" has no member and no offsets'],
+        ['d1!', { forGroup: 'shop' }, 'No member of group "shop"'],
+        ['e1!', { forGroup: 'analytics' }, null],
+      ] as const) {
+        expect(await ledger.replay({ ...options, select: only(value) })).toMatchObject({ returned: 1 });
+        expect(ledger.risks).toEqual(risk === null ? [] : [expect.stringContaining(risk)]);
+      }
+    });
+  },
+);
+
+test('a coordinator that is loading or has moved is not taken for a missing group', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    await ledger.start({ groupProtocol: 'classic' });
+    await ledger.publish('a1!');
+    for (const code of [protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, protocolErrorCodes.NOT_COORDINATOR])
+      ledger.cluster.faults.injectError(code, { api: 'describeGroups', times: 2 });
+    expect(await ledger.replay()).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toEqual([]);
+  });
+});
+
+test.for(['tutorial', 'redpanda'] as const)(
+  'a missing group is recognised with the profile %s too',
+  async (profile) => {
+    const group = new SimulatedGroup(1, { profile, topics: { payments: {}, dlq: {} } });
+    const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-group': 'gone' };
+    await group.play(async () => {
+      await group.send(['a'], 0, { topic: 'dlq', headers });
+      const warn = vi.fn();
+      await returnFrom(group, 'dlq', undefined, { logger: { info: () => {}, warn } });
+      expect(String(warn.mock.calls)).toContain('"gone" has no member and no offsets');
+    }, 60_000);
+  },
+);
+
+test.for([true, false])(
+  'a refusal for the last dead letter comes before the first is replayed (recording: %s)',
+  async (isRecording) => {
+    const ledger = new Ledger();
+    if (!isRecording) forbidNewTopics(ledger);
+    await ledger.play(async () => {
+      const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-group': 'ledger' };
+      await ledger.send(numbers(600), 0, { topic: 'dlq', headers });
+      await ledger.send(['lost'], 0, { topic: 'dlq', headers: { ...headers, 'parked-group': 'gone' } });
+      const to = 'ledger.retry-1';
+      await expect(ledger.replay({ to })).rejects.toMatchObject(refusal('set force: true'));
+      expect(await recordsIn(ledger, to)).toEqual([]);
+      const select = vi.fn(() => true);
+      expect(await ledger.replay({ to, force: true, select })).toMatchObject({ returned: 601 });
+      expect([select.mock.calls.length, ledger.risks[0]]).toEqual([
+        601,
+        expect.stringContaining('"gone" has no member'),
+      ]);
+    });
+  },
+);
+
+test('a replay to a compacted topic is refused, unless it leaves the last record of each key as it is', async () => {
+  const ledger = new Ledger(compacted);
+  await ledger.play(async () => {
+    await ledger.start({ topics: ['payments', 'ledger.retry-1', 'prices'] });
+    await ledger.publish('a1!', 'a2', 'b1!', 'b2!', 'c1!');
+    await ledger.send([null as never], 0, { key: 'c' });
+    await ledger.publish('d1');
+    // Neither c1 nor its tombstone remains, and a replay would bring the key back.
+    for (const _pass of numbers(3)) {
+      ledger.cluster.partition('payments', 0).compact();
+      await ledger.pause(1_000);
+    }
+    expect((await recordsIn(ledger)).map(({ value }) => String(value))).toEqual(['a2', 'b2!', 'd1']);
+    ledger.failing.clear();
+    for (const value of ['a1!', 'b1!', 'c1!'])
+      await expect(ledger.replay({ select: only(value) })).rejects.toMatchObject(refusal('"payments" is compacted'));
+    await expect(ledger.replay({ to: 'prices' })).rejects.toMatchObject(refusal('"prices" is compacted'));
+    expect(await ledger.replay({ select: only('b1!', 'b2!') })).toMatchObject({ returned: 2 });
+    expect(await ledger.replay({ select: only('a1!'), to: 'ledger.retry-1' })).toMatchObject({ returned: 1 });
+    expect(await ledger.replay({ force: true })).toMatchObject({ returned: 1 });
+  });
+});
+
+const failing = (ledger: Ledger, api: 'fetch' | 'listOffsets', code: keyof typeof protocolErrorCodes): unknown =>
+  ledger.cluster.faults.injectError(protocolErrorCodes[code], { api, topic: 'payments', times: 100_000 });
+
+test.for<[string, (ledger: Ledger) => unknown]>([
+  ['this user may not read it', (ledger) => failing(ledger, 'fetch', 'TOPIC_AUTHORIZATION_FAILED')],
+  ['its records stay unreadable', (ledger) => failing(ledger, 'fetch', 'CORRUPT_MESSAGE')],
+  ['a partition stays without a leader', (ledger) => failing(ledger, 'listOffsets', 'LEADER_NOT_AVAILABLE')],
+  ['retention has removed the event', (ledger) => ledger.cluster.partition('payments', 0).deleteRecordsBefore(1)],
+])('a replay to a compacted topic only warns if %s', async ([, change]) => {
+  const ledger = new Ledger({ configs: { 'cleanup.policy': 'compact,delete' } });
+  await ledger.play(async () => {
+    const consumer = await ledger.start();
+    await ledger.publish('a1!');
+    await consumer.close();
+    change(ledger);
+    expect(await ledger.replay()).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toContainEqual(expect.stringContaining('"payments" is compacted, and it is unknown whether'));
+  });
+});
+
+test('a replay to a compacted retry topic of the group only warns', async () => {
+  const ledger = new Ledger();
+  const to = 'ledger.retry-2';
+  ledger.cluster.createTopic(to, compacted);
+  await ledger.play(async () => {
+    await ledger.start({ topics: ['payments', to] });
+    await ledger.publish('a1!');
+    expect(await ledger.replay({ to })).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toEqual([expect.stringContaining(`"${to}" is compacted`)]);
+  });
+});
+
+test('a group that cannot be described does not prevent its replay', async () => {
+  const ledger = new Ledger();
+  await ledger.play(async () => {
+    await ledger.start();
+    await ledger.publish('a1!');
+    ledger.cluster.faults.injectError(protocolErrorCodes.UNKNOWN_SERVER_ERROR, { api: 'describeGroups', times: 100 });
+    expect(await ledger.replay()).toMatchObject({ returned: 1 });
+    expect(ledger.risks).toEqual([expect.stringMatching(/unknown whether group "ledger" reads.*UNKNOWN_SERVER_ERROR/)]);
+  });
+});
+
+test('a check that has many records to read says so', async () => {
+  const ledger = new Ledger();
+  const info = vi.fn();
+  const headers = { 'parked-topic': 'payments', 'parked-partition': '0', 'parked-offset': '0' };
+  await ledger.play(async () => {
+    await ledger.send(numbers(10_001));
+    await ledger.send(['0'], 0, { topic: 'dlq', key: 'a', headers });
+    await ledger.replay({ logger: { info, warn: () => {} } });
+  });
+  expect(String(info.mock.calls)).toContain('Reading 10001 records of payments-0');
+});
+
+test('a check that lacks a right is reported as unknown', async () => {
+  const ledger = new Ledger();
+  const { TOPIC_AUTHORIZATION_FAILED, GROUP_AUTHORIZATION_FAILED } = protocolErrorCodes;
+  await ledger.play(async () => {
+    const consumer = await ledger.start();
+    await ledger.publish('a1!');
+    await consumer.close();
+    const { faults } = ledger.cluster;
+    faults.injectError(TOPIC_AUTHORIZATION_FAILED, { api: 'fetch', topic: 'payments', times: 1_000 });
+    faults.injectError(TOPIC_AUTHORIZATION_FAILED, { api: 'describeConfigs', times: 1_000 });
+    faults.injectError(GROUP_AUTHORIZATION_FAILED, { api: 'describeGroups', times: 1_000 });
+    expect(await ledger.replay()).toMatchObject({ returned: 1 });
+    expect(ledger.risks.map((risk) => /needs (\w+)/.exec(risk)?.[1])).toEqual(['DESCRIBE', 'READ', 'DESCRIBE_CONFIGS']);
+  });
+});
+
+test.for([
+  ['offsetFetch', 'DESCRIBE on group "dlq.return"'],
+  ['joinGroup', 'Read ACL on the group'],
+] as const)('a missing right for %s ends the run, instead of being retried', async ([api, advice]) => {
+  const ledger = new Ledger();
+  forbidNewTopics(ledger);
+  await ledger.play(async () => {
+    await ledger.send(['a'], 0, { topic: 'dlq', headers: { 'parked-topic': 'payments', 'parked-partition': '0' } });
+    ledger.cluster.faults.injectError(protocolErrorCodes.GROUP_AUTHORIZATION_FAILED, { api, times: 1_000 });
+    await expect(ledger.replay()).rejects.toThrow(advice);
+  }, 5_000);
+});

@@ -1,0 +1,49 @@
+import { messageOf } from '@sendonce/kafka-protocol/common';
+import { isForbidden } from '../../../cluster/forbidden.ts';
+import { nameOf, type TopicPartition } from '../../../model/topic-partition.ts';
+import type { GroupOffset } from '../../../partition/start-offsets.ts';
+import { type Members, membersOf, offsetsOfGroup } from '../topic-groups.ts';
+import type { KafkaAccess, TopicReader } from '../topic-reader.ts';
+
+/** What Kafka shows of a group that a replay is for. */
+export interface TargetGroup {
+  readonly members: Members;
+  /** The group's committed offsets, by partition name. */
+  readonly offsets: ReadonlyMap<string, GroupOffset>;
+}
+
+/** Describes the groups that replays are for, each once in a run. */
+export class TargetGroups {
+  readonly #access: KafkaAccess;
+  readonly #reader: TopicReader;
+  readonly #groups = new Map<string, TargetGroup | string>();
+
+  /** `reader` only retries the requests. */
+  constructor(access: KafkaAccess, reader: TopicReader) {
+    this.#access = access;
+    this.#reader = reader;
+  }
+
+  /** If the group cannot be described, returns a sentence that says why. */
+  async describe(groupId: string): Promise<TargetGroup | string> {
+    if (!this.#groups.has(groupId)) this.#groups.set(groupId, await this.#request(groupId));
+    return this.#groups.get(groupId)!;
+  }
+
+  /** Whether the group was described, and had no offset in this partition then. */
+  hadNoOffset(groupId: string, partition: TopicPartition): boolean {
+    const group = this.#groups.get(groupId);
+    return typeof group === 'object' && !group.offsets.has(nameOf(partition));
+  }
+
+  async #request(groupId: string): Promise<TargetGroup | string> {
+    try {
+      // The members are read first, so that the offsets include the last commit of a member that has just left.
+      const members = await this.#reader.retried(() => membersOf(this.#access, groupId));
+      return { members, offsets: await this.#reader.retried(() => offsetsOfGroup(this.#access, groupId)) };
+    } catch (error) {
+      this.#access.signal?.throwIfAborted();
+      return isForbidden(error) ? 'This user needs DESCRIBE on the group and its topics.' : messageOf(error);
+    }
+  }
+}

@@ -1,0 +1,114 @@
+import { fieldOf, messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
+import { createConsumer } from '../../consumer.ts';
+import type { FailurePolicy } from '../../model/failure-policy.ts';
+import type { MessageContext } from '../../model/handler.ts';
+import type { ConsumerMessage } from '../../model/message.ts';
+import { nameOf } from '../../model/topic-partition.ts';
+import { UnprocessableError } from '../../model/unprocessable-error.ts';
+import { type ConsumerOptions, resolveOptions } from '../../options.ts';
+import { Condition } from '../../time/condition.ts';
+import { ReadingToEnd, runningHealth } from './reading-to-end.ts';
+
+export interface MessagesOfOptions<Value = Buffer | null>
+  extends Omit<
+    ConsumerOptions<unknown, unknown, never, Value>,
+    | 'handle'
+    | 'handleBatch'
+    | 'maxBatchMessages'
+    | 'concurrency'
+    | 'holdKeys'
+    | 'dedup'
+    | 'messagesPerTransaction'
+    | 'transactions'
+    | 'onFailure'
+  > {
+  /**
+   * Ends after the last message that existed when the loop began, instead of waiting for more. Later messages are
+   * left for the next run.
+   * @defaultValue `false`
+   */
+  readonly untilEnd?: boolean | undefined;
+}
+
+/** A message that the consumer has handed to the caller's loop. The consumer's handler waits until `handled` is called. */
+interface Offered<Value> {
+  readonly message: ConsumerMessage<Value>;
+  readonly handled: () => void;
+}
+
+interface Invalid {
+  readonly message: ConsumerMessage;
+  readonly error: UnprocessableError;
+}
+
+const checkEveryMs = 100;
+const idleCheckEveryMs = 5_000;
+
+/**
+ * Iterates over messages, for scripts: `for await (const message of messagesOf({ … }))`. A message
+ * counts as handled when the loop requests the next one. Leaving the loop closes the consumer, and
+ * the current message is redelivered.
+ * @throws {UnprocessableError} with `decode`, at an invalid value, which is not committed.
+ * @throws {SendonceError} with `untilEnd`, if for 30 s none of the topics exists or their end offsets cannot be found.
+ */
+export function messagesOf<Value = Buffer | null>(
+  options: MessagesOfOptions<Value>,
+): AsyncGenerator<ConsumerMessage<Value>, void, undefined>;
+/** Iterates over messages whose values are bytes. This signature is last so that `ReturnType<typeof messagesOf>` has such values too. */
+export function messagesOf(options: MessagesOfOptions): AsyncGenerator<ConsumerMessage, void, undefined>;
+export async function* messagesOf<Value>({
+  untilEnd = false,
+  ...options
+}: MessagesOfOptions<Value>): AsyncGenerator<ConsumerMessage<Value>, void, undefined> {
+  const wakeUp = new Condition(options.runtime ?? platformRuntime);
+  const offered: (Offered<Value> | Invalid)[] = [];
+  const onInvalidValue: FailurePolicy = ({ message, error }) => {
+    const what = `Cannot decode offset ${message.offset} of ${nameOf(message)}: ${messageOf(error)}`;
+    offered.push({
+      message,
+      error: new UnprocessableError(what, { code: String(fieldOf(error, 'code')), cause: error }),
+    });
+    wakeUp.notify();
+    return { outcome: 'retry' };
+  };
+  const handle = (message: ConsumerMessage<Value>, { signal }: MessageContext) =>
+    new Promise<void>((resolve, reject) => {
+      // A message that the loop has not reached must not delay a rebalance, or be delivered after it.
+      const withdraw = (): void => {
+        if (!offered.includes(offer)) return;
+        offered.splice(offered.indexOf(offer), 1);
+        reject(signal.reason);
+      };
+      const handled = (): void => {
+        signal.removeEventListener('abort', withdraw);
+        resolve();
+      };
+      const offer = { message, handled };
+      signal.addEventListener('abort', withdraw, { once: true });
+      offered.push(offer);
+      wakeUp.notify();
+    });
+  const given = { ...options, onFailure: options.decode === undefined ? undefined : onInvalidValue, handle };
+  const consumer = await createConsumer(given);
+  try {
+    const reading = untilEnd ? await ReadingToEnd.start(consumer, resolveOptions(given)) : null;
+    for (;;) {
+      const next = offered.shift();
+      if (next === undefined) {
+        if (await reading?.isOver()) return;
+        if (offered.length === 0) await wakeUp.wait(untilEnd ? checkEveryMs : idleCheckEveryMs);
+        if (offered.length === 0) runningHealth(consumer);
+        continue;
+      }
+      const isWanted = !(await reading?.stopsAt(next.message));
+      if ('error' in next) {
+        if (isWanted) throw next.error;
+        continue;
+      }
+      if (isWanted) yield next.message;
+      next.handled();
+    }
+  } finally {
+    await consumer.close({ timeoutMs: 0 });
+  }
+}

@@ -1,0 +1,93 @@
+import {
+  consumerGroupDescribe,
+  consumerSubscription,
+  describeGroups,
+  listGroups,
+  protocolErrorCodes,
+  protocolErrorName,
+} from '@sendonce/kafka-protocol';
+import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
+import { Coordinator } from '../../group/coordinator.ts';
+import { GroupError } from '../../group/group-errors.ts';
+import { skipGroupOf } from '../../partition/skips.ts';
+import { committedOffsets, type GroupOffset } from '../../partition/start-offsets.ts';
+import type { KafkaAccess } from './topic-reader.ts';
+
+const concurrentRequests = 16;
+const absentCodes: readonly number[] = [protocolErrorCodes.GROUP_ID_NOT_FOUND, protocolErrorCodes.UNSUPPORTED_VERSION];
+
+/** All committed offsets of a group, by partition name. */
+export function offsetsOfGroup(
+  { transport, runtime }: KafkaAccess,
+  groupId: string,
+): Promise<Map<string, GroupOffset>> {
+  return committedOffsets({ coordinator: new Coordinator(transport, groupId, runtime), groupId }, 'all');
+}
+
+/** The topics in which there is one of these offsets. */
+export function topicsOf(offsets: ReadonlyMap<string, GroupOffset>): Set<string> {
+  return new Set(Array.from(offsets.values(), ({ topic }) => topic));
+}
+
+/** A group's running members. */
+export interface Members {
+  readonly count: number;
+  /** The topics that the members subscribe to, or `null` if a rebalance hides them. */
+  readonly topics: ReadonlySet<string> | null;
+}
+
+/** Describes a group's members, under either group protocol. A group that does not exist has no members. */
+export async function membersOf({ transport, runtime }: KafkaAccess, groupId: string): Promise<Members> {
+  const coordinator = new Coordinator(transport, groupId, runtime);
+  const exists = (errorCode: number): boolean => {
+    if (errorCode === protocolErrorCodes.NONE || absentCodes.includes(errorCode))
+      return errorCode === protocolErrorCodes.NONE;
+    throw new GroupError(errorCode, `Describing group "${groupId}"`);
+  };
+  const ofClassic = async (): Promise<(readonly string[])[] | null> => {
+    const { errorCode, groupState, members } = (await coordinator.request(describeGroups, { groups: [groupId] })).body
+      .groups[0]!;
+    // DescribeGroups reports a KIP-848 group as dead. During a rebalance it returns no member metadata, so the topics are then unknown.
+    if (!exists(errorCode) || groupState === 'Dead') return null;
+    return members.map(({ memberMetadata }) =>
+      groupState === 'Stable' ? consumerSubscription.decode(memberMetadata).topics : [],
+    );
+  };
+  const ofConsumerProtocol = async (): Promise<(readonly string[])[]> => {
+    const response = await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] }).catch((error) => {
+      if (error instanceof SendonceError && error.retriable) throw error;
+      // A broker before Kafka 4.0 has neither ConsumerGroupDescribe nor KIP-848 groups.
+      return null;
+    });
+    const group = response?.body.groups[0];
+    if (group === undefined || !exists(group.errorCode)) return [];
+    return group.members.map(({ subscribedTopicNames, assignment }) => [
+      ...subscribedTopicNames,
+      ...assignment.topicPartitions.map(({ topicName }) => topicName),
+    ]);
+  };
+  const members = (await ofClassic()) ?? (await ofConsumerProtocol());
+  return { count: members.length, topics: members.every(({ length }) => length > 0) ? new Set(members.flat()) : null };
+}
+
+/** For each group that this user may list, returns the topics in which it has committed offsets. */
+export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Promise<Map<string, Set<string>>> {
+  const { transport } = access;
+  const { brokers } = await transport.metadata([anyTopic], { allowAutoTopicCreation: false });
+  const listing = brokers.map(async ({ brokerId: id }) => {
+    const options = { timeoutMs: defaultRequestTimeoutMs, connection: 'admin' };
+    const { body } = await transport.request(id, listGroups, {}, options);
+    if (body.errorCode === protocolErrorCodes.NONE) return body.groups.map(({ groupId }) => groupId);
+    throw new SendonceError(`Broker ${id} returned ${protocolErrorName(body.errorCode)}.`, { code: 'OFFSETS_UNKNOWN' });
+  });
+  const ids = (await Promise.all(listing)).flat();
+  // A group named `GROUP.sendonce-skips` reads no topic, and is left out. Its commits only store which messages an operator has told GROUP
+  // to skip.
+  const queue = ids.filter((id) => !id.endsWith(skipGroupOf(''))).values();
+  const topics = new Map<string, Set<string>>();
+  const work = async (): Promise<void> => {
+    for (const groupId of queue) topics.set(groupId, topicsOf(await offsetsOfGroup(access, groupId)));
+  };
+  await Promise.all(Array.from({ length: concurrentRequests }, work));
+  return topics;
+}

@@ -1,0 +1,62 @@
+/** What the sendonce packages share. Applications import the errors and types from those packages. */
+
+export { ignoreErrorEvents } from './errors/error-events.ts';
+export {
+  ConfigError,
+  ProtocolError,
+  recognise,
+  SendonceError,
+  TransportError,
+  type TransportErrorKind,
+} from './errors/errors.ts';
+export { isKafkaOutage } from './errors/outage.ts';
+export { bigintAsString, causesOf, fieldOf, messageOf, namedMessageOf, printed } from './errors/thrown.ts';
+export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
+export { issuesText } from './formats/schema-issues.ts';
+export {
+  type FieldPath,
+  holderOf,
+  type ProbeResult,
+  type Probing,
+  pathId,
+  runProbes,
+  visitParts,
+} from './formats/schema-probes.ts';
+export { isTopicName } from './formats/topic-name.ts';
+export { parseWithWrittenNumbers } from './formats/written-numbers.ts';
+export { guarded, runWrapped } from './hooks/guarded.ts';
+export { withoutCredentials } from './log/credentials.ts';
+export { inOneLine } from './log/in-one-line.ts';
+export { type LoggedError, loggedError } from './log/logged-error.ts';
+export {
+  type AnyLogger,
+  isLogger,
+  type LogDetails,
+  type LogEntry,
+  type LogFields,
+  log,
+  writeLog,
+} from './log/logger.ts';
+export { reasonOf } from './log/reason.ts';
+export { groupBy, type Resolvers, withResolvers } from './runtime/newer-builtins.ts';
+export { sharedByCopies } from './runtime/platform/shared-state.ts';
+export {
+  afterMicrotasks,
+  captureContext,
+  channel,
+  createCallerContext,
+  emitWarning,
+  endOfTurn,
+  type OutsideCallers,
+  outsideCallers,
+  withRejectionsHandled,
+} from './runtime/platform-calls.ts';
+export { RunningItems } from './runtime/running-items.ts';
+export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';
+export { AdaptiveTimeout } from './time/adaptive-timeout.ts';
+export { allEnded } from './time/all-ended.ts';
+export { defaultRequestTimeoutMs, longestThrottleMs } from './time/broker-waits.ts';
+export { scheduleLastCall } from './time/last-call.ts';
+export { backoffMs, type RetryPolicyOptions } from './time/retry-policy.ts';
+export { within } from './time/within.ts';
+export { withoutPauses } from './time/without-pauses.ts';
