@@ -5,7 +5,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Call, UnprocessableError } from '../index.ts';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
-const db = usePGlite();
+const db = usePGlite({ dropsSchema: true });
 const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
 const keyed = (id: string) => ({ ...order(id), headers: { 'idempotency-key': `placed-${id}` } });
 const records = async () =>

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
-const db = usePGlite();
+const db = usePGlite({ dropsSchema: true });
 const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
 const calls = 'sendonce.sendonce_dedup_v7_calls';
 const tooLarge = () => 'x'.repeat(70_000);

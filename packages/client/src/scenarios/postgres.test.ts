@@ -10,7 +10,7 @@ import { createClient, transactionPool } from '../index.ts';
 import { bill, billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 import { expectSkip, expectWaitForDeploy } from '../testkit/typed-topics.testkit.ts';
 
-const postgres = usePGlite();
+const postgres = usePGlite({ dropsSchema: true });
 const schemasOf = async (table) =>
   (await postgres.query('SELECT schemaname FROM pg_tables WHERE tablename = $1', [table])).rows.flatMap(Object.values);
 

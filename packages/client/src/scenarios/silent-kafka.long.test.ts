@@ -4,7 +4,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, it, onTestFinished } from 'vitest';
 import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
 
-const db = usePGlite();
+const db = usePGlite({ dropsSchema: true });
 
 it('a service starts while Kafka accepts connections and stays silent, and catches up when it responds', async () => {
   const listening = await createMemoryCluster({ brokers: 1 }).listen();

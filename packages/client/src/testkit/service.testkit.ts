@@ -6,11 +6,22 @@ import { createClient } from '../index.ts';
 export const tables =
   'CREATE TABLE orders (id text PRIMARY KEY, total int); CREATE TABLE invoices (id text, total int)';
 
-/** Returns one database for a whole test file, which is emptied before each test. */
-export function usePGlite() {
+/** Deletes every row of sendonce's tables, except those that the migrations have written. */
+const deleteRows = `DO $$ DECLARE name text; BEGIN
+  FOR name IN SELECT tablename FROM pg_tables WHERE schemaname = 'sendonce' AND tablename !~ '_(versions|state)$' LOOP
+    EXECUTE format('DELETE FROM sendonce.%I', name);
+  END LOOP;
+END $$`;
+
+/**
+ * Returns one database for a whole test file, which is emptied before each test. sendonce's own tables stay, since migrating takes longer
+ * than most tests. A file whose tests change those tables, or need a new database, sets `dropsSchema`.
+ */
+export function usePGlite({ dropsSchema = false } = {}) {
   const db = new PGlite();
   beforeEach(async () => {
-    await db.exec(`DROP SCHEMA IF EXISTS sendonce, public CASCADE; CREATE SCHEMA public; ${tables}`);
+    await db.exec(dropsSchema ? 'DROP SCHEMA IF EXISTS sendonce CASCADE' : deleteRows);
+    await db.exec(`DROP SCHEMA public CASCADE; CREATE SCHEMA public; ${tables}`);
   }, 60_000);
   afterAll(() => db.close());
   return db;
