@@ -21,7 +21,7 @@ const guarantee = [
   'scripts/release/oldest-node.long.test.ts',
 ];
 const docsWithServices = 'scripts/docs/services.test.ts';
-/** `npm test` names the files whose server is missing in a variable, because vitest's `--exclude` does not reach projects. */
+/** `npm test` names the files that it leaves out in a variable, because vitest's `--exclude` does not reach projects. */
 const ignored: string[] = ['**/node_modules/**', ...JSON.parse(process.env.TESTS_LEFT_OUT ?? '[]')];
 
 /** The tests that need no servers. */

@@ -2,14 +2,15 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { howToGet } from '@sendonce/test-services/programs';
+import { broadTests } from './broad-tests.ts';
 import { programsNeededBy } from './needed-programs.ts';
 import { setUpMachine } from './set-up.ts';
 import { closingLine, countInto, readTestCounts } from './test-counts.ts';
 import { repositoryRoot } from './workspaces.ts';
 
 /**
- * `npm test`: sets up the machine, runs every suite but the long ones (`npm run test:long`), and ends with one line that counts the tests.
- * Arguments go to vitest: `npm test -- packages/transport-memory -t M2`.
+ * `npm test`: sets up the machine, runs every suite but the broad and the long ones, and ends with one line that counts the tests. `--broad`
+ * runs the broad ones instead. Other arguments go to vitest, and select among broad tests too: `npm test -- packages/transport-memory -t M2`.
  */
 const reports = join(repositoryRoot, 'reports');
 const countsFile = join(reports, 'test-counts.json');
@@ -19,7 +20,8 @@ rmSync(countsFile, { force: true });
 // Tests start hundreds of processes from the sources. With a cache each begins in a third of the processor time.
 process.env.NODE_COMPILE_CACHE = join(repositoryRoot, 'node_modules/.cache/compiled');
 
-const args = process.argv.slice(2);
+const args = process.argv.slice(2).flatMap((arg) => (arg === '--broad' ? broadTests() : arg));
+const deferred = args.length === 0 ? broadTests() : [];
 const projects: string[] = args.join(' ').match(/(?<=--project[= ])\S+/g) ?? [];
 const missing = projects.join() === 'unit' ? [] : setUpMachine(projects.includes('long'));
 const vitest = join(repositoryRoot, 'node_modules/vitest/vitest.mjs');
@@ -33,7 +35,8 @@ function filesThatCannotRun(): string[] {
   );
   return files
     .filter(({ file }) => programsNeededBy(file, process.env).some((program) => missing.includes(program)))
-    .map(({ file }) => relative(repositoryRoot, file));
+    .map(({ file }) => relative(repositoryRoot, file))
+    .filter((file) => !deferred.includes(file));
 }
 
 // In CI nothing is left out, so a missing program fails its tests.
@@ -41,11 +44,10 @@ const leftOut = missing.length === 0 || process.env.CI ? [] : filesThatCannotRun
 
 function reportMissing(): void {
   if (missing.length === 0) return;
-  const effect =
-    leftOut.length > 0
-      ? `${leftOut.length} test files are left out, and do not count as passed`
-      : 'tests that need it fail';
-  console.log(`This machine lacks ${missing.map(({ names }) => names[0]).join(', ')}: ${effect}. To install:`);
+  const effect = process.env.CI
+    ? 'The tests that need them fail'
+    : `Test files that are left out, and do not count as passed: ${leftOut.length}`;
+  console.log(`Missing programs: ${missing.map(({ names }) => names[0]).join(', ')}. ${effect}. To install:`);
   console.log(howToGet(missing).replaceAll(/^/gm, '  '));
 }
 
@@ -61,12 +63,17 @@ const { status } = spawnSync(
     ...countInto(countsFile),
     ...selection,
   ],
-  { cwd: repositoryRoot, stdio: 'inherit', env: { ...process.env, TESTS_LEFT_OUT: JSON.stringify(leftOut) } },
+  {
+    cwd: repositoryRoot,
+    stdio: 'inherit',
+    env: { ...process.env, TESTS_LEFT_OUT: JSON.stringify([...deferred, ...leftOut]) },
+  },
 );
 const counts = readTestCounts(countsFile, status);
 const line = closingLine(counts);
 // For .ci/run: npm itself prints more after this when a test failed.
 writeFileSync(join(reports, 'closing-line.txt'), `${line}\n`);
+if (deferred.length > 0) console.log(`npm run test:broad runs ${deferred.length} more files.`);
 reportMissing();
 console.log(line);
 if (status !== 0 || counts.failed > 0) process.exitCode = 1;
