@@ -2,6 +2,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { basename, join, posix } from 'node:path';
 import { isTestCode } from '../boundaries/rules.ts';
 import { listFiles, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
+import { codeProblemsIn, listedCodes } from './codes.ts';
 import { declarationsOf, uncommentedIn } from './declarations.ts';
 import { catalogueMetrics, readDefaults } from './evaluated.ts';
 import { literalsOf } from './literals.ts';
@@ -25,7 +26,12 @@ const files = publishedWorkspaces().flatMap(({ folder, manifest }) => {
       parse({ packageName: basename(folder), path, text: read(path), isEntryPoint: entryPoints.includes(path) }),
     );
 });
-const inventory = new Map([...declarationsOf(files, readDefaults()), ...literalsOf(files), ...catalogueMetrics()]);
+const inventory = new Map([
+  ...declarationsOf(files, readDefaults()),
+  ...listedCodes(files),
+  ...literalsOf(files),
+  ...catalogueMetrics(),
+]);
 const pages = new Map(listFiles('docs/reference', '*.md').map((path) => [path, read(path)]));
 const { problems, outdated, updated } = compareTables(inventory, pages);
 
@@ -33,12 +39,11 @@ const isUpdate = process.argv.includes('--update');
 if (isUpdate)
   for (const [path, page] of updated) if (page !== pages.get(path)) writeFileSync(join(repositoryRoot, path), page);
 
-const failures = [...problems, ...uncommentedIn(files), ...(isUpdate ? [] : outdated)];
+const failures = [...problems, ...codeProblemsIn(files), ...uncommentedIn(files), ...(isUpdate ? [] : outdated)];
 for (const failure of failures) console.error(failure);
 if (failures.length === 0) {
   console.log(`the reference has all ${[...inventory.values()].reduce((sum, { size }) => sum + size, 0)} entries`);
 } else {
   console.error('Write rows in docs/reference; "npm run reference -- --update" fills in the generated cells.');
-  console.error('An upper-case string that is no error code belongs in notCodes of scripts/reference/literals.ts.');
   process.exitCode = 1;
 }

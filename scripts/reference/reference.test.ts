@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { codeProblemsIn, listedCodes } from './codes.ts';
 import { declarationsOf, uncommentedIn } from './declarations.ts';
 import { literalsOf } from './literals.ts';
 import { parse } from './sources.ts';
@@ -14,6 +15,8 @@ export interface ShopOptions {
 type Mode = 'fast' | 'safe' | (() => void);
 export type ShopEvent = { atMs: number } & ({ type: 'opened' } | ({ type: 'sold'; price: number } & Item));
 interface Item { id: string }
+export type ErrorCode = 'SHOP_CLOSED';
+export type WarningCode = 'SENDONCE_LOW_STOCK';
 export function open() {
   warn('The shelf is nearly empty.', 'SENDONCE_LOW_STOCK');
   throw new Error('Closed.', { code: 'SHOP_CLOSED' });
@@ -47,9 +50,13 @@ function check({ entry = source, inner = '', markdown = page, mode = 'safe' } = 
     parse({ packageName: 'shop', path: 'index.ts', text: entry, isEntryPoint: true }),
     parse({ packageName: 'shop', path: 'inner.ts', text: inner, isEntryPoint: false }),
   ];
-  const inventory = new Map([...declarationsOf(files, { 'shop/ShopOptions': { mode } }), ...literalsOf(files)]);
+  const inventory = new Map([
+    ...declarationsOf(files, { 'shop/ShopOptions': { mode } }),
+    ...listedCodes(files),
+    ...literalsOf(files),
+  ]);
   const { problems, outdated, updated } = compareTables(inventory, new Map([['page.md', markdown]]));
-  return { failures: [...problems, ...outdated], updated: updated.get('page.md') };
+  return { failures: [...problems, ...codeProblemsIn(files), ...outdated], updated: updated.get('page.md') };
 }
 
 const failing = (...parts: string[]) => parts.map((part) => expect.stringContaining(part));
@@ -75,10 +82,7 @@ describe('the reference check', () => {
   });
 
   it.each([
-    ['a code passed to a helper', "fail('Sold out.', 'SOLD_OUT')", 'SOLD_OUT of codes has no row'],
-    ['a code in a constant', 'const gone = `GONE`', 'GONE of codes has no row'],
-    ['a code named like a Kafka error', "fail({ code: 'CORRUPT_MESSAGE' })", 'CORRUPT_MESSAGE of codes has no row'],
-    ['a warning', "warn(late ? 'SENDONCE_LATE' : 'SENDONCE_LOW_STOCK')", 'SENDONCE_LATE of warnings has no row'],
+    ['an unlisted code', "process.emitWarning('Late.', { code: 'SENDONCE_LATE' })", 'SENDONCE_LATE is not listed'],
     ['a flag', "parseArgs({ options: { port: { type: 'string' } } })", 'shop/flags has no table'],
     ['a flag of commander', "command.option('--port <n>', 'the port')", 'shop/flags has no table'],
     ['a metric outside the catalogue', "meter.createCounter('shop.sales')", 'uncatalogued-metrics has no table'],
@@ -97,10 +101,24 @@ describe('the reference check', () => {
     expect(check({ inner: "retry('NOT_COORDINATOR', code === 'ECONNRESET')" }).failures).toEqual([]);
   });
 
+  it.each([
+    ['', false],
+    ["code === 'GONE'", false],
+    ["code === ('GONE' satisfies ErrorCode)", false],
+    ["switch (code) { case 'GONE': }", false],
+    ["fail('Gone.', 'GONE')", true],
+    ["fail({ code: 'GONE' satisfies ErrorCode })", true],
+  ])('requires a row and a use for a listed code, given "%s"', (inner, isUsed) => {
+    const entry = source.replace('ErrorCode =', "$& 'GONE' |");
+    expect(check({ entry, inner }).failures).toEqual(
+      failing('GONE of codes has no row', ...(isUsed ? [] : ['GONE is listed, but nothing uses it'])),
+    );
+  });
+
   it('fails for stale rows and tables', () => {
     const withoutName = source.replace('readonly name: string;', '');
     expect(check({ entry: withoutName }).failures).toEqual(failing('name is no longer in shop/ShopOptions'));
-    expect(check({ entry: source.replace('SHOP_CLOSED', 'SHUT') }).failures).toEqual(
+    expect(check({ entry: source.replaceAll('SHOP_CLOSED', 'SHUT') }).failures).toEqual(
       failing('SHOP_CLOSED is no longer in codes', 'SHUT of codes has no row'),
     );
     expect(check({ entry: source.replace('export type ShopEvent', 'type ShopEvent') }).failures).toEqual(

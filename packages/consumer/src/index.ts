@@ -1,3 +1,4 @@
+export type { ErrorCode, WarningCode } from '@sendonce/kafka-protocol/common';
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
 export { decodeFunctionOf } from './decode/decode-function.ts';
 export {

@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, ProtocolError, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
 import { DeliveryError, SendBatchError } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { createErrorFromCode, errors } from './original.ts';
@@ -19,7 +19,7 @@ export const isProducerIdFailure = (error: unknown): error is SendonceError =>
   error instanceof ProtocolError || (error instanceof SendonceError && error.code === 'NO_PRODUCER_ID');
 
 /** Kafka's error for failures that carry no `ProtocolError`. */
-const kafkaCodes: Partial<Record<string, number>> = {
+const kafkaCodes: Partial<Record<AnyErrorCode, number>> = {
   UNKNOWN_TOPIC: protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
   UNKNOWN_PARTITION: protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
   INVALID_TOPIC: protocolErrorCodes.INVALID_TOPIC_EXCEPTION,

@@ -1,3 +1,4 @@
+import type { WarningCode } from '@sendonce/kafka-protocol/common';
 import type { Kafka } from 'kafkajs-original';
 
 interface SentryClient {
@@ -33,6 +34,6 @@ export function warnOfUnsupportedTracer(kafka: Kafka): void {
   hasWarned = true;
   process.emitWarning(
     `${tracer} cannot instrument @sendonce/kafkajs, so sends and handlers have no spans, and messages no trace headers. Register @opentelemetry/instrumentation-kafkajs with it: see "Tracing" in docs/reference/migrating-from-kafkajs.md.`,
-    { type: 'SendonceWarning', code: 'SENDONCE_UNSUPPORTED_TRACER' },
+    { type: 'SendonceWarning', code: 'SENDONCE_UNSUPPORTED_TRACER' satisfies WarningCode },
   );
 }

@@ -1,3 +1,5 @@
+import type { WarningCode } from '@sendonce/kafka-protocol/common';
+
 /**
  * Returns a check that warns, once per name, of options other than `names` and `tolerated`. kafkajs ignores unknown ones, so running
  * applications contain them, and an error would stop those.
@@ -14,7 +16,7 @@ export function unknownOptionCheck(
       seen.add(name);
       process.emitWarning(`${what} has no option "${name}", so it has no effect. It has: ${names.join(', ')}.`, {
         type: 'SendonceWarning',
-        code: 'SENDONCE_UNKNOWN_OPTION',
+        code: 'SENDONCE_UNKNOWN_OPTION' satisfies WarningCode,
       });
     }
   };

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { metrics, trace } from '@opentelemetry/api';
+import type { WarningCode } from '@sendonce/kafka-protocol/common';
 
 const registryKey = Symbol.for('opentelemetry.js.api.1');
 
@@ -30,7 +31,7 @@ export function warnOfApiCopies(): void {
   process.emitWarning(
     `The OpenTelemetry SDK registered with @opentelemetry/api ${registered}, and @sendonce/otel uses another copy, ${ownApiVersion()}, which can't ` +
       'reach it, so sendonce’s spans and metrics are dropped. Install one copy for both: npm ls @opentelemetry/api, then npm dedupe.',
-    { type: 'SendonceWarning', code: 'SENDONCE_OTEL_API_COPIES' },
+    { type: 'SendonceWarning', code: 'SENDONCE_OTEL_API_COPIES' satisfies WarningCode },
   );
 }
 

@@ -1,3 +1,5 @@
+import type { ErrorCode } from '@sendonce/kafka-protocol/common';
+
 const lowCardinality = /^[A-Z][A-Z0-9_]{1,63}$/;
 
 /** For errors that carry no usable name: what the conventions ask for. */
@@ -39,5 +41,5 @@ function namesOf(error: object): { readonly code?: unknown; readonly errorName?:
 /** Why a transaction was not committed. Where its error says no more than that, the one behind it. */
 export function transactionErrorTypeOf(error: Error & { readonly code?: unknown }): string {
   const { code, cause } = error;
-  return errorTypeOf(code === 'TRANSACTION_ABORTED' && cause !== undefined ? cause : error);
+  return errorTypeOf(code === ('TRANSACTION_ABORTED' satisfies ErrorCode) && cause !== undefined ? cause : error);
 }

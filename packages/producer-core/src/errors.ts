@@ -1,4 +1,4 @@
-import { recognise, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, recognise, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
 
 /**
  * The delivery status of a record or batch. `unknown` means that a request was sent and no response shows whether it was
@@ -10,7 +10,7 @@ export type DeliveryStatus = 'stored' | 'not-stored' | 'unknown';
 export type Fate = DeliveryStatus;
 
 export interface DeliveryDetails extends ErrorOptions {
-  readonly code?: string | undefined;
+  readonly code?: AnyErrorCode | undefined;
   readonly retriable?: boolean | undefined;
   /** A failed record is never `stored`. */
   readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
@@ -98,7 +98,7 @@ export class AuthorizationError extends DeliveryError {
 export type TransactionOutcome = 'committed' | 'aborted' | 'unknown';
 
 export interface TransactionErrorOptions extends ErrorOptions {
-  readonly code: string;
+  readonly code: AnyErrorCode;
   readonly retriable?: boolean | undefined;
   readonly outcome: TransactionOutcome;
   readonly transactionalId: string;

@@ -2,11 +2,13 @@
 
 export type {
   AnyLogger,
+  ErrorCode,
   LogEntry,
   LogFields,
   LoggedError,
   Runtime,
   TimerHandle,
+  WarningCode,
 } from '@sendonce/kafka-protocol/common';
 export {
   ConfigError,

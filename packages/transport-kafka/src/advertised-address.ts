@@ -1,8 +1,8 @@
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, TransportError } from '@sendonce/kafka-protocol/common';
 import { LoginError } from './connection/connection-opener.ts';
 
 /** A request that waits for its connection may time out before the connection attempt does. */
-const unreachableCodes: readonly string[] = ['CONNECTION_FAILED', 'REQUEST_TIMEOUT'];
+const unreachableCodes: readonly AnyErrorCode[] = ['CONNECTION_FAILED', 'REQUEST_TIMEOUT'];
 
 /**
  * Adds the address's origin to the error of a link that has never connected. The address comes from the cluster's metadata, so users do not

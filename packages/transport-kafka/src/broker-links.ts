@@ -1,4 +1,4 @@
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, TransportError } from '@sendonce/kafka-protocol/common';
 import type { BrokerMetadata } from '@sendonce/kafka-protocol/transport';
 import type { BrokerLink } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
@@ -94,7 +94,7 @@ export class BrokerLinks {
   }
 }
 
-function drop(links: Map<string, BrokerLink>, name: string, why: string, code: string): void {
+function drop(links: Map<string, BrokerLink>, name: string, why: string, code: ErrorCode): void {
   const link = links.get(name)!;
   links.delete(name);
   link.close(new TransportError(why, { sent: 'no', code }));

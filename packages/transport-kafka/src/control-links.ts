@@ -1,4 +1,10 @@
-import { type Runtime, type TimerHandle, TransportError, withResolvers } from '@sendonce/kafka-protocol/common';
+import {
+  type AnyErrorCode,
+  type Runtime,
+  type TimerHandle,
+  TransportError,
+  withResolvers,
+} from '@sendonce/kafka-protocol/common';
 import { type BrokerLink, closedError } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 import { SilentSetupError } from './connection/connection-setup.ts';
@@ -19,7 +25,7 @@ const knownPerSearch = 20;
 const headStartMs = 250;
 const headStartWithCredentialsMs = 1_000;
 
-const endsSearch = new Set(['AUTHENTICATION_FAILED', 'TRANSPORT_CLOSED']);
+const endsSearch = new Set<AnyErrorCode>(['AUTHENTICATION_FAILED', 'TRANSPORT_CLOSED']);
 
 /**
  * Connections for requests that any broker can serve, separate from Produce connections to avoid head-of-line blocking.

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
-import { ConfigError, reasonOf, withResolvers } from '@sendonce/kafka-protocol/common';
+import { ConfigError, reasonOf, type WarningCode, withResolvers } from '@sendonce/kafka-protocol/common';
 import { flagFromText, tlsFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
 
 /** Returns the TLS options for one connection. */
@@ -46,7 +46,7 @@ export function verificationCheck(ssl: SslOption): (socket: Socket) => void {
     isReported = true;
     process.emitWarning(unverifiedBy('The `ssl` function or the `socketFactory` accepted an untrusted certificate'), {
       type: 'SendonceWarning',
-      code: 'SENDONCE_WEAK_GUARANTEES',
+      code: 'SENDONCE_WEAK_GUARANTEES' satisfies WarningCode,
     });
   };
 }

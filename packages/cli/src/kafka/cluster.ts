@@ -10,7 +10,7 @@ import {
   type VersionRange,
   zeroUuid,
 } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, groupBy, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, defaultRequestTimeoutMs, groupBy, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
@@ -26,7 +26,7 @@ const retriableErrors = /^(COORDINATOR_|NOT_COORDINATOR|NOT_LEADER|OFFSET_NOT_AV
 /** @throws {SendonceError} unless `errorCode` is 0. */
 export function checkResponse(errorCode: number): void {
   if (errorCode === protocolErrorCodes.NONE) return;
-  const code = protocolErrorName(errorCode);
+  const code = protocolErrorName(errorCode) as AnyErrorCode;
   throw new SendonceError(returned(errorCode).reason, { code, retriable: retriableErrors.test(code) });
 }
 

@@ -1,11 +1,12 @@
 import type { Environment } from '@sendonce/consumer/program';
+import type { ErrorCode } from '@sendonce/kafka-protocol/common';
 import type { Config } from './config.ts';
 
 export const exitCodes = { done: 0, failed: 1, invalid: 2, unknown: 3, interrupted: 130 } as const;
 
 /** By its code, since the deduplicator has an error class of its own. */
 export const isInvalidInput = (error: unknown): boolean =>
-  error instanceof Error && 'code' in error && error.code === 'CONFIG';
+  error instanceof Error && 'code' in error && error.code === ('CONFIG' satisfies ErrorCode);
 
 /** What a command works with. */
 export interface Session {

@@ -1,4 +1,4 @@
-import { groupBy } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, groupBy } from '@sendonce/kafka-protocol/common';
 import { nameOf } from '../kafka/cluster.ts';
 import { blockageRemedy, blockageText, heldKeysFull } from '../model/blockage-text.ts';
 import { skipCommand, textOf } from '../model/key-text.ts';
@@ -107,7 +107,7 @@ function waits({ group, members, waitingKeys }: GroupStatus): Finding[] {
       return {
         reason: `${all.length === 1 ? '1 key waits' : `${all.length} keys wait`} for a retry after ${code}. The oldest event is ${headText(oldest)}, ${age}.`,
         remedy:
-          code === 'NOT_PARKED'
+          code === ('NOT_PARKED' satisfies ErrorCode)
             ? 'Make the dead-letter topic accept the event, and each key goes on by itself. The consumer’s log has the details.'
             : `Remove the cause, and each key goes on by itself. Or give the event up with "${skipCommand(group, oldest.position)}".`,
         position: oldest.position,

@@ -1,4 +1,4 @@
-import { inOneLine } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, inOneLine } from '@sendonce/kafka-protocol/common';
 import { type Position, positionText } from '../model/sightings.ts';
 import type { NextEvent, Outcome } from './outcome.ts';
 
@@ -21,7 +21,7 @@ export function typeOf(value: Buffer | null): string | null {
 /** Unless the consumer has reported why it is waiting, this states the evidence and the possible causes. */
 export function waitingAt(outcome: Outcome, own: Position, next: NextEvent): Outcome {
   const type = `"${inOneLine(next.type, maxTypeLength)}"`;
-  if (outcome.code === 'UNKNOWN_EVENT_TYPE')
+  if (outcome.code === ('UNKNOWN_EVENT_TYPE' satisfies ErrorCode))
     return { ...outcome, next, remedy: `The consumer does not know the type: add ${type} to defineTopic and deploy.` };
   if (outcome.blockedAt !== undefined) return { ...outcome, next };
   const where = next.position.offset === own.offset ? 'this event' : `${positionText(next.position)}, an earlier event`;

@@ -1,4 +1,5 @@
 import type { Blockage, Skip } from '@sendonce/consumer/program';
+import type { ErrorCode } from '@sendonce/kafka-protocol/common';
 import { crashesAt, type GroupProgress, hasFinished, heldKeyOf } from '../kafka/group-progress.ts';
 import { blockageRemedy, blockageText, heldKeysFull } from '../model/blockage-text.ts';
 import {
@@ -88,7 +89,7 @@ export interface Evidence {
 
 export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled' || state === 'duplicate';
 
-const crashCode = 'HANDLER_CRASHED';
+const crashCode = 'HANDLER_CRASHED' satisfies ErrorCode;
 const noKey =
   'The group has passed it, but no key was found. If its keys are in another database, add that with --postgres. Otherwise they are in Redis, have expired, or it keeps none, or it skipped the record.';
 const noResolution = 'It was dead-lettered, and then replayed or discarded. Nothing records which.';

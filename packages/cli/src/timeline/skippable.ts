@@ -1,4 +1,5 @@
 import type { Blockage } from '@sendonce/consumer/program';
+import type { ErrorCode } from '@sendonce/kafka-protocol/common';
 import { crashesAt, type GroupProgress, hasFinished, heldKeyOf } from '../kafka/group-progress.ts';
 import { blockageText, heldKeysFull } from '../model/blockage-text.ts';
 import { positionText, type SeenRecord } from '../model/sightings.ts';
@@ -8,9 +9,9 @@ const notParkedRefusal = `Its key waits because it cannot be dead-lettered. ${ac
 
 /** The codes with which a consumer reports an error that is not its message's own, and why a skip would not help. */
 const notOfMessage: ReadonlyMap<string | null, string> = new Map([
-  ['NOT_PARKED', acceptDeadLetter],
+  ['NOT_PARKED' satisfies ErrorCode, acceptDeadLetter],
   [heldKeysFull, 'Skip the event of a waiting key instead.'],
-  ...['UNREADABLE', 'OFFSETS_UNKNOWN', 'MESSAGES_REMOVED', 'FETCH', 'NO_LEADER'].map(
+  ...(['UNREADABLE', 'OFFSETS_UNKNOWN', 'MESSAGES_REMOVED', 'FETCH', 'NO_LEADER'] satisfies ErrorCode[]).map(
     (code) => [code, 'That is no failure of this event. The consumer’s log has the details.'] as const,
   ),
 ]);
@@ -29,7 +30,7 @@ export function skipRefusalOf(
   const unhelped = isBlocking ? notOfMessage.get(blockage.code) : undefined;
   const held = heldKeyOf(progress, record);
   const isFailing = crashesAt(progress, offset) > 0 || (held?.offset === offset && held.code !== null);
-  if (held?.offset === offset && held.code === 'NOT_PARKED') return notParkedRefusal;
+  if (held?.offset === offset && held.code === ('NOT_PARKED' satisfies ErrorCode)) return notParkedRefusal;
   if (isFailing && (unhelped === undefined || blockage?.code === heldKeysFull)) return null;
   if (isBlocking) return unhelped === undefined ? null : `Its partition is ${blockageText(blockage)}. ${unhelped}`;
   if (held?.code) return `It has not failed. It waits behind ${at(held.offset)}, an earlier event of its key.`;
@@ -42,5 +43,5 @@ export function skipRefusalOf(
 export function deletedSkipRefusalOf(code: string | undefined, members: number | null): string | null {
   if (code === undefined || members === 0)
     return 'There is no record at this offset. If Kafka has deleted it, a consumer that restarts goes on.';
-  return code === 'NOT_PARKED' ? notParkedRefusal : null;
+  return code === ('NOT_PARKED' satisfies ErrorCode) ? notParkedRefusal : null;
 }

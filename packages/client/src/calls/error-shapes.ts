@@ -89,7 +89,7 @@ function isSmtpReply(error: unknown): boolean {
 
 /** Slack refuses a request with status 200 and a reason. */
 function isSlackRefusal(error: unknown): boolean {
-  const code = fieldOf(error, 'code');
+  const code: unknown = fieldOf(error, 'code');
   if (code === 'slack_webapi_rate_limited_error') return true;
   return code === 'slack_webapi_platform_error' && matches(slackRefusal, fieldOf(fieldOf(error, 'data'), 'error'));
 }

@@ -1,4 +1,4 @@
-import { SendonceError, withResolvers } from '@sendonce/kafka-protocol/common';
+import { SendonceError, type WarningCode, withResolvers } from '@sendonce/kafka-protocol/common';
 import type { Finding } from '@sendonce/postgres';
 import type { Log } from '../model/log.ts';
 
@@ -6,7 +6,7 @@ const join = 'Wrap your pool or ORM in joined(), or use the client that your fun
 
 interface Warning {
   /** The code of the warning, or `null` for a line that is logged as information. */
-  readonly code: string | null;
+  readonly code: WarningCode | null;
   readonly problem: string;
   readonly advice: string;
   /** Set if correct code can cause the finding, which therefore does not make `idle()` reject with `rerunHandlers`. */

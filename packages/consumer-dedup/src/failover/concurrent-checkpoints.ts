@@ -39,7 +39,7 @@ type RowKey = Pick<StoredOffset, 'topic' | 'partition' | 'topicId'>;
  * oldest unfinished message, or further.
  */
 const unknownOffset = BigInt(Number.MAX_SAFE_INTEGER);
-const behind = { code: 'STORE_BEHIND', retriable: true };
+const behind = { code: 'STORE_BEHIND', retriable: true } as const;
 
 /** Sends the checkpoints of one deduplicator's concurrent partitions. Checkpoints that are requested together share a transaction. */
 export class ConcurrentCheckpoints {

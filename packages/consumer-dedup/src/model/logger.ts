@@ -1,5 +1,6 @@
 import {
   type AnyLogger,
+  type AnyWarningCode,
   type LoggedError,
   log,
   loggedError,
@@ -20,7 +21,7 @@ export interface DedupLogger {
 export interface DedupLogEntry {
   readonly level: 'warn';
   readonly message: string;
-  readonly code: string;
+  readonly code: AnyWarningCode;
   readonly namespace?: string | undefined;
   readonly topic?: string | undefined;
   readonly partition?: number | undefined;
@@ -37,7 +38,7 @@ export interface LogSettings {
 /** Logs a warning, or without a logger passes it to `process.emitWarning`. A logger that throws never fails processing. */
 export function warn(
   { logger, namespace }: LogSettings,
-  code: string,
+  code: AnyWarningCode,
   message: string,
   { topic, partition, offset, err }: Partial<MessageSource> & { readonly err?: unknown } = {},
 ): void {

@@ -1,3 +1,4 @@
+import type { AnyWarningCode } from '@sendonce/kafka-protocol/common';
 import type { MessageSource } from './message.ts';
 import type { NextOffset, StoredOffset } from './offsets.ts';
 
@@ -101,7 +102,7 @@ export interface Announcement {
 }
 
 /** Logs a store's warning. `code` is one of the documented warning codes. */
-export type StoreWarner = (code: string, message: string) => void;
+export type StoreWarner = (code: AnyWarningCode, message: string) => void;
 
 // See rule D4.
 /**

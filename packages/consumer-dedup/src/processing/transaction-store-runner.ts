@@ -1,3 +1,4 @@
+import type { AnyErrorCode } from '@sendonce/kafka-protocol/common';
 import { CallForecast } from '../calls/call-forecast.ts';
 import { EventCalls } from '../calls/event-calls.ts';
 import { RunningKeys } from '../calls/running-keys.ts';
@@ -192,7 +193,7 @@ function predecessorInPartition(at: TopicPartition | undefined, link: Link | nul
   };
 }
 
-const handlerFaults = new Set(['TRANSACTION_ENDED', 'TRANSACTION_MISUSED', 'TRANSACTION_TIMEOUT']);
+const handlerFaults = new Set<AnyErrorCode>(['TRANSACTION_ENDED', 'TRANSACTION_MISUSED', 'TRANSACTION_TIMEOUT']);
 
 export function failureReasonOf(error: unknown): FailureReason {
   if (error instanceof LeaseLostError) return 'lease-lost';

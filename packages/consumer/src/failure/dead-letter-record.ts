@@ -1,4 +1,4 @@
-import { fieldOf, positionsHeader } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, fieldOf, positionsHeader } from '@sendonce/kafka-protocol/common';
 import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import type { LogPosition } from '../model/deduplicator.ts';
 import type { Failure } from '../model/failure-policy.ts';
@@ -159,7 +159,7 @@ function numberIn({ headers }: ConsumerMessage<unknown>, name: string): number |
 /** Returns the group that has yet to handle a dead letter, or `null` if that is unknown. */
 export function failedGroupOf({ headers }: ConsumerMessage): string | null {
   // With `OTHER_GROUP`, the header names the group that found the message in its retry topic, not the group in which it failed.
-  if (headers.get(`${deadLetterPrefix}error-code`)?.toString() === 'OTHER_GROUP') return null;
+  if (headers.get(`${deadLetterPrefix}error-code`)?.toString() === ('OTHER_GROUP' satisfies ErrorCode)) return null;
   return headers.get(`${deadLetterPrefix}group`)?.toString() || null;
 }
 

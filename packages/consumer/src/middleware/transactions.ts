@@ -1,4 +1,4 @@
-import { fieldOf, within, withResolvers } from '@sendonce/kafka-protocol/common';
+import { fieldOf, type ThrownCode, within, withResolvers } from '@sendonce/kafka-protocol/common';
 import { isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
@@ -97,7 +97,7 @@ async function awaitEarlier(
 }
 
 /** The codes of send errors that the record itself causes, so that retrying cannot help. */
-const recordCodes: readonly unknown[] = ['CONFIG', 'RECORD_TOO_LARGE', 'UNKNOWN_PARTITION'];
+const recordCodes: readonly ThrownCode[] = ['CONFIG', 'RECORD_TOO_LARGE', 'UNKNOWN_PARTITION'];
 /** The non-retriable broker errors that are caused by the records of a batch. */
 const recordErrorNames: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTAMP'];
 

@@ -1,11 +1,11 @@
-import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 
 export interface UnprocessableErrorOptions extends ErrorOptions {
   /**
    * The error's `code`.
    * @defaultValue `'UNPROCESSABLE'`
    */
-  readonly code?: string | undefined;
+  readonly code?: AnyErrorCode | undefined;
 }
 
 /**

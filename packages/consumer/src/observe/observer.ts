@@ -1,4 +1,11 @@
-import { type AnyLogger, inOneLine, type LogDetails, log, type Runtime } from '@sendonce/kafka-protocol/common';
+import {
+  type AnyLogger,
+  type AnyWarningCode,
+  inOneLine,
+  type LogDetails,
+  log,
+  type Runtime,
+} from '@sendonce/kafka-protocol/common';
 import type { ConsumerEvent } from './events.ts';
 import { LifecycleLog } from './lifecycle-log.ts';
 
@@ -41,7 +48,7 @@ export class Observer {
   }
 
   /** Logs a warning. Without a logger, it goes to `process.emitWarning`. */
-  warn(message: string, code: string, details: LogDetails = {}): void {
+  warn(message: string, code: AnyWarningCode, details: LogDetails = {}): void {
     this.#log('warn', message, { code, ...details });
   }
 

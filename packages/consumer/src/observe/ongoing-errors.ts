@@ -1,4 +1,10 @@
-import { type LogDetails, messageOf, type Runtime, withoutCredentials } from '@sendonce/kafka-protocol/common';
+import {
+  type AnyWarningCode,
+  type LogDetails,
+  messageOf,
+  type Runtime,
+  withoutCredentials,
+} from '@sendonce/kafka-protocol/common';
 import { nameOf } from '../model/topic-partition.ts';
 import { locationOf } from './error-sources.ts';
 import { withCauses } from './error-text.ts';
@@ -103,7 +109,7 @@ export class OngoingErrors {
   }
 
   /** Logs an incident, and keeps it for `health()`. */
-  happened(source: string, reason: string, code: string, error?: unknown): void {
+  happened(source: string, reason: string, code: AnyWarningCode, error?: unknown): void {
     this.#incidents.delete(source);
     this.#incidents.set(source, { source, atMs: this.#deps.runtime.monotonicMs(), reason });
     this.#deps.observer.warn(reason, code, { ...this.#detailsOf(source), err: error });

@@ -1,5 +1,5 @@
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { fieldOf, type Runtime, SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { fieldOf, type Runtime, SendonceError, type ThrownCode, within } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupErrorText } from '../group/group-errors.ts';
@@ -57,7 +57,7 @@ const overtakenCodes: readonly number[] = [
   protocolErrorCodes.STALE_MEMBER_EPOCH,
 ];
 /** The error codes of a producer that will never begin another transaction. */
-const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
+const stoppedCodes: readonly ThrownCode[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
 // See rule H2.
 /**

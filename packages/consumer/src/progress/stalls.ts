@@ -1,3 +1,4 @@
+import type { AnyErrorCode } from '@sendonce/kafka-protocol/common';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { assignmentSource, sourceOf } from '../observe/error-sources.ts';
 import type { Lane } from '../partition/key-lanes.ts';
@@ -31,13 +32,13 @@ export interface Stall {
   readonly source: string;
   readonly sinceMs: number;
   readonly reason: string;
-  readonly code: string;
+  readonly code: AnyErrorCode;
 }
 
 interface Rule {
   /** How long the cause may last before the standstill is reported as a stall. */
   readonly afterMs: number;
-  readonly code: string;
+  readonly code: AnyErrorCode;
   /**
    * The name under which the stall is reported, if all partitions share its cause, so that it is reported only once. Without this field,
    * each partition's stall is reported under the partition's own name.

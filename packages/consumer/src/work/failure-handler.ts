@@ -1,4 +1,4 @@
-import { printed, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, printed, SendonceError } from '@sendonce/kafka-protocol/common';
 import { readAction } from '../failure/read-action.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
@@ -81,7 +81,7 @@ export class FailureHandler {
   }
 
   /** Reports that the partition is blocked, and waits for the backoff. Resolves with false if a seek or revocation cancelled `pass`. */
-  async block(what: string, code: string, cause: unknown, failures: number, pass: Pass): Promise<boolean> {
+  async block(what: string, code: ErrorCode, cause: unknown, failures: number, pass: Pass): Promise<boolean> {
     if (pass.isCancelled) return false;
     this.#failed(what, code, cause, undefined);
     return this.#backOff(backoffMs(failures, retryBackoff.longestMs, this.#deps.options.runtime), pass);
@@ -159,7 +159,7 @@ export class FailureHandler {
       const retryInMs = action.afterMs ?? backoffMs(failures, retryBackoffMaxMs, options.runtime, retryBackoffMs);
       observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
       const what = `The message at offset ${offset} failed: ${reason}`;
-      const [text, code] =
+      const [text, code]: [string, ErrorCode] =
         valid === null
           ? [`${what}. ${invalidActionText(result.returned)}`, 'INVALID_VERDICT']
           : [what, 'MESSAGE_FAILED'];
@@ -253,7 +253,7 @@ export class FailureHandler {
     }
   }
 
-  #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
+  #failed(what: string, code: ErrorCode, cause: unknown, offset: bigint | undefined): void {
     if (offset !== undefined) this.#blocking.add(offset);
     // If several messages fail at once, only the oldest is reported. That message holds back the committed offset, so it is the one that an
     // operator has to skip for the offset to advance.

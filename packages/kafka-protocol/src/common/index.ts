@@ -1,5 +1,6 @@
 /** What the sendonce packages share. Applications import the errors and types from those packages. */
 
+export type { AnyErrorCode, AnyWarningCode, ErrorCode, ThrownCode, WarningCode } from './codes/codes.ts';
 export { ignoreErrorEvents } from './errors/error-events.ts';
 export {
   ConfigError,

@@ -1,3 +1,4 @@
+import type { WarningCode } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   duration,
@@ -122,7 +123,7 @@ function readSsl(ssl: KafkaConfig['ssl']): KafkaTransportOptions['ssl'] {
     const option = typeof ssl === 'object' ? 'ssl.rejectUnauthorized' : 'ssl';
     process.emitWarning(
       `${option} is text, which the producer reads as false, but the consumer and the admin client as true. Pass a boolean.`,
-      { type: 'SendonceWarning', code: 'SENDONCE_WEAK_GUARANTEES' },
+      { type: 'SendonceWarning', code: 'SENDONCE_WEAK_GUARANTEES' satisfies WarningCode },
     );
   }
   return typeof ssl === 'object' ? { ...ssl, rejectUnauthorized: isOn } : isOn;

@@ -1,4 +1,5 @@
 import type { Attributes } from '@opentelemetry/api';
+import type { ErrorCode } from '@sendonce/kafka-protocol/common';
 import type {
   AttemptOutcome,
   BatchOutcome,
@@ -98,7 +99,7 @@ export class ProducerMetrics {
     const errorType = errorTypeOf(error);
     this.#metrics.count('sentMessages', 1, label, errorType);
     this.#metrics.count('recordErrors', 1, label, errorType, 'not-stored');
-    if (errorType === 'BUFFER_FULL') this.#metrics.count('bufferRejected', 1, label);
+    if (errorType === ('BUFFER_FULL' satisfies ErrorCode)) this.#metrics.count('bufferRejected', 1, label);
   }
 
   recordSettled({ topic, timedFromMs }: RecordTrace, errorType: string | null): void {

@@ -1,4 +1,4 @@
-import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { explain, insufficientPrivilege, missingPrivilege, ownRefusal } from '@sendonce/postgres';
 import type { FailedRow } from './rows.ts';
 
@@ -92,6 +92,6 @@ export function sqlStateOf(error: unknown): unknown {
   return (error as QueryError | null | undefined)?.code;
 }
 
-export function codeOf(error: Error): string {
+export function codeOf(error: Error): AnyErrorCode {
   return error instanceof SendonceError ? error.code : 'INTERNAL';
 }

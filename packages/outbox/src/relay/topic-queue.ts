@@ -1,4 +1,4 @@
-import { ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type ErrorCode, ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { DeliveryError } from '@sendonce/producer-core';
 import type { StoredRow } from '../model/rows.ts';
 
@@ -54,16 +54,16 @@ export function blameOf(error: Error, row: StoredRow): Blame {
   const { code, cause } = error;
   switch (code === 'REFUSED' && cause instanceof ProtocolError ? cause.errorName : code) {
     // The producer does not split a batch that may have been stored, so in that case another record of the batch may be too large.
-    case 'RECORD_TOO_LARGE':
+    case 'RECORD_TOO_LARGE' satisfies ErrorCode:
       return error instanceof DeliveryError && error.deliveryStatus === 'unknown' ? 'batch' : 'row';
-    case 'CONFIG':
-    case 'INVALID_TOPIC':
+    case 'CONFIG' satisfies ErrorCode:
+    case 'INVALID_TOPIC' satisfies ErrorCode:
     case 'INVALID_TOPIC_EXCEPTION':
       return 'row';
     case 'INVALID_RECORD':
       return 'batch';
     // The row is to blame only if it specifies the partition or timestamp. Otherwise the producer chooses them again at each send.
-    case 'UNKNOWN_PARTITION':
+    case 'UNKNOWN_PARTITION' satisfies ErrorCode:
       return row.record().partition === undefined ? 'none' : 'row';
     case 'INVALID_TIMESTAMP':
       return row.record().timestamp === undefined ? 'unknown' : 'batch';

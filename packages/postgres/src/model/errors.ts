@@ -2,10 +2,10 @@
  * The error classes of this layer and of the deduplicator. Their names start with `Dedup` because those names are released and appear in
  * stack traces. The rest of this layer uses the alias `StoreError`.
  */
-import { recognise, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, recognise, SendonceError } from '@sendonce/kafka-protocol/common';
 
 export interface DedupErrorOptions extends ErrorOptions {
-  readonly code: string;
+  readonly code: AnyErrorCode;
   /**
    * Whether a later retry may succeed. Reprocessing a message is always safe, within the store's
    * guarantee.

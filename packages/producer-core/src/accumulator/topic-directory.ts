@@ -1,5 +1,5 @@
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
-import { inOneLine, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, inOneLine, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
   maxPartitions,
@@ -252,7 +252,7 @@ export class TopicDirectory implements MetadataListener {
     return partition;
   }
 
-  #giveUp(topic: TopicState, errorCode: string, problem: string, cause?: Error): void {
+  #giveUp(topic: TopicState, errorCode: AnyErrorCode, problem: string, cause?: Error): void {
     topic.unknownResponses = 0;
     const error = (options: DeliveryDetails): DeliveryError => {
       const known =

@@ -1,4 +1,10 @@
-import { type AnyLogger, emitWarning, type LogDetails, writeLog } from '@sendonce/kafka-protocol/common';
+import {
+  type AnyLogger,
+  type AnyWarningCode,
+  emitWarning,
+  type LogDetails,
+  writeLog,
+} from '@sendonce/kafka-protocol/common';
 import type {
   AttemptInfo,
   AttemptOutcome,
@@ -170,7 +176,7 @@ export class Observer {
   }
 
   /** Without a logger a warning still reaches someone: Node prints it. */
-  warn(message: string, code: string, details: LogDetails = {}): void {
+  warn(message: string, code: AnyWarningCode, details: LogDetails = {}): void {
     if (this.#logger === undefined) emitWarning(message, code);
     else this.#log('warn', message, { code, ...details });
   }

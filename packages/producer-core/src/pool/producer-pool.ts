@@ -1,4 +1,5 @@
 import {
+  type AnyErrorCode,
   ConfigError,
   captureContext,
   outsideCallers,
@@ -372,7 +373,7 @@ const closedError = (): Error => new ProducerClosedError('The pool is closed. Th
 function notSent(
   { topic, partition = -1 }: ProducerRecord,
   problem: string,
-  more: { readonly code: string; readonly retriable?: boolean; readonly cause?: unknown },
+  more: { readonly code: AnyErrorCode; readonly retriable?: boolean; readonly cause?: unknown },
 ): DeliveryError {
   return new DeliveryError(`${problem} Nothing was sent.`, {
     deliveryStatus: 'not-stored',

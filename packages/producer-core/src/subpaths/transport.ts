@@ -1,7 +1,7 @@
 /** The transport contract, for implementers of transports. */
 
 export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-export type { LoggedError } from '@sendonce/kafka-protocol/common';
+export type { ErrorCode, LoggedError, WarningCode } from '@sendonce/kafka-protocol/common';
 export {
   type AnyLogger,
   afterMicrotasks,

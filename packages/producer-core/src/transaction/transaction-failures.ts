@@ -1,5 +1,5 @@
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
-import { ConfigError, ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, type ErrorCode, ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { noCoordinatorAdvice } from '@sendonce/kafka-protocol/transport';
 import { ProducerClosedError, TransactionError, type TransactionOutcome } from '../errors.ts';
@@ -43,7 +43,7 @@ export function noIdentityError(
       { cause },
     );
   }
-  const refusal = (problem: string, name: string, retriable = false): TransactionError =>
+  const refusal = (problem: string, name: ErrorCode, retriable = false): TransactionError =>
     new TransactionError(`Cannot begin a transaction for ${transactionalId}: ${problem}`, {
       code: name,
       outcome: 'aborted',

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { TransportError } from '@sendonce/kafka-protocol/common';
+import { TransportError, type WarningCode } from '@sendonce/kafka-protocol/common';
 
 export interface BrokerAddress {
   readonly host: string;
@@ -59,7 +59,7 @@ export function withResetWarning(
       process.emitWarning(
         'A TLS socket was given without its TCP socket, so an abandoned connection may not be reset and can still deliver a request after its timeout. ' +
           'Let `socketFactory` return the TCP socket and set `ssl`, or let `connectionOpener` return it as `tcpSocket`.',
-        { type: 'DeprecationWarning', code: 'SENDONCE_TLS_SOCKET' },
+        { type: 'DeprecationWarning', code: 'SENDONCE_TLS_SOCKET' satisfies WarningCode },
       );
       return opened;
     },

@@ -1,4 +1,10 @@
-import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
+import {
+  type ErrorCode,
+  type Runtime,
+  scheduleLastCall,
+  type TimerHandle,
+  TransportError,
+} from '@sendonce/kafka-protocol/common';
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { ApiName } from '../config/api-names.ts';
 import { DelayLine, type DelayRange, drawDelayMs } from '../config/delay-line.ts';
@@ -295,7 +301,7 @@ export class ClientConnection implements SocketClient {
   // ---- the end
 
   /** Closes the connection because a request has waited too long for its response. */
-  giveUp({ api }: ClusterRequest, why: string, code: string): void {
+  giveUp({ api }: ClusterRequest, why: string, code: ErrorCode): void {
     this.#options.events.record({ type: 'request-timed-out', brokerId: this.brokerId, api });
     this.close(why, code);
   }
@@ -310,7 +316,7 @@ export class ClientConnection implements SocketClient {
 
   // See rule T4.
   /** Closes the connection and rejects all pending requests. Requests already written may still be processed. */
-  close(why: string, code: string, ending: Ending = 'end'): void {
+  close(why: string, code: ErrorCode, ending: Ending = 'end'): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
     this.#cancelConnectTimer();
@@ -342,7 +348,7 @@ function unknownResult({ topic, partition }: PartitionName): PartitionResult {
 }
 
 /** T2: `no` only when no byte of the request left. */
-function lost(why: string, code: string, { isWritten, request }: { isWritten: boolean; request: ClusterRequest }) {
+function lost(why: string, code: ErrorCode, { isWritten, request }: { isWritten: boolean; request: ClusterRequest }) {
   const api: ApiName = request.api;
   const what = partitionsOf(request)
     .map(({ topic, partition }) => ` ${topic}-${partition}`)
@@ -350,4 +356,4 @@ function lost(why: string, code: string, { isWritten, request }: { isWritten: bo
   return new TransportError(`${api}${what}: ${why}`, { sent: isWritten ? 'maybe' : 'no', kind: kindOf(code), code });
 }
 
-const kindOf = (code: string): 'closed' | undefined => (code === 'CLOSED' ? 'closed' : undefined);
+const kindOf = (code: ErrorCode): 'closed' | undefined => (code === 'CLOSED' ? 'closed' : undefined);

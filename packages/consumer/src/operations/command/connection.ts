@@ -96,7 +96,7 @@ async function loadTransport() {
   try {
     return await Promise.all([import('@sendonce/transport-kafka'), import('@sendonce/transport-kafka/settings')]);
   } catch (error) {
-    if (fieldOf(error, 'code') !== 'ERR_MODULE_NOT_FOUND') throw error;
+    if ((fieldOf(error, 'code') as unknown) !== 'ERR_MODULE_NOT_FOUND') throw error;
     throw new ConfigError('This command needs the package @sendonce/transport-kafka. Install it.', ['transport']);
   }
 }

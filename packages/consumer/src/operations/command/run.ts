@@ -159,7 +159,7 @@ async function execute(
 export function print(stdout: Writable, lines: readonly string[]): Promise<boolean> {
   return new Promise((resolve, reject) => {
     stdout.write(`${lines.join('\n')}\n`, (error) => {
-      const code = fieldOf(error, 'code');
+      const code: unknown = fieldOf(error, 'code');
       if (!error || code === 'EPIPE' || code === 'ECONNRESET') resolve(!error);
       else reject(error);
     });

@@ -1,4 +1,4 @@
-import { fieldOf, messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, fieldOf, messageOf, platformRuntime } from '@sendonce/kafka-protocol/common';
 import { createConsumer } from '../../consumer.ts';
 import type { FailurePolicy } from '../../model/failure-policy.ts';
 import type { MessageContext } from '../../model/handler.ts';
@@ -66,7 +66,7 @@ export async function* messagesOf<Value>({
     const what = `Cannot decode offset ${message.offset} of ${nameOf(message)}: ${messageOf(error)}`;
     offered.push({
       message,
-      error: new UnprocessableError(what, { code: String(fieldOf(error, 'code')), cause: error }),
+      error: new UnprocessableError(what, { code: String(fieldOf(error, 'code')) as AnyErrorCode, cause: error }),
     });
     wakeUp.notify();
     return { outcome: 'retry' };

@@ -1,7 +1,8 @@
 import { protocolErrorName } from '../../wire/error-codes.ts';
+import type { AnyErrorCode } from '../codes/codes.ts';
 
 export interface SendonceErrorOptions extends ErrorOptions {
-  readonly code: string;
+  readonly code: AnyErrorCode;
   /** Whether retrying later may succeed. It does not mean that a retry cannot create a duplicate: check `deliveryStatus` for that. */
   readonly retriable?: boolean | undefined;
 }
@@ -9,7 +10,7 @@ export interface SendonceErrorOptions extends ErrorOptions {
 /** Base class of every error that this SDK throws or rejects with. Match on `code`; messages may change. */
 export class SendonceError extends Error {
   override readonly name: string = 'SendonceError';
-  readonly code: string;
+  readonly code: AnyErrorCode;
   readonly retriable: boolean;
 
   constructor(message: string, { code, retriable = false, ...options }: SendonceErrorOptions) {
@@ -45,7 +46,7 @@ export interface TransportErrorOptions extends ErrorOptions {
   /** `no` only if no byte of the request was sent. */
   readonly sent: 'no' | 'maybe';
   readonly kind?: TransportErrorKind | undefined;
-  readonly code?: string | undefined;
+  readonly code?: AnyErrorCode | undefined;
   readonly retriable?: boolean | undefined;
 }
 

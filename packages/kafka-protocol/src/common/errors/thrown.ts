@@ -2,8 +2,12 @@
  * Reads what application code has thrown. That can be anything: a symbol, an object without a prototype, a proxy whose getters throw. No
  * function here throws. Their results are raw text: pass it through `reasonOf` before it is logged.
  */
+
+import type { ThrownCode } from '../codes/codes.ts';
 import { inspected } from '../runtime/platform-calls.ts';
 
+export function fieldOf(thrown: unknown, field: 'code'): ThrownCode;
+export function fieldOf(thrown: unknown, field: PropertyKey): unknown;
 export function fieldOf(thrown: unknown, field: PropertyKey): unknown {
   try {
     return (thrown as Record<PropertyKey, unknown> | null | undefined)?.[field];

@@ -1,3 +1,4 @@
+import type { AnyWarningCode } from '../codes/codes.ts';
 import { guarded } from '../hooks/guarded.ts';
 import { emitWarning } from '../runtime/platform-calls.ts';
 import { withoutCredentials } from './credentials.ts';
@@ -7,7 +8,7 @@ import { thrownAt } from './thrown-at.ts';
 /** What a log line is about. Each field is present only where it applies. */
 export interface LogFields {
   /** A warning's code, such as `SENDONCE_OUTAGE`. */
-  readonly code?: string | undefined;
+  readonly code?: AnyWarningCode | undefined;
   readonly clientId?: string | undefined;
   readonly groupId?: string | undefined;
   /** A deduplicator's namespace. */

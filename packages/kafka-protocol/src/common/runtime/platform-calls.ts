@@ -1,4 +1,5 @@
 import * as platform from '#platform';
+import type { AnyWarningCode } from '../codes/codes.ts';
 
 // Not re-exported: the declarations would then name `#platform`, which TypeScript's node10 resolution cannot find.
 
@@ -37,7 +38,7 @@ export const channel: (name: string) => { readonly hasSubscribers: boolean; publ
   platform.channel;
 
 /** As `process.emitWarning`, with the type `SendonceWarning`. */
-export const emitWarning: (message: string, code: string, detail?: string) => void = platform.warn;
+export const emitWarning: (message: string, code: AnyWarningCode, detail?: string) => void = platform.warn;
 
 /** Prints an object in one line, as `util.inspect` does. A browser shows only its `toString`. */
 export const inspected: (value: object) => string = platform.inspected;
