@@ -1,4 +1,4 @@
-import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, type ErrorCode, SendonceError } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { deriveIdempotencyKey, type OutboxClient, type OutboxRecord } from '@sendonce/outbox';
@@ -182,7 +182,7 @@ export class Publisher {
     if (part === null) return encode();
     const encoding = Promise.resolve(part.encoding).then(encode);
     const noteOutage = (error: unknown): void => {
-      if (Object(error).code === 'ENCODER_UNAVAILABLE') part.codecOutage = error;
+      if (Object(error).code === ('ENCODER_UNAVAILABLE' satisfies ErrorCode)) part.codecOutage = error;
     };
     part.encoding = encoding.catch(noteOutage);
     return encoding;
