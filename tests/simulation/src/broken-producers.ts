@@ -351,8 +351,8 @@ export const brokenProducers: readonly BrokenProducer[] = [
       },
       {
         file: connection,
-        find: "  close(why: string, code: string, ending: Ending = 'end'): void {\n",
-        replace: `  close(why: string, code: string, ending: Ending = 'end', late?: Pending): void {
+        find: "  close(why: string, code: ErrorCode, ending: Ending = 'end'): void {\n",
+        replace: `  close(why: string, code: ErrorCode, ending: Ending = 'end', late?: Pending): void {
     if (late !== undefined) {
       this.#pending.delete(late.correlationId);
       late.reject(lost(why, code, late));
