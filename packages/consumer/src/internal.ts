@@ -6,6 +6,7 @@ import type { RunHandler } from './model/handler-host.ts';
 import { type ConsumerOptions, resolveOptions } from './options.ts';
 import type { Driver } from './partition/driver.ts';
 
+export { Admin, indexesByTopic } from './cluster/admin.ts';
 export { matchingTopics } from './cluster/matching-topics.ts';
 export { longNumbersIn, withExactNumbers } from './decode/long-numbers.ts';
 export { isOutage } from './decode/outage.ts';

@@ -1,9 +1,8 @@
 import type { Connection } from '@sendonce/consumer/program';
 import { metadata } from '@sendonce/kafka-protocol';
-import { readBrokerConfigs } from '../kafka/broker-configs.ts';
 import { Cluster } from '../kafka/cluster.ts';
+import { readBrokerConfigs, withConfigs } from '../kafka/configs.ts';
 import { readProducers } from '../kafka/producers.ts';
-import { withConfigs } from '../kafka/topic-configs.ts';
 import { factOf, type ProducerFacts, partitionsOf, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
 import { checkConnection, checkFailedConnection } from './connection-checks.ts';

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { Admin } from '@sendonce/consumer/internal';
 import {
   type Api,
   type Fields,
@@ -10,7 +11,7 @@ import {
   type VersionRange,
   zeroUuid,
 } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, groupBy, SendonceError } from '@sendonce/kafka-protocol/common';
+import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
@@ -34,14 +35,6 @@ export const returned = (errorCode: number): Unknown => new Unknown(`Kafka retur
 
 export const nameOf = ({ topic, partition }: { readonly topic: string; readonly partition: number }): string =>
   `${topic}-${partition}`;
-
-/** The `topics` field of a request. */
-export function byTopic(partitions: readonly PartitionLayout[]): { name: string; partitionIndexes: number[] }[] {
-  return Array.from(
-    groupBy(partitions, ({ topic }) => topic),
-    ([name, own]) => ({ name, partitionIndexes: own.map(({ partition }) => partition) }),
-  );
-}
 
 export interface ClusterIdentity {
   readonly id: string | null;
@@ -81,6 +74,10 @@ export class Cluster implements AsyncDisposable {
     return (await this.transport.request(brokerId, api, body, { ...this.#options, versions })).body;
   }
 
+  admin(brokerId?: number): Admin {
+    return Admin.at(this.transport, brokerId, this.#options);
+  }
+
   async identity(): Promise<ClusterIdentity> {
     const { clusterId, brokers } = await this.request(null, metadata, { topics: [] });
     return { id: clusterId, brokers: brokers.map(({ host, port }) => `${host}:${port}`).sort() };
@@ -92,8 +89,7 @@ export class Cluster implements AsyncDisposable {
 
   /** With `null`, every topic that this user may describe. Creates none. */
   async topics(names: readonly string[] | null): Promise<TopicLayout[]> {
-    const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false };
-    const { topics } = await this.request(null, metadata, request, { min: 4, max: metadata.versions.max });
+    const { topics } = await this.admin().metadata(names, { versions: { min: 4, max: metadata.versions.max } });
     const { NONE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION } = protocolErrorCodes;
     const layouts = topics.map(({ errorCode, isInternal, partitions, ...topic }): TopicLayout => {
       const name = topic.name ?? '';

@@ -1,5 +1,5 @@
 import { type Blockage, blockageIn } from '@sendonce/consumer/program';
-import { consumerGroupDescribe, consumerSubscription, describeGroups, listGroups } from '@sendonce/kafka-protocol';
+import { consumerSubscription } from '@sendonce/kafka-protocol';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type Fact, factOf, Unknown } from '../model/facts.ts';
 import { type Cluster, checkResponse } from './cluster.ts';
@@ -45,7 +45,7 @@ export async function readGroups(
 }
 
 async function groupsOf(cluster: Cluster, coordinator: number): Promise<Listed[]> {
-  const { errorCode, groups } = await cluster.request(coordinator, listGroups, {});
+  const { errorCode, groups } = await cluster.admin(coordinator).listGroups();
   checkResponse(errorCode);
   // A group that has only committed offsets has no protocol. Kafka Connect and others have their own.
   return groups
@@ -79,15 +79,14 @@ async function subscriptionsOf(
   { id, coordinator, isClassic }: Listed,
 ): Promise<(readonly string[])[]> {
   if (isClassic) {
-    const { errorCode, members } = (await cluster.request(coordinator, describeGroups, { groups: [id] })).groups[0]!;
+    const { errorCode, members } = (await cluster.admin(coordinator).describeClassicGroup(id))!;
     checkResponse(errorCode);
     // During a rebalance, a member has no metadata.
     return members.map(({ memberMetadata }) =>
       memberMetadata.length === 0 ? [] : consumerSubscription.decode(memberMetadata).topics,
     );
   }
-  const { errorCode, members } = (await cluster.request(coordinator, consumerGroupDescribe, { groupIds: [id] }))
-    .groups[0]!;
+  const { errorCode, members } = (await cluster.admin(coordinator).describeConsumerGroup(id))!;
   checkResponse(errorCode);
   return members.map(({ subscribedTopicNames, assignment }) => [
     ...subscribedTopicNames,

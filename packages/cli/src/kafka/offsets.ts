@@ -1,7 +1,6 @@
-import { listOffsets, offsetFetch } from '@sendonce/kafka-protocol';
 import { groupBy } from '@sendonce/kafka-protocol/common';
 import type { PartitionLayout } from '../model/facts.ts';
-import { byTopic, type Cluster, checkResponse, nameOf } from './cluster.ts';
+import { type Cluster, checkResponse, nameOf } from './cluster.ts';
 
 /** Offsets by `topic-partition`. */
 export type Offsets = ReadonlyMap<string, bigint>;
@@ -20,13 +19,11 @@ export interface LogBounds {
 }
 
 export const timestamps = { earliest: -2n, latest: -1n };
-/** From version 2, all topics can be requested. From version 8, groups are batched. */
-const offsetFetchVersions = { min: 2, max: 7 };
 
 export function commitsOf(cluster: Cluster, groupId: string): Promise<Commits> {
   return cluster.retried(async () => {
     const coordinator = await cluster.coordinatorOf(groupId);
-    const response = await cluster.request(coordinator, offsetFetch, { groupId, topics: null }, offsetFetchVersions);
+    const response = await cluster.admin(coordinator).fetchOffsets(groupId, 'all', { maxVersion: 7 });
     checkResponse(response.errorCode);
     const offsets = new Map<string, bigint>();
     const metadata = new Map<string, string>();
@@ -59,20 +56,9 @@ export function offsetsAt(
     const current = isRetry ? await cluster.withCurrentLeaders(layout) : layout;
     for (const [leader, led] of groupBy(current, ({ leader }) => leader)) {
       if (leader < 0) continue;
-      const topics = byTopic(led).map(({ name, partitionIndexes }) => ({
-        name,
-        partitions: partitionIndexes.map((partitionIndex) => ({ partitionIndex, timestamp })),
-      }));
-      const response = await cluster.request(leader, listOffsets, {
-        replicaId: -1,
-        isolationLevel: Number(isCommitted),
-        topics,
-      });
-      for (const { name: topic, partitions } of response.topics) {
-        for (const { partitionIndex: partition, errorCode, offset } of partitions) {
-          checkResponse(errorCode);
-          offsets.set(nameOf({ topic, partition }), offset);
-        }
+      for (const { name, errorCode, offset } of await cluster.admin(leader).listOffsets(led, timestamp, isCommitted)) {
+        checkResponse(errorCode);
+        offsets.set(name, offset);
       }
     }
     return offsets;

@@ -1,8 +1,9 @@
+import { indexesByTopic } from '@sendonce/consumer/internal';
 import { describeProducers, describeTransactions, listTransactions } from '@sendonce/kafka-protocol';
 import { groupBy } from '@sendonce/kafka-protocol/common';
 import { type Fact, factOf, type PartitionLayout, type ProducerFacts, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
-import { byTopic, type Cluster, checkResponse, nameOf, returned } from './cluster.ts';
+import { type Cluster, checkResponse, nameOf, returned } from './cluster.ts';
 
 interface ActiveProducer {
   readonly producerId: bigint;
@@ -83,7 +84,7 @@ async function describe(
   leader: number,
   partitions: readonly PartitionLayout[],
 ): Promise<Described[]> {
-  const { topics } = await cluster.request(leader, describeProducers, { topics: byTopic(partitions) });
+  const { topics } = await cluster.request(leader, describeProducers, { topics: indexesByTopic(partitions) });
   return topics.flatMap(({ name: topic, partitions }) =>
     partitions.map(
       ({ partitionIndex: partition, errorCode, activeProducers }): Described => [

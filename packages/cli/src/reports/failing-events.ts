@@ -1,12 +1,12 @@
 /** The events that a group's commits report beside its blockages: those of waiting keys, and those that crash their process. */
 import { jsonBytes } from '@sendonce/consumer/program';
 import { type Cluster, nameOf } from '../kafka/cluster.ts';
+import { withConfigs } from '../kafka/configs.ts';
 import { crashesAt, progressOf } from '../kafka/group-progress.ts';
 import type { Group } from '../kafka/groups.ts';
 import type { PartitionOffsets } from '../kafka/lag.ts';
 import { concurrentReads, firstMessageOf } from '../kafka/records.ts';
 import type { SurveyedTopic } from '../kafka/survey.ts';
-import { withConfigs } from '../kafka/topic-configs.ts';
 import type { WaitingKey } from '../kafka/waiting-keys.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';

@@ -1,9 +1,10 @@
 import { isRegExp } from 'node:util/types';
 import type { RetryTopic } from '@sendonce/consumer';
-import { metadata, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { Admin } from '@sendonce/consumer/internal';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { listFromText } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { adminOptions, forbiddenSettings, readSettings } from '../kafka/topic-settings.ts';
+import { forbiddenSettings, readSettings } from '../kafka/topic-settings.ts';
 import { type PlannedTopics, replicationFactorOf } from '../kafka/topics.ts';
 import type { Log } from '../model/log.ts';
 import type { ConsumeOptions } from './options.ts';
@@ -34,12 +35,10 @@ export async function topicsFor(
   const patterns = subscription.filter(isRegExp);
   const isMatched = (name: string): boolean =>
     name !== options.deadLetterTopic && !name.startsWith('__') && patterns.some((each) => name.search(each) >= 0);
-  const topics = patterns.length > 0 ? null : [...new Set([...names, ...own])].map((name) => ({ name }));
-  const request = { topics, allowAutoTopicCreation: false };
-  const { body } = await transport.request(null, metadata, request, adminOptions);
+  const { topics } = await Admin.at(transport).metadata(patterns.length > 0 ? null : [...new Set([...names, ...own])]);
   const facts = new Map<string, TopicFacts>();
   const reasons: string[] = [];
-  for (const { name, errorCode, partitions } of body.topics) {
+  for (const { name, errorCode, partitions } of topics) {
     // Only a source topic's unreadable settings are noted here, since `ensureTopics` reports those of a retry topic.
     const onUnknown = (reason: string): void => void (own.includes(name!) || reasons.push(reason));
     if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) onUnknown(forbiddenSettings(name!));

@@ -1,5 +1,6 @@
-import { describeConfigs, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, reasonOf } from '@sendonce/kafka-protocol/common';
+import { Admin } from '@sendonce/consumer/internal';
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { reasonOf } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 export interface TopicSetting {
@@ -8,10 +9,6 @@ export interface TopicSetting {
   readonly isOwn: boolean;
 }
 
-/** The options of the client's requests about topics. */
-export const adminOptions = { timeoutMs: defaultRequestTimeoutMs, connection: 'admin' };
-
-const topicResource = 2;
 const topicSource = 1;
 
 export const forbiddenSettings = (topic: string): string =>
@@ -25,11 +22,10 @@ export async function readSettings(
   onUnknown: (reason: string) => void = () => {},
 ): Promise<ReadonlyMap<string, TopicSetting>> {
   if (names.length === 0) return new Map();
-  const resources = [{ resourceType: topicResource, resourceName: topic, configurationKeys: [...names] }];
-  const response = await transport
-    .request(null, describeConfigs, { resources }, adminOptions)
+  const results = await Admin.at(transport)
+    .describeConfigs('topic', [topic], names)
     .catch((error: unknown) => onUnknown(`The settings of topic "${topic}" cannot be read: ${reasonOf(error)}`));
-  const { errorCode = protocolErrorCodes.NONE, configs = [] } = response?.body.results[0] ?? {};
+  const { errorCode = protocolErrorCodes.NONE, configs = [] } = results?.[0] ?? {};
   if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) onUnknown(forbiddenSettings(topic));
   else if (errorCode !== protocolErrorCodes.NONE)
     onUnknown(`The settings of topic "${topic}" cannot be read: the broker returned ${protocolErrorName(errorCode)}.`);

@@ -1,10 +1,11 @@
-import { createTopics, metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { Admin } from '@sendonce/consumer/internal';
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { ConfigError, isTopicName, platformRuntime, SendonceError } from '@sendonce/kafka-protocol/common';
 import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import { maxPartitions, type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Log } from '../model/log.ts';
 import { pause, TimeLimit } from '../model/time.ts';
-import { adminOptions, readSettings } from './topic-settings.ts';
+import { readSettings } from './topic-settings.ts';
 
 export interface TopicOptions {
   /** @defaultValue the broker's `num.partitions` */
@@ -104,9 +105,7 @@ async function createMissing(
   created: Set<string>,
   log: Log,
 ): Promise<readonly string[]> {
-  const names = Object.keys(topics);
-  const request = { topics: names.map((name) => ({ name })), allowAutoTopicCreation: false };
-  const { body: cluster } = await transport.request(null, metadata, request, adminOptions);
+  const cluster = await Admin.at(transport).metadata(Object.keys(topics));
   const missing: string[] = [];
   const pending: string[] = [];
   for (const { name, errorCode, partitions } of cluster.topics) {
@@ -120,16 +119,11 @@ async function createMissing(
     for (const { name, partitions } of cluster.topics)
       if (!created.has(name!)) await warnOfDifferences(transport, name!, partitions, topics[name!]!, log);
   }
-  const toCreate = missing.filter((name) => !created.has(name)).map((name) => newTopic(name, topics[name]!));
+  const toCreate = missing.filter((name) => !created.has(name)).map((name) => ({ ...topics[name], name }));
   if (toCreate.length > 0) {
     const controller = cluster.controllerId < 0 ? null : cluster.controllerId;
-    const { body } = await transport.request(
-      controller,
-      createTopics,
-      { topics: toCreate, timeoutMs: 10_000 },
-      adminOptions,
-    );
-    for (const { name, errorCode, errorMessage } of body.topics) {
+    const results = await Admin.at(transport, controller).createTopics(toCreate);
+    for (const { name, errorCode, errorMessage } of results) {
       if (!undecided.includes(errorCode)) throw refused(name, errorCode, errorMessage);
       if (errorCode === codes.NONE || errorCode === codes.TOPIC_ALREADY_EXISTS) created.add(name);
       if (errorCode === codes.NONE) log(`Created topic "${name}".`, { topic: name });
@@ -172,11 +166,6 @@ function warnOfUnknownSettings(topic: string, message: string, log: Log): void {
 /** Returns the smallest replica count of a topic's partitions, since a partition that is being reassigned has extra replicas. */
 export function replicationFactorOf(partitions: readonly { readonly replicaNodes: readonly number[] }[]): number {
   return partitions.reduce((least, { replicaNodes }) => Math.min(least, replicaNodes.length), Number.POSITIVE_INFINITY);
-}
-
-function newTopic(name: string, { partitions = -1, replicationFactor = -1, config = {} }: TopicOptions) {
-  const configs = Object.entries(config).map(([setting, value]) => ({ name: setting, value: String(value) }));
-  return { name, numPartitions: partitions, replicationFactor, assignments: [], configs };
 }
 
 function refused(topic: string, errorCode: number, message: string | null): SendonceError {

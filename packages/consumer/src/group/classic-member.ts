@@ -1,11 +1,4 @@
-import {
-  describeGroups,
-  heartbeat,
-  joinGroup,
-  leaveGroup,
-  protocolErrorCodes,
-  syncGroup,
-} from '@sendonce/kafka-protocol';
+import { heartbeat, joinGroup, leaveGroup, protocolErrorCodes, syncGroup } from '@sendonce/kafka-protocol';
 import { defaultRequestTimeoutMs, within } from '@sendonce/kafka-protocol/common';
 import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
 import type { WatchedOptions } from '../cluster/request-watch.ts';
@@ -261,8 +254,7 @@ export class ClassicMember implements GroupMember {
    */
   async #describeMembers(): Promise<void> {
     try {
-      const { body } = await this.#deps.coordinator.request(describeGroups, { groups: [this.#deps.groupId] });
-      const { groupState, members } = body.groups[0]!;
+      const { groupState, members } = (await this.#deps.coordinator.admin.describeClassicGroup(this.#deps.groupId))!;
       if (groupState === 'Stable')
         this.#areAllCooperative = !members.some(({ memberMetadata }) => mayBeEager(memberMetadata));
     } catch {

@@ -13,6 +13,7 @@ import {
   type ProtocolResponse,
   type ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
+import { Admin } from '../cluster/admin.ts';
 import { LostResponseError, RequestWatch, type WatchedOptions } from '../cluster/request-watch.ts';
 import { unlessMoved } from '../cluster/unless-moved.ts';
 import { Condition } from '../time/condition.ts';
@@ -30,6 +31,7 @@ const finalBackoffMs = 100;
 
 /** Sends requests to a group's coordinator. The coordinator is looked up on demand, and again when it does not respond or has moved. */
 export class Coordinator {
+  readonly admin: Admin = new Admin((api, body, options) => this.request(api, body, options));
   readonly #transport: ProtocolTransport;
   readonly #groupId: string;
   readonly #runtime: Runtime;

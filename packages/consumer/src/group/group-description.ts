@@ -1,12 +1,10 @@
-import type { consumerGroupDescribe } from '@sendonce/kafka-protocol';
+import type { DescribedGroup } from '../cluster/admin.ts';
 
 function countOf(assignment: {
   readonly topicPartitions: readonly { readonly partitions: readonly number[] }[];
 }): number {
   return assignment.topicPartitions.reduce((sum, { partitions }) => sum + partitions.length, 0);
 }
-
-type DescribedGroup = ReturnType<typeof consumerGroupDescribe.decodeResponse>['body']['groups'][number];
 
 /** What a ConsumerGroupDescribe response (KIP-848) showed about the progress of the group's assignment. */
 export interface Description {

@@ -1,4 +1,4 @@
-import { consumerGroupDescribe, describeGroups, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { defaultRequestTimeoutMs } from '@sendonce/kafka-protocol/common';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import type { GroupMetadata } from '../model/handler.ts';
@@ -101,12 +101,10 @@ export class Membership {
   async #prefersClassic(): Promise<boolean> {
     const { coordinator, groupId, subscription } = this.#deps;
     try {
-      const classic = await coordinator.request(describeGroups, { groups: [groupId] });
-      if (this.#hasMembers(classic.body.groups[0], 'DescribeGroups')) return true;
+      if (this.#hasMembers(await coordinator.admin.describeClassicGroup(groupId), 'DescribeGroups')) return true;
       const { mainTopics, hasPatterns } = subscription;
       if (mainTopics.length < 2 && !hasPatterns) return false;
-      const { body } = await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] });
-      return !this.#hasMembers(body.groups[0], 'ConsumerGroupDescribe');
+      return !this.#hasMembers(await coordinator.admin.describeConsumerGroup(groupId), 'ConsumerGroupDescribe');
     } catch (error) {
       if (isUnsupportedApi(error)) return true;
       throw error;

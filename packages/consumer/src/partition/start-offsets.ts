@@ -1,13 +1,14 @@
-import { listOffsets, offsetFetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { defaultRequestTimeoutMs, groupBy, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { Admin } from '../cluster/admin.ts';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Requests, WatchedOptions } from '../cluster/request-watch.ts';
 import { areIncarnationsOfOneTopic, haveOneTopicId } from '../cluster/topic-tag.ts';
 import { unlessMoved } from '../cluster/unless-moved.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { GroupLookupError } from '../group/group-errors.ts';
-import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
+import { nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
 import { type CommitMetadata, decodeMetadata, withoutExtension } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
 
@@ -44,20 +45,8 @@ export async function committedOffsets(
   partitions: readonly TopicPartition[] | 'all',
   { isStable = partitions !== 'all' }: { readonly isStable?: boolean } = {},
 ): Promise<Map<string, GroupOffset>> {
-  const topics =
-    partitions === 'all'
-      ? null
-      : groupByTopic(partitions).map(({ topic, partitions: members }) => ({
-          name: topic,
-          partitionIndexes: members.map(({ partition }) => partition),
-        }));
-  const { version, body } = await coordinator.request(
-    offsetFetch,
-    // Without `requireStable`, an offset that a pending transaction commits would be missed, and its messages redelivered.
-    { groupId, topics, groups: [{ groupId, topics }], requireStable: isStable },
-    { versions: { min: 2, max: 9 } },
-  );
-  const response = version >= 8 ? body.groups[0]! : body;
+  // Without `isStable`, an offset that a pending transaction commits would be missed, and its messages redelivered.
+  const response = await coordinator.admin.fetchOffsets(groupId, partitions, { isStable });
   const found = new Map<string, GroupOffset>();
   const check = (errorCode: number): void => {
     if (coordinator.actionFor(errorCode) === 'none') return;
@@ -118,19 +107,9 @@ export async function listOffsetsAt(
   position: StartPosition,
   options: WatchedOptions,
 ): Promise<(Position & { readonly name: string; readonly errorCode: number })[]> {
-  const timestamp = timestampOf(position);
-  const topics = groupByTopic(led).map(({ topic, partitions }) => ({
-    name: topic,
-    partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, timestamp })),
-  }));
-  const isolationLevel = isolation === 'read_committed' ? 1 : 0;
-  const request = { replicaId: -1, isolationLevel, timeoutMs: options.timeoutMs, topics };
-  const { body } = await requests.request(brokerId, listOffsets, request, options);
-  return body.topics.flatMap(({ name: topic, partitions }) =>
-    partitions.map(({ partitionIndex: partition, errorCode, offset, leaderEpoch }) => {
-      return { name: nameOf({ topic, partition }), errorCode, offset: Number(offset), leaderEpoch };
-    }),
-  );
+  const admin = new Admin((api, body) => requests.request(brokerId, api, body, options));
+  const listed = await admin.listOffsets(led, timestampOf(position), isolation === 'read_committed', options.timeoutMs);
+  return listed.map((each) => ({ ...each, offset: Number(each.offset) }));
 }
 
 /** Looks up the offset of `position` in each partition, by partition name. Omits partitions for which no leader returned one. */

@@ -1,4 +1,3 @@
-import { consumerGroupDescribe } from '@sendonce/kafka-protocol';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type Description, descriptionOf } from '../group/group-description.ts';
@@ -90,9 +89,8 @@ export class AssignmentWait {
     const refused: Description = { generation, isUnsettled: false, targetCount: 0 };
     this.#isDescribing = true;
     try {
-      const request = { groupIds: [this.#membership.identity.groupId] };
-      const { body } = await this.#coordinator.request(consumerGroupDescribe, request, { connection: 'describe' });
-      const group = body.groups[0]!;
+      const { groupId } = this.#membership.identity;
+      const group = (await this.#coordinator.admin.describeConsumerGroup(groupId, { connection: 'describe' }))!;
       const action = groupActionFor(group.errorCode);
       if (action === 'none') this.#description = descriptionOf(group, memberId, generation);
       else if (action === 'refused') this.#description = refused;

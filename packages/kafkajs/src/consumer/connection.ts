@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Coordinator, groupActionFor, matchingTopics } from '@sendonce/consumer/internal';
-import { describeGroups, leaveGroup, offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { leaveGroup, offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { groupBy, platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kafka';
@@ -78,9 +78,8 @@ export class Connection {
     const { groupId, retry } = this.#settings;
     return this.retrying(retry, async () => {
       // From version 6 on, an unknown group is an error instead of `Dead`.
-      const options = { versions: { min: 0, max: 5 } };
-      const { body } = await this.#coordinator.request(describeGroups, { groups: [groupId] }, options);
-      const { errorCode, groupState, protocolType, protocolData, members } = body.groups[0]!;
+      const group = await this.#coordinator.admin.describeClassicGroup(groupId, { versions: { min: 0, max: 5 } });
+      const { errorCode, groupState, protocolType, protocolData, members } = group!;
       if (errorCode !== NONE) throw this.#errorOf(errorCode);
       const described = members.map(({ memberId, clientId, clientHost, memberMetadata, memberAssignment }) => ({
         memberId,

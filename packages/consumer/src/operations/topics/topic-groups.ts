@@ -1,12 +1,6 @@
-import {
-  consumerGroupDescribe,
-  consumerSubscription,
-  describeGroups,
-  listGroups,
-  protocolErrorCodes,
-  protocolErrorName,
-} from '@sendonce/kafka-protocol';
-import { defaultRequestTimeoutMs, SendonceError } from '@sendonce/kafka-protocol/common';
+import { consumerSubscription, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { Admin } from '../../cluster/admin.ts';
 import { Coordinator } from '../../group/coordinator.ts';
 import { GroupError } from '../../group/group-errors.ts';
 import { skipGroupOf } from '../../partition/skips.ts';
@@ -38,15 +32,14 @@ export interface Members {
 
 /** Describes a group's members, under either group protocol. A group that does not exist has no members. */
 export async function membersOf({ transport, runtime }: KafkaAccess, groupId: string): Promise<Members> {
-  const coordinator = new Coordinator(transport, groupId, runtime);
+  const { admin } = new Coordinator(transport, groupId, runtime);
   const exists = (errorCode: number): boolean => {
     if (errorCode === protocolErrorCodes.NONE || absentCodes.includes(errorCode))
       return errorCode === protocolErrorCodes.NONE;
     throw new GroupError(errorCode, `Describing group "${groupId}"`);
   };
   const ofClassic = async (): Promise<(readonly string[])[] | null> => {
-    const { errorCode, groupState, members } = (await coordinator.request(describeGroups, { groups: [groupId] })).body
-      .groups[0]!;
+    const { errorCode, groupState, members } = (await admin.describeClassicGroup(groupId))!;
     // DescribeGroups reports a KIP-848 group as dead. During a rebalance it returns no member metadata, so the topics are then unknown.
     if (!exists(errorCode) || groupState === 'Dead') return null;
     return members.map(({ memberMetadata }) =>
@@ -54,13 +47,12 @@ export async function membersOf({ transport, runtime }: KafkaAccess, groupId: st
     );
   };
   const ofConsumerProtocol = async (): Promise<(readonly string[])[]> => {
-    const response = await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] }).catch((error) => {
+    const group = await admin.describeConsumerGroup(groupId).catch((error) => {
       if (error instanceof SendonceError && error.retriable) throw error;
       // A broker before Kafka 4.0 has neither ConsumerGroupDescribe nor KIP-848 groups.
       return null;
     });
-    const group = response?.body.groups[0];
-    if (group === undefined || !exists(group.errorCode)) return [];
+    if (!group || !exists(group.errorCode)) return [];
     return group.members.map(({ subscribedTopicNames, assignment }) => [
       ...subscribedTopicNames,
       ...assignment.topicPartitions.map(({ topicName }) => topicName),
@@ -75,8 +67,7 @@ export async function topicsByGroup(access: KafkaAccess, anyTopic: string): Prom
   const { transport } = access;
   const { brokers } = await transport.metadata([anyTopic], { allowAutoTopicCreation: false });
   const listing = brokers.map(async ({ brokerId: id }) => {
-    const options = { timeoutMs: defaultRequestTimeoutMs, connection: 'admin' };
-    const { body } = await transport.request(id, listGroups, {}, options);
+    const body = await Admin.at(transport, id).listGroups();
     if (body.errorCode === protocolErrorCodes.NONE) return body.groups.map(({ groupId }) => groupId);
     throw new SendonceError(`Broker ${id} returned ${protocolErrorName(body.errorCode)}.`, { code: 'OFFSETS_UNKNOWN' });
   });

@@ -1,9 +1,7 @@
-import { describeConfigs } from '@sendonce/kafka-protocol';
 import { factOf, type TopicFacts, type TopicLayout, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
 import { type Cluster, returned } from './cluster.ts';
 
-const topicResource = 2;
 const topicsPerRequest = 200;
 const configurationKeys = [
   'min.insync.replicas',
@@ -23,14 +21,25 @@ export async function withConfigs(
   while (facts.length < topics.length) {
     session.onProgress(`Reading topic settings: ${facts.length} of ${topics.length}`);
     const page = topics.slice(facts.length, facts.length + topicsPerRequest);
-    const resources = page.map(({ name }) => ({ resourceType: topicResource, resourceName: name, configurationKeys }));
-    const response = await factOf(cluster.request(null, describeConfigs, { resources }));
+    const names = page.map(({ name }) => name);
+    const results = await factOf(cluster.admin().describeConfigs('topic', names, configurationKeys));
     const configsOf = (topic: string): TopicFacts['configs'] => {
-      if (response instanceof Unknown) return response;
-      const { errorCode = 0, configs = [] } = response.results.find(({ resourceName }) => resourceName === topic) ?? {};
+      if (results instanceof Unknown) return results;
+      const { errorCode = 0, configs = [] } = results.find(({ resourceName }) => resourceName === topic) ?? {};
       return errorCode === 0 ? new Map(configs.map(({ name, value }) => [name, value])) : returned(errorCode);
     };
     facts.push(...page.map((topic) => ({ ...topic, configs: configsOf(topic.name) })));
   }
   return facts;
+}
+
+/** Returns those of the named settings that the broker shows to this user. */
+export async function readBrokerConfigs(
+  cluster: Cluster,
+  brokerId: number,
+  names: string[],
+): Promise<ReadonlyMap<string, string | null>> {
+  const results = await factOf(cluster.admin(brokerId).describeConfigs('broker', [String(brokerId)], names));
+  const configs = results instanceof Unknown ? [] : (results[0]?.configs ?? []);
+  return new Map(configs.map(({ name, value }) => [name, value]));
 }

@@ -1,0 +1,93 @@
+import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
+import * as kafka from '@sendonce/kafka-protocol';
+import { defaultRequestTimeoutMs } from '@sendonce/kafka-protocol/common';
+import type { ProtocolResponse, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
+
+type Send = <Q extends Fields, R extends Fields>(
+  api: Api<Q, R>,
+  body: Given<ValueOf<Q>>,
+  options?: { readonly versions?: VersionRange; readonly connection?: string },
+) => Promise<ProtocolResponse<R>>;
+type Options = Parameters<Send>[2];
+type BodyOf<A extends { readonly response: Fields }> = ValueOf<A['response']>;
+type ClassicGroup = BodyOf<typeof kafka.describeGroups>['groups'][number];
+export type DescribedGroup = BodyOf<typeof kafka.consumerGroupDescribe>['groups'][number];
+type NewTopic = Given<{ name: string; partitions: number; replicationFactor: number; config: Record<string, unknown> }>;
+
+const adminOptions = { timeoutMs: defaultRequestTimeoutMs, connection: 'admin' };
+const resourceTypes = { topic: 2, broker: 4 };
+
+/** Builds the admin requests that have several callers. Each method sends one request, and leaves error codes and retries to its caller. */
+export class Admin {
+  readonly #send: Send;
+
+  constructor(send: Send) {
+    this.#send = send;
+  }
+
+  /** Addresses one broker, or with `null` any broker. */
+  static at(transport: ProtocolTransport, brokerId: number | null = null, options = adminOptions): Admin {
+    return new Admin((api, body, own) => transport.request(brokerId, api, body, { ...options, ...own }));
+  }
+
+  /** Describes these topics without creating them, or with `null` every topic that this user may describe. */
+  async metadata(names: readonly string[] | null, options?: Options): Promise<BodyOf<typeof kafka.metadata>> {
+    const topics = names?.map((name) => ({ name })) ?? null;
+    return (await this.#send(kafka.metadata, { topics, allowAutoTopicCreation: false }, options)).body;
+  }
+
+  async createTopics(wanted: readonly NewTopic[]): Promise<BodyOf<typeof kafka.createTopics>['topics']> {
+    const topics = wanted.map(({ name, partitions = -1, replicationFactor = -1, config = {} }) => {
+      const configs = Object.entries(config).map(([setting, value]) => ({ name: setting, value: String(value) }));
+      return { name, numPartitions: partitions, replicationFactor, assignments: [], configs };
+    });
+    return (await this.#send(kafka.createTopics, { topics, timeoutMs: 10_000 })).body.topics;
+  }
+
+  async describeConfigs(type: 'topic' | 'broker', names: readonly string[], configurationKeys: readonly string[]) {
+    const resourceType = resourceTypes[type];
+    const resources = names.map((resourceName) => ({ resourceType, resourceName, configurationKeys }));
+    return (await this.#send(kafka.describeConfigs, { resources })).body.results;
+  }
+
+  async listGroups(): Promise<BodyOf<typeof kafka.listGroups>> {
+    return (await this.#send(kafka.listGroups, {})).body;
+  }
+
+  async describeClassicGroup(groupId: string, options?: Options): Promise<ClassicGroup | undefined> {
+    return (await this.#send(kafka.describeGroups, { groups: [groupId] }, options)).body.groups[0];
+  }
+
+  async describeConsumerGroup(groupId: string, options?: Options): Promise<DescribedGroup | undefined> {
+    return (await this.#send(kafka.consumerGroupDescribe, { groupIds: [groupId] }, options)).body.groups[0];
+  }
+
+  /** Fetches a group's commits. From version 2, all topics can be requested. From version 8, groups are batched. */
+  async fetchOffsets(groupId: string, of: readonly TopicPartition[] | 'all', { isStable = false, maxVersion = 9 }) {
+    const topics = of === 'all' ? null : indexesByTopic(of);
+    const request = { groupId, topics, groups: [{ groupId, topics }], requireStable: isStable };
+    const { version, body } = await this.#send(kafka.offsetFetch, request, { versions: { min: 2, max: maxVersion } });
+    return version >= 8 ? body.groups[0]! : body;
+  }
+
+  /** With `isCommitted`, a log ends at its first open transaction. `timeoutMs` limits the broker's lookup in remote storage. */
+  async listOffsets(led: readonly TopicPartition[], timestamp: bigint, isCommitted: boolean, timeoutMs = 0) {
+    const topics = groupByTopic(led).map(({ topic, partitions }) => ({
+      name: topic,
+      partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, timestamp })),
+    }));
+    const request = { replicaId: -1, isolationLevel: Number(isCommitted), timeoutMs, topics };
+    return (await this.#send(kafka.listOffsets, request)).body.topics.flatMap(({ name: topic, partitions }) =>
+      partitions.map((listed) => ({ ...listed, name: nameOf({ topic, partition: listed.partitionIndex }) })),
+    );
+  }
+}
+
+/** Returns the `topics` field of a request that names partitions. */
+export function indexesByTopic(all: readonly TopicPartition[]): { name: string; partitionIndexes: number[] }[] {
+  return groupByTopic(all).map(({ topic, partitions }) => ({
+    name: topic,
+    partitionIndexes: partitions.map(({ partition }) => partition),
+  }));
+}
