@@ -159,11 +159,10 @@ export class Publisher {
    * If such a rollback happens, the events are therefore refused.
    */
   async #validated(events: OutgoingEvents, transaction: OutboxClient | undefined): Promise<OutgoingEvents> {
-    const sender = sessionOf(transaction)?.sender;
+    const connection = sessionOf(transaction)?.connection;
     const session = this.#attempt?.session;
-    // `sender` is the logical connection behind `transaction`. An ORM's transaction object hides its connection, so then a rollback on any
-    // of the handler's connections counts.
-    const counter = sender ?? session;
+    // An ORM's transaction object hides its connection, so then a rollback on any of the handler's connections counts.
+    const counter = connection ?? session;
     const before = counter?.rollbacks;
     const valid = await this.#encodedInOrder(events);
     if (counter?.rollbacks === before) return valid;
@@ -172,7 +171,7 @@ export class Publisher {
     const error = new SendonceError(message, { code: 'TRANSACTION_MISUSED' });
     // If the connection is unknown and inner transactions have run in parallel, the rollback may have been another one's, while the one
     // that published these events goes on. So the whole outer transaction is failed, to keep it from committing without the events.
-    throw sender === undefined && session?.hasOverlapped ? session.fail(error) : error;
+    throw connection === undefined && session?.hasOverlapped ? session.fail(error) : error;
   }
 
   /** Encodes an attempt's events in the order of their `publish` calls, even if a codec has to fetch the schema of an earlier one. */

@@ -25,25 +25,25 @@ export class OwnWrites {
   async add(use: SessionUse, given: readonly NewRow[]): Promise<void> {
     const [rows, delayed] = splitByDelay(given);
     if (delayed.length > 0) return void (await Promise.all([this.#schedule(use, delayed), this.add(use, rows)]));
-    const { session, sender } = use;
+    const { session, connection } = use;
     let bytes = 0;
     for (const { key, value, headers } of rows) bytes += (key?.length ?? 0) + (value?.length ?? 0) + headers.length;
     if (rows.length > 0)
-      await session.defer(sender, (host) => this.#writers.get(host.database) ?? this.#newWriter(host), rows, bytes);
+      await session.defer(connection, (host) => this.#writers.get(host.database) ?? this.#newWriter(host), rows, bytes);
   }
 
-  cancel({ session, sender }: SessionUse, digest: string): Promise<unknown> {
+  cancel({ session, connection }: SessionUse, digest: string): Promise<unknown> {
     const values: string[] = [];
     const sql = cancelSql(this.#names, digest, values);
     return session
-      .runOwn(sender, (host) => retryWhileChanged(async () => (await host.query({ sql, values }))[0]?.outcome))
+      .runOwn(connection, (host) => retryWhileChanged(async () => (await host.query({ sql, values }))[0]?.outcome))
       .catch(rethrowExplained);
   }
 
-  #schedule({ session, sender }: SessionUse, rows: readonly NewRow[]): Promise<unknown> {
+  #schedule({ session, connection }: SessionUse, rows: readonly NewRow[]): Promise<unknown> {
     const values: string[] = [];
     const sql = scheduleSql(this.#names, rows, values);
-    return session.runOwn(sender, (host) => host.query({ sql, values })).catch(rethrowExplained);
+    return session.runOwn(connection, (host) => host.query({ sql, values })).catch(rethrowExplained);
   }
 
   /**

@@ -18,7 +18,7 @@ import type { PostgresClient } from '../pg/pg-connection.ts';
 import type { PgDatabase } from '../pg/pg-database.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
-import type { DestinationCheck } from '../session/sender.ts';
+import type { DestinationCheck } from '../session/logical-connection.ts';
 
 /** The part of `pg`'s pool that the destination check uses. */
 export interface JoinedPool {

@@ -30,19 +30,19 @@ export function databaseOf({ database, connectionString, url = connectionString 
 export function joinedConnection(database: string | null, poolOf: () => JoinedPool | undefined): PostgresClient | null {
   const attempt = Attempt.joinable();
   if (attempt === null) return null;
-  const connection: PostgresClient & Address = connect(Attempt.joinableClient() as HandlerClient);
-  if (database !== null && typeof connection.database === 'string' && connection.database !== database) {
+  const client: PostgresClient & Address = connect(Attempt.joinableClient() as HandlerClient);
+  if (database !== null && typeof client.database === 'string' && client.database !== database) {
     invalid(
       'joined',
-      `this object is for the database "${database}", and cannot join a transaction in "${connection.database}". Use it inside outside(), or without joined()`,
+      `this object is for the database "${database}", and cannot join a transaction in "${client.database}". Use it inside outside(), or without joined()`,
     );
   }
-  const { session, sender } = sessionOf(connection)!;
-  sender.checkDestination = destinationCheck(session, poolOf);
+  const { session, connection } = sessionOf(client)!;
+  connection.checkDestination = destinationCheck(session, poolOf);
   const query = (...args: [sql: string]): unknown => {
-    if ((Attempt.joinable() ?? attempt) === attempt) return connection.query(...args);
+    if ((Attempt.joinable() ?? attempt) === attempt) return client.query(...args);
     const what = 'your code used a connection or query runner that another handler or transaction has opened';
     return refuse(misuse(what, 'Open one in each, and do not share it'), args.at(-1));
   };
-  return new Proxy(connection, { get: (target, name) => (name === 'query' ? query : Reflect.get(target, name)) });
+  return new Proxy(client, { get: (target, name) => (name === 'query' ? query : Reflect.get(target, name)) });
 }

@@ -1,7 +1,7 @@
 import { Attempt, type Scope } from '../session/attempt.ts';
 import type { Send } from '../session/client-link.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
-import { Sender } from '../session/sender.ts';
+import { LogicalConnection } from '../session/logical-connection.ts';
 import { connectKey, sessionKey } from '../session/session-use.ts';
 
 interface QueryConfig {
@@ -32,19 +32,24 @@ const messageHandlers = ['DataRow', 'CommandComplete', 'PortalSuspended', 'Ready
  * Creates the client that a handler receives. It looks like the pool's client, but `release` and `end` do nothing, and every query passes
  * through `session`, which orders the handler's statements and turns its transactions into savepoints.
  */
-export function pgHandlerClient<Client extends object>(session: HandlerSession, sender: Sender = new Sender()): Client {
+export function pgHandlerClient<Client extends object>(
+  session: HandlerSession,
+  connection: LogicalConnection = new LogicalConnection(),
+): Client {
   const { link } = session;
   const send: Send = (given, values) => link.send!(given, values);
-  const ownQuery = (...args: unknown[]): unknown => query(send, session, sender, args);
+  const ownQuery = (...args: unknown[]): unknown => query(send, session, connection, args);
   const proxy: Client = new Proxy(link.client as Client, {
     get(_, name) {
       if (name === 'query') return ownQuery;
-      if (name === sessionKey)
-        return { session, sender, clientFor: (other: Sender) => pgHandlerClient(session, other) };
+      if (name === sessionKey) {
+        const clientFor = (other: LogicalConnection): Client => pgHandlerClient(session, other);
+        return { session, connection, sender: connection, clientFor };
+      }
       // Drizzle 1 reads `drizzle(client)` as an options object. If that had no `client` property, Drizzle would take `pg`'s `connection`
       // property for connection settings, and open a connection of its own.
       if (name === 'client') return proxy;
-      if (name === connectKey) return (): Client => pgHandlerClient(session, new Sender(sender.parent));
+      if (name === connectKey) return (): Client => pgHandlerClient(session, new LogicalConnection(connection.parent));
       if (name === 'release') return release;
       if (name === 'end') return end;
       const value: unknown = Reflect.get(link.client, name);
@@ -64,10 +69,15 @@ async function end(callback?: () => void): Promise<void> {
   callback?.();
 }
 
-function query(toServer: Send, session: HandlerSession, sender: Sender, args: readonly unknown[]): unknown {
+function query(
+  toServer: Send,
+  session: HandlerSession,
+  connection: LogicalConnection,
+  args: readonly unknown[],
+): unknown {
   const [given, second, third] = args;
   if (given === null || given === undefined) throw new TypeError('Client was passed a null or undefined query');
-  if (isSubmittable(given)) return submit(toServer, session, sender, given, third ?? second);
+  if (isSubmittable(given)) return submit(toServer, session, connection, given, third ?? second);
   const config: QueryConfig | null = typeof given === 'string' ? null : given;
   const callback = [third, second, config?.callback].find((each) => typeof each === 'function');
   const values = typeof second === 'function' ? undefined : second;
@@ -80,8 +90,8 @@ function query(toServer: Send, session: HandlerSession, sender: Sender, args: re
   };
   const result =
     typeof sql === 'string'
-      ? session.run(sender, { sql, values: values ?? config?.values, send, emulate, combine })
-      : (async () => session.runOpaque(sender, '', send))();
+      ? session.run(connection, { sql, values: values ?? config?.values, send, emulate, combine })
+      : (async () => session.runOpaque(connection, '', send))();
   if (callback === undefined) return result.catch(withCallerStack);
   // The callback runs outside the promise chain, so that an error that it throws is an uncaught exception, as it is with `pg`.
   result.then(
@@ -94,14 +104,14 @@ function query(toServer: Send, session: HandlerSession, sender: Sender, args: re
 function submit(
   toServer: Send,
   session: HandlerSession,
-  sender: Sender,
+  connection: LogicalConnection,
   given: Submittable,
   callback: unknown,
 ): Submittable {
   const sql = given.text ?? given.cursor?.text;
   bindListeners(given);
   const submitted = session
-    .runOpaque(sender, typeof sql === 'string' ? sql : '', () => toServer(given, callback))
+    .runOpaque(connection, typeof sql === 'string' ? sql : '', () => toServer(given, callback))
     .catch((error: unknown) => {
       if (typeof callback === 'function') process.nextTick(callback, error);
       else process.nextTick(() => given.handleError(error));

@@ -1,6 +1,6 @@
 import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
-import { Sender } from '../session/sender.ts';
+import { LogicalConnection } from '../session/logical-connection.ts';
 import { connectKey, sessionKey } from '../session/session-use.ts';
 import { PGliteAsPg, type PGliteClient } from './pglite-as-pg.ts';
 
@@ -17,11 +17,11 @@ interface Transaction {
  */
 export function pgliteHandlerClient<Client extends object>(
   session: HandlerSession,
-  sender: Sender = new Sender(),
+  connection: LogicalConnection = new LogicalConnection(),
 ): Client {
   const raw = (): Transaction => session.link.client as Transaction;
   const query = (sql: string, parameters?: unknown, options?: unknown): Promise<unknown> =>
-    session.run(sender, {
+    session.run(connection, {
       sql,
       values: parameters,
       send: (statement) => raw().query(statement ?? sql, parameters, options),
@@ -31,12 +31,14 @@ export function pgliteHandlerClient<Client extends object>(
   const handle: Client = {
     ...(session.link.client as Client),
     get [sessionKey](): object {
-      return { session, sender, clientFor: (other: Sender) => pgliteHandlerClient(session, other) };
+      const clientFor = (other: LogicalConnection): Client => pgliteHandlerClient(session, other);
+      return { session, connection, sender: connection, clientFor };
     },
-    [connectKey]: () => new PGliteAsPg(pgliteHandlerClient<PGliteClient>(session, new Sender(sender.parent))),
+    [connectKey]: () =>
+      new PGliteAsPg(pgliteHandlerClient<PGliteClient>(session, new LogicalConnection(connection.parent))),
     query,
     exec: (sql: string, options?: unknown): Promise<readonly unknown[]> =>
-      session.run<readonly unknown[]>(sender, {
+      session.run<readonly unknown[]>(connection, {
         sql,
         send: (statement) => raw().exec(statement ?? sql, options),
         emulate: (command) => [emulate(command)],
@@ -45,12 +47,12 @@ export function pgliteHandlerClient<Client extends object>(
     async sql(parts: readonly string[], ...values: unknown[]): Promise<unknown> {
       // An interpolated value may be raw SQL, so the statement's text is fully known only if there are no values.
       if (values.length === 0) return query(parts[0]!);
-      return session.runOpaque(sender, parts.join('?'), () => raw().sql(parts, ...values));
+      return session.runOpaque(connection, parts.join('?'), () => raw().sql(parts, ...values));
     },
     rollback: async (): Promise<void> => void (await query('ROLLBACK')),
     /** Runs `work` in a nested transaction. PGlite has this method only on its database object, but ORMs expect it on this client too. */
     transaction<T>(work: (inner: Client) => Promise<T>): Promise<T> {
-      const inner = pgliteHandlerClient<Client & Transaction>(session, new Sender(sender.parent));
+      const inner = pgliteHandlerClient<Client & Transaction>(session, new LogicalConnection(connection.parent));
       return Attempt.withCallbackMark(async () => {
         await inner.exec('BEGIN');
         try {

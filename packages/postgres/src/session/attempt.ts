@@ -18,7 +18,7 @@ import type { Finding } from '../model/finding.ts';
 import { type AnyAttempt, type AnyScope, findAttempt, nextId, scopeStorage } from '../model/scope.ts';
 import { packageVersion } from '../version.ts';
 import type { HandlerSession } from './handler-session.ts';
-import type { CallbackMark } from './sender.ts';
+import type { CallbackMark } from './logical-connection.ts';
 import { sessionOf } from './session-use.ts';
 
 /** The object that the sendonce client (from `createClient`) attaches to an attempt. The Postgres layer needs only this one of its methods. */

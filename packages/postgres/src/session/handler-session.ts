@@ -8,11 +8,11 @@ import { withTimeout } from '../model/timeout.ts';
 import { ClientLink } from './client-link.ts';
 import { IsolationLevelRequired, readOnlySavepoint, unsupported } from './inner-transactions.ts';
 import { interceptorOf } from './interception.ts';
+import { type CallbackMark, type LogicalConnection, Request } from './logical-connection.ts';
 import { Origins } from './origins.ts';
 import type { Writer } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
 import { RequestQueue } from './request-queue.ts';
-import { type CallbackMark, Request, type Sender } from './sender.ts';
 import type { SessionHost } from './session-host.ts';
 import { type RunnerSession, StatementRunner } from './statement-runner.ts';
 import { type ParsedStatement, statementsOf } from './transaction-control.ts';
@@ -135,20 +135,21 @@ export class HandlerSession implements RunnerSession {
   }
 
   /** Queues a request of the handler. Transaction control in its text, such as BEGIN or COMMIT, is turned into savepoints. */
-  run<Result>(sender: Sender, text: TextRequest<Result>): Promise<Result> {
-    const refusal = this.#refusalOf(sender);
+  run<Result>(connection: LogicalConnection, text: TextRequest<Result>): Promise<Result> {
+    const refusal = this.#refusalOf(connection);
     if (refusal !== null) return Promise.reject(refusal);
     const instead = interceptorOf(text.values);
-    if (instead !== undefined) return instead({ session: this, sender }).then(() => text.emulate('SELECT'));
+    if (instead !== undefined)
+      return instead({ session: this, connection, sender: connection }).then(() => text.emulate('SELECT'));
     const statements = statementsOf(text.sql);
-    const request = new Request(sender, this.#host.callerMark, statements, text.values);
+    const request = new Request(connection, this.#host.callerMark, statements, text.values);
     this.hasRolledBackToSavepoint ||= rollbackTo.test(text.sql);
     if (statements.some(isRollback)) {
       this.rollbacks++;
-      sender.rollbacks++;
+      connection.rollbacks++;
     }
     const begins = statements.some(({ control }) => control?.kind === 'begin') ? 1 : 0;
-    sender.queuedBegins += begins;
+    connection.queuedBegins += begins;
     const log = this.reads?.admit(text.sql) ? this.reads : null;
     request.isRepeatable = log !== null;
     const send = (sql?: string): Promise<Result> => (log === null ? text.send(sql) : log.run(() => text.send(sql)));
@@ -165,7 +166,7 @@ export class HandlerSession implements RunnerSession {
         }
         return text.combine(results);
       } finally {
-        sender.queuedBegins -= begins;
+        connection.queuedBegins -= begins;
       }
     });
   }
@@ -174,22 +175,22 @@ export class HandlerSession implements RunnerSession {
    * Runs a request that cannot be rewritten, such as a cursor, and checks afterwards that the transaction is still open. `sql` is the
    * request's text, as far as it is known. Throws synchronously if the request must not be sent.
    */
-  runOpaque<Result>(sender: Sender, sql: string, send: () => Promise<Result>): Promise<Result> {
-    const refusal = this.#refusalOf(sender);
+  runOpaque<Result>(connection: LogicalConnection, sql: string, send: () => Promise<Result>): Promise<Result> {
+    const refusal = this.#refusalOf(connection);
     if (refusal !== null) throw refusal;
     const statements = statementsOf(sql);
     if (hasControl(statements)) throw this.fail(unsupported('transaction control in a cursor or a query object'));
-    const request = new Request(sender, this.#host.callerMark, statements);
+    const request = new Request(connection, this.#host.callerMark, statements);
     this.hasRolledBackToSavepoint ||= rollbackTo.test(sql);
     this.reads?.end('a cursor or a query object');
     return this.#enqueue(request, true, () => this.#runner.send(request, null, send));
   }
 
   /**
-   * Returns the logical connection to whose transaction the caller's `publish` or `cancel` belongs, if that names no transaction and was
+   * Returns the connection to whose transaction the caller's `publish` or `cancel` belongs, if that names no transaction and was
    * given a client on the connection `publisher`. `topic` is that of the events, or `null` for a `cancel`.
    */
-  placeEvent(publisher: Sender, topic: string | null): Sender {
+  placeEvent(publisher: LogicalConnection, topic: string | null): LogicalConnection {
     return this.#closed
       ? publisher
       : this.#runner.placeEvent(publisher, this.#origins.of(this.#host.callerMark), topic);
@@ -200,12 +201,12 @@ export class HandlerSession implements RunnerSession {
    * savepoint discards them as it would undo an INSERT. `writerFor` may run statements of ours.
    */
   defer<Item>(
-    sender: Sender,
+    connection: LogicalConnection,
     writerFor: (host: SessionHost) => Writer<Item> | Promise<Writer<Item>>,
     items: readonly Item[],
     bytes: number,
   ): Promise<void> {
-    return this.runOwn(sender, async () => {
+    return this.runOwn(connection, async () => {
       this.#host.writes.add(await writerFor(this.#host), items, bytes);
       if (this.#host.writes.isFull) await this.#runner.writePending();
     });
@@ -215,11 +216,11 @@ export class HandlerSession implements RunnerSession {
    * Runs `work`, which sends statements of sendonce's own. It is queued like one of the handler's statements, so a rollback to one of the
    * handler's savepoints undoes those statements too. Rejects with the driver's error.
    */
-  runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result> {
-    const refusal = this.#refusalOf(sender);
+  runOwn<Result>(connection: LogicalConnection, work: (host: SessionHost) => Promise<Result>): Promise<Result> {
+    const refusal = this.#refusalOf(connection);
     if (refusal !== null) return Promise.reject(refusal);
-    const request = new Request(sender, this.#host.callerMark, null);
-    if (sender.keepsEvents) request.redo = work.bind(null, this.#host);
+    const request = new Request(connection, this.#host.callerMark, null);
+    if (connection.keepsEvents) request.redo = work.bind(null, this.#host);
     this.reads?.end('a publish or cancel');
     return this.#enqueue(request, false, async () => {
       const preparing = this.#runner.prepare(request, null);
@@ -353,9 +354,9 @@ export class HandlerSession implements RunnerSession {
   }
 
   /** Returns the error for a request that is made after its handler or its nested `sendonce.transaction` has ended; otherwise `null`. */
-  #refusalOf(sender: Sender): unknown {
+  #refusalOf(connection: LogicalConnection): unknown {
     if (this.#closed) return this.#lateStatement();
-    for (let outer = sender.parent; outer !== null; outer = outer.parent) {
+    for (let outer = connection.parent; outer !== null; outer = outer.parent) {
       if (outer.onLateUse === null) continue;
       const error = closedError();
       outer.onLateUse(error);

@@ -12,17 +12,17 @@
  */
 import type { Finding } from '../model/finding.ts';
 import type { InnerTransactions } from './inner-transactions.ts';
+import { isWithin, LogicalConnection, type Origin, tick } from './logical-connection.ts';
 import { markedAround } from './origins.ts';
-import { isWithin, type Origin, Sender, tick } from './sender.ts';
 
 interface ImpliedEvent {
   readonly what: string;
   readonly madeAt: number;
-  /** The logical connection of the client through which the event was published. */
-  readonly publisher: Sender;
+  /** The connection of the client through which the event was published. */
+  readonly publisher: LogicalConnection;
   readonly origin: Origin | null;
-  /** The logical connection whose transaction the event has joined, or `null` if it has stayed with the publisher. */
-  readonly owner: Sender | null;
+  /** The connection whose transaction the event has joined, or `null` if it has stayed with the publisher. */
+  readonly owner: LogicalConnection | null;
   finding: Finding['kind'] | null;
 }
 
@@ -39,22 +39,22 @@ export class ImpliedEvents {
     return this.#events.flatMap(({ finding: kind, what }) => (kind === null ? [] : { kind, what }));
   }
 
-  /** Returns the logical connection on which an event must be added. `topic` is `null` for a `cancel`. */
-  place(publisher: Sender, origin: Origin | null, topic: string | null): Sender {
+  /** Returns the connection on which an event must be added. `topic` is `null` for a `cancel`. */
+  place(publisher: LogicalConnection, origin: Origin | null, topic: string | null): LogicalConnection {
     const what = topic === null ? 'a cancel' : `an event for "${topic}"`;
     let known = origin;
     while (known !== null && !known.hasTransaction) known = known.parent;
-    const found = known?.sender ?? publisher;
+    const found = known?.connection ?? publisher;
     const canJoin =
       !isWithin(publisher, found) && isWithin(found, publisher.parent) && !this.#inner.ownerOf(found)?.modes.readOnly;
     this.#events.push({ what, madeAt: tick(), publisher, origin, owner: canJoin ? found : null, finding: null });
     if (canJoin) return found;
-    return known?.mark !== null && this.#inner.hasNested ? new Sender(publisher, true) : publisher;
+    return known?.mark !== null && this.#inner.hasNested ? new LogicalConnection(publisher, true) : publisher;
   }
 
   /** Records that `transaction`, or the handler's own if that is `null`, has undone its work since the logical time `since`. */
   noteRollback(transaction: Origin | null, since: number): void {
-    const isUndone = (sender: Sender): boolean => isWithin(sender, transaction?.sender ?? null);
+    const isUndone = (connection: LogicalConnection): boolean => isWithin(connection, transaction?.connection ?? null);
     this.#events = this.#events.filter(({ madeAt, publisher }) => madeAt < since || !isUndone(publisher));
     if (transaction === null) return;
     for (const event of this.#events) {

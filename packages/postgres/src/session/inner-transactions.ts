@@ -29,7 +29,7 @@
  */
 import { misuse, StoreError, transactionEnded } from '../model/errors.ts';
 import { durability } from '../model/setting-statements.ts';
-import { isWithin, type Request, type Sender, tick } from './sender.ts';
+import { isWithin, type LogicalConnection, type Request, tick } from './logical-connection.ts';
 import { CommitSettings, LocalSettings, type Step } from './settings.ts';
 import type { IsolationLevel, Modes, ParsedStatement } from './transaction-control.ts';
 
@@ -58,7 +58,7 @@ export const readOnlySavepoint = 'sendonce_read_only';
 const setReadOnly = 'SET TRANSACTION READ ONLY';
 
 export interface InnerTransaction {
-  readonly sender: Sender;
+  readonly connection: LogicalConnection;
   /** The inner transaction in which this one is nested, or `null` if it is directly in the handler's transaction. */
   readonly parent: InnerTransaction | null;
   readonly begunAt: number;
@@ -124,21 +124,21 @@ export class InnerTransactions {
     return this.#started === 0;
   }
 
-  ownerOf(sender: Sender | null): Owner {
-    return sender === null ? null : (this.transactionOf(sender) ?? this.ownerOf(sender.parent));
+  ownerOf(connection: LogicalConnection | null): Owner {
+    return connection === null ? null : (this.transactionOf(connection) ?? this.ownerOf(connection.parent));
   }
 
-  /** Returns the open inner transaction that a COMMIT on this logical connection would end, if any. */
-  transactionOf(sender: Sender): InnerTransaction | undefined {
-    return this.#open.findLast((inner) => inner.sender === sender);
+  /** Returns the open inner transaction that a COMMIT on this connection would end, if any. */
+  transactionOf(connection: LogicalConnection): InnerTransaction | undefined {
+    return this.#open.findLast((inner) => inner.connection === connection);
   }
 
   /** Registers a new inner transaction. Its savepoint is not set yet: {@link stepTowards} returns the statement that sets it. */
-  begin(sender: Sender, modes: Modes): InnerTransaction {
-    const earlier = this.transactionOf(sender);
+  begin(connection: LogicalConnection, modes: Modes): InnerTransaction {
+    const earlier = this.transactionOf(connection);
     if (earlier !== undefined) earlier.isAmbiguous = true;
-    const parent = this.ownerOf(sender);
-    const inner = { sender, parent, begunAt: tick(), modes, settings: null, isAmbiguous: earlier !== undefined };
+    const parent = this.ownerOf(connection);
+    const inner = { connection, parent, begunAt: tick(), modes, settings: null, isAmbiguous: earlier !== undefined };
     this.#open.push(inner);
     this.#lifted.push(newSavepoint(`sendonce_inner_${++this.#started}`, inner, true));
     return inner;
@@ -230,7 +230,7 @@ export class InnerTransactions {
    * settings, if one is needed.
    */
   record(owner: Owner, request: Request): Step | null {
-    if (request.isAmbiguous && owner?.sender === request.sender) owner.isAmbiguous = true;
+    if (request.isAmbiguous && owner?.connection === request.connection) owner.isAmbiguous = true;
     if (this.#commitSettings !== null && request.statements !== null && request.footprint.isWork)
       this.#commitSettings.noteWork(owner === null);
     if (this.#stack.length === 0) return null;

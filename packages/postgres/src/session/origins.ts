@@ -13,7 +13,7 @@
  * Code that has awaited something else since, such as an HTTP response, is therefore of unknown origin.
  */
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
-import type { CallbackMark, Origin } from './sender.ts';
+import type { CallbackMark, Origin } from './logical-connection.ts';
 
 export class Origins {
   /** The origin of the code that the current response has woken, or `null` if no response is being delivered or its origin is unknown. */

@@ -1,6 +1,6 @@
 import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { Finding } from '../model/finding.ts';
-import type { Request, Sender } from './sender.ts';
+import type { LogicalConnection, Request } from './logical-connection.ts';
 import type { Turns } from './turns.ts';
 
 interface Waiter {
@@ -20,10 +20,10 @@ interface HeldWaiters {
   readonly releases: number;
   count: number;
   /**
-   * The logical connections of those waiters, whose later requests are held back too, to keep their order. So is the COMMIT or ROLLBACK of
-   * each nested `sendonce.transaction` around them (the senders' parents), which must not end before they have run.
+   * The connections of those waiters, whose later requests are held back too, to keep their order. So is the COMMIT or ROLLBACK of
+   * each nested `sendonce.transaction` around them (their parents), which must not end before they have run.
    */
-  readonly senders: Set<Sender>;
+  readonly connections: Set<LogicalConnection>;
 }
 
 /** A request that other connections' turns have held up for this long is mentioned in the log. */
@@ -111,10 +111,10 @@ export class RequestQueue {
   }
 
   #nextRead(): number {
-    const passed = new Set<Sender>();
+    const passed = new Set<LogicalConnection>();
     return this.#waiting.findIndex(({ request }) => {
-      if (mayPrecedeCall(request) && !passed.has(request!.sender)) return true;
-      if (request !== null) addWithParents(passed, request.sender);
+      if (mayPrecedeCall(request) && !passed.has(request!.connection)) return true;
+      if (request !== null) addWithParents(passed, request.connection);
       return false;
     });
   }
@@ -126,13 +126,13 @@ export class RequestQueue {
   #advance(): void {
     if (this.#isTaken || this.#waiting.length === 0) return;
     const releases = this.#turns?.releases ?? -1;
-    if (this.#held?.releases !== releases) this.#held = { releases, count: 0, senders: new Set() };
+    if (this.#held?.releases !== releases) this.#held = { releases, count: 0, connections: new Set() };
     const held = this.#held;
     const nowMs = performance.now();
     for (; held.count < this.#waiting.length; held.count++) {
       const waiter = this.#waiting[held.count]!;
       const { request, start, heldAtMs } = waiter;
-      if (request === null || !(held.senders.has(request.sender) || this.#mustWait(request))) {
+      if (request === null || !(held.connections.has(request.connection) || this.#mustWait(request))) {
         this.#waiting.splice(held.count, 1);
         this.#isTaken = true;
         if (heldAtMs !== null && nowMs - heldAtMs >= noticeableMs) this.#session.report('turns', nameOf(request!));
@@ -140,7 +140,7 @@ export class RequestQueue {
         return;
       }
       waiter.heldAtMs ??= nowMs;
-      addWithParents(held.senders, request.sender);
+      addWithParents(held.connections, request.connection);
     }
     // The holder's next request mostly arrives within this iteration of the event loop, and then no timer is needed.
     if (!this.#isAboutToWait) platformRuntime.endOfTurn(() => this.#startWaiting());
@@ -169,8 +169,8 @@ function mayPrecedeCall(request: Request | null): boolean {
   return request.footprint.mayBeRead;
 }
 
-function addWithParents(senders: Set<Sender>, first: Sender): void {
-  for (let sender: Sender | null = first; sender !== null; sender = sender.parent) senders.add(sender);
+function addWithParents(connections: Set<LogicalConnection>, first: LogicalConnection): void {
+  for (let each: LogicalConnection | null = first; each !== null; each = each.parent) connections.add(each);
 }
 
 /** Describes a request for the log, without its values. */

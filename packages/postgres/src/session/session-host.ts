@@ -1,7 +1,7 @@
 import type { StoreError } from '../model/errors.ts';
 import type { Row, Statement, Value } from '../model/statement.ts';
+import type { CallbackMark } from './logical-connection.ts';
 import type { PendingWrites } from './pending-writes.ts';
-import type { CallbackMark } from './sender.ts';
 import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
 
 /** What a handler's session needs of its transaction. */

@@ -1,6 +1,6 @@
 import { packageVersion } from '../version.ts';
 import type { HandlerSession } from './handler-session.ts';
-import type { Sender } from './sender.ts';
+import type { LogicalConnection } from './logical-connection.ts';
 
 /**
  * The key of a method on a handler's client that returns another client for the same session, with `pg`'s interface. Each such client acts
@@ -10,15 +10,17 @@ export const connectKey: unique symbol = Symbol.for(`sendonce.connect ${packageV
 /** The property of a handler's client that holds its {@link ClientUse}. */
 export const sessionKey: unique symbol = Symbol.for(`sendonce.session ${packageVersion}`);
 
-/** The session behind one of a handler's SQL clients, and the logical connection (the sender) that the client has in that session. */
+/** The session behind one of a handler's SQL clients, and the client's connection in it. */
 export interface SessionUse {
   readonly session: HandlerSession;
-  readonly sender: Sender;
+  readonly connection: LogicalConnection;
+  /** @deprecated Use `connection`. */
+  readonly sender: LogicalConnection;
 }
 
 export interface ClientUse extends SessionUse {
-  /** Returns another SQL client of the same driver and session, which sends its requests on the logical connection `sender`. */
-  clientFor(sender: Sender): unknown;
+  /** Returns another SQL client of the same driver and session, which sends its requests on `connection`. */
+  clientFor(connection: LogicalConnection): unknown;
 }
 
 /**
@@ -28,13 +30,11 @@ export interface ClientUse extends SessionUse {
 export function clientForEvents<Client>(client: Client, topic: string | null): Client {
   const use = sessionOf(client);
   if (use === undefined) return client;
-  const sender = use.session.placeEvent(use.sender, topic);
-  return sender === use.sender ? client : (use.clientFor(sender) as Client);
+  const connection = use.session.placeEvent(use.connection, topic);
+  return connection === use.connection ? client : (use.clientFor(connection) as Client);
 }
 
-/**
- * Returns the session and sender behind a SQL client, or `undefined` if the client does not belong to a transaction that sendonce began.
- */
+/** Returns the session and connection behind a SQL client, or `undefined` if the client is in no transaction that sendonce began. */
 export function sessionOf(client: unknown): ClientUse | undefined {
   return (client as { readonly [sessionKey]?: ClientUse } | null | undefined)?.[sessionKey];
 }

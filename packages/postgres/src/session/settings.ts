@@ -9,7 +9,7 @@
 import { durability, exchangeSettings, readSettings, searchPath, setForCommit } from '../model/setting-statements.ts';
 import type { Row, Statement } from '../model/statement.ts';
 import type { Setting } from './footprint.ts';
-import type { Request, Sender } from './sender.ts';
+import type { LogicalConnection, Request } from './logical-connection.ts';
 
 /** A statement that the session sends on the application's behalf. */
 export interface Step extends Statement {
@@ -115,22 +115,22 @@ export class CommitSettings<Writer extends { readonly settings: LocalSettings | 
 export class SessionSettings {
   /** For each setting, the request that last changed it. */
   readonly #current = new Map<string, Request>();
-  /** For each logical connection and setting, the request by which that connection last changed it. */
-  readonly #own = new Map<Sender, Map<string, Request>>();
+  /** For each connection and setting, the request by which that connection last changed it. */
+  readonly #own = new Map<LogicalConnection, Map<string, Request>>();
 
   /**
    * Records the settings that a request changes. For a request that changes none, returns the name of a setting that its logical connection
    * made earlier, and that another connection has changed with another statement since. In all other cases, returns `null`.
    */
   record(request: Request, settings: readonly Setting[]): string | null {
-    const { sender } = request;
+    const { connection } = request;
     for (const { name, isLocal } of settings) {
       if (name === null || isLocal) continue;
       this.#current.set(name, request);
-      this.#own.set(sender, (this.#own.get(sender) ?? new Map<string, Request>()).set(name, request));
+      this.#own.set(connection, (this.#own.get(connection) ?? new Map<string, Request>()).set(name, request));
     }
     if (settings.length > 0) return null;
-    for (const [name, own] of this.#own.get(sender) ?? []) if (!own.equals(this.#current.get(name)!)) return name;
+    for (const [name, own] of this.#own.get(connection) ?? []) if (!own.equals(this.#current.get(name)!)) return name;
     return null;
   }
 }

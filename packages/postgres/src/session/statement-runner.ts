@@ -10,9 +10,9 @@ import {
   rolledBackAll,
   unsupported,
 } from './inner-transactions.ts';
+import type { LogicalConnection, Origin, Request } from './logical-connection.ts';
 import { namesWatchedTable } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
-import type { Origin, Request, Sender } from './sender.ts';
 import type { SessionHost } from './session-host.ts';
 import { SessionSettings, type Step } from './settings.ts';
 import {
@@ -67,8 +67,8 @@ export class StatementRunner {
     return this.#inner.unfinished;
   }
 
-  /** Returns the logical connection to whose transaction an event belongs that names none (see implied-events.ts). */
-  placeEvent(publisher: Sender, origin: Origin | null, topic: string | null): Sender {
+  /** Returns the connection to whose transaction an event belongs that names none (see implied-events.ts). */
+  placeEvent(publisher: LogicalConnection, origin: Origin | null, topic: string | null): LogicalConnection {
     if (!this.#inner.hasOpen) return publisher;
     this.#impliedEvents ??= new ImpliedEvents(this.#inner);
     return this.#impliedEvents.place(publisher, origin, topic);
@@ -133,7 +133,7 @@ export class StatementRunner {
    */
   prepare(request: Request, log: ReadLog | null): Promise<void> | undefined {
     this.#throwIfRefused(request);
-    request.sender.hasJustEnded = false;
+    request.connection.hasJustEnded = false;
     const overtakenAt = this.turns.record(request);
     if (overtakenAt !== null) {
       this.#session.report('overlap', `both use ${overtakenAt}`);
@@ -142,7 +142,7 @@ export class StatementRunner {
     return this.#inner.isUnused ? this.#checkDestination(request) : this.#prepareInner(request, log);
   }
 
-  #checkDestination({ sender: { checkDestination }, statements }: Request): Promise<void> | undefined {
+  #checkDestination({ connection: { checkDestination }, statements }: Request): Promise<void> | undefined {
     if (checkDestination === null || !statements?.some(({ sql }) => !beforeSnapshot.test(sql))) return undefined;
     return checkDestination(this.#host);
   }
@@ -152,7 +152,7 @@ export class StatementRunner {
     await this.#moveTo(owner, log);
     await this.#checkDestination(request);
     const step = this.#inner.record(owner, request);
-    if (this.#inner.hasWork(owner)) this.turns.take(request.sender);
+    if (this.#inner.hasWork(owner)) this.turns.take(request.connection);
     if (step !== null) await this.#exec(step, log);
   }
 
@@ -163,7 +163,7 @@ export class StatementRunner {
   noteFailure(request: Request, error: unknown): void {
     if (sqlState(error) === null) return;
     this.#inner.noteWork(this.#ownerOf(request));
-    this.turns.noteFailure(request.sender);
+    this.turns.noteFailure(request.connection);
   }
 
   async writePending(): Promise<void> {
@@ -192,14 +192,14 @@ export class StatementRunner {
   }
 
   async #begin(request: Request, modes: Modes, log: ReadLog | null): Promise<void> {
-    const inner = this.#inner.begin(request.sender, modes);
+    const inner = this.#inner.begin(request.connection, modes);
     try {
       await this.#moveTo(inner, log);
     } catch (error) {
       this.#inner.end(inner, 'commit').done?.([]);
       throw error;
     }
-    request.sender.hasJustEnded = false;
+    request.connection.hasJustEnded = false;
     this.turns.begin(request, this.#isStrict(modes));
   }
 
@@ -208,7 +208,7 @@ export class StatementRunner {
     await this.#moveTo(owner, log);
     const step = this.#inner.setModes(owner, modes);
     if (step !== null) await this.#exec(step, log);
-    if (owner?.sender === request.sender) this.turns.begin(request, this.#isStrict(owner.modes));
+    if (owner?.connection === request.connection) this.turns.begin(request, this.#isStrict(owner.modes));
   }
 
   #isStrict({ isolationLevel }: Modes): boolean {
@@ -216,12 +216,12 @@ export class StatementRunner {
   }
 
   async #end(request: Request, kind: 'commit' | 'rollback', chain: boolean, log: ReadLog | null): Promise<void> {
-    const { sender } = request;
-    const inner = this.#inner.transactionOf(sender);
+    const { connection } = request;
+    const inner = this.#inner.transactionOf(connection);
     if (inner === undefined) {
-      // This logical connection has no open inner transaction. A COMMIT is ignored, since we commit when the handler has succeeded. A
+      // This connection has no open inner transaction. A COMMIT is ignored, since we commit when the handler has succeeded. A
       // ROLLBACK fails the attempt, unless it directly follows the end of a transaction, as one in a `finally` block does.
-      if (kind === 'rollback' && !sender.hasJustEnded) this.#session.fail(rolledBackAll());
+      if (kind === 'rollback' && !connection.hasJustEnded) this.#session.fail(rolledBackAll());
       return;
     }
     if (kind === 'rollback' && this.#inner.isInterrupted(inner)) await this.#moveTo(inner, log);
@@ -235,9 +235,9 @@ export class StatementRunner {
       throw error;
     }
     await this.#exec(step, log);
-    sender.hasJustEnded = true;
+    connection.hasJustEnded = true;
     if (kind === 'rollback') await this.#rolledBack(request, inner.begunAt, step.kept);
-    if (this.#inner.transactionOf(sender) === undefined) this.turns.end(sender);
+    if (this.#inner.transactionOf(connection) === undefined) this.turns.end(connection);
     if (chain) await this.#begin(request, inner.modes, log);
   }
 
@@ -247,7 +247,7 @@ export class StatementRunner {
     this.turns.noteRollback();
     if (since === undefined || this.#impliedEvents === null) return;
     // After a ROLLBACK the transaction has left `#inner` already, so it is looked up in `turns`.
-    const around = this.turns.around(request.sender);
+    const around = this.turns.around(request.connection);
     this.#impliedEvents.noteRollback(around?.hasTransaction ? around : null, since);
   }
 
@@ -259,8 +259,8 @@ export class StatementRunner {
     throw this.#session.fail(misuse(what, 'Let the transaction end first, and catch the error outside its function'));
   }
 
-  #ownerOf({ sender }: Request): Owner {
-    return this.#inner.ownerOf(sender);
+  #ownerOf({ connection }: Request): Owner {
+    return this.#inner.ownerOf(connection);
   }
 
   #orFail<T>(decide: () => T): T {
@@ -313,7 +313,7 @@ export class StatementRunner {
 
   #afterSessionLock(request: Request, result: unknown): void {
     const { sessionLock: action } = request.footprint;
-    if (action !== null && action !== 'lock') this.turns.unlock(request.sender, action === 'unlock all');
+    if (action !== null && action !== 'lock') this.turns.unlock(request.connection, action === 'unlock all');
     else if (action === 'lock' && !wasRefused(result)) this.turns.lock(request);
   }
 

@@ -2,7 +2,7 @@
  * Decides which of a handler's connections may send next, so that its inner transactions exclude each other as they would on real
  * connections.
  *
- * The handler's code believes that it has several connections (each is a `Sender`), but all share one Postgres transaction, in which a lock
+ * The handler's code believes that it has several connections, but all share one Postgres transaction, in which a lock
  * blocks nobody. If requests simply ran in the order of their arrival, two inner transactions could both lock a row, read it and write it,
  * and one update would be lost. So they take turns:
  *
@@ -28,7 +28,8 @@
  * waiting and takes the very same lock as the holder, since that lock may guard work on any connection. A nested request overtakes only in
  * that way: if the holder awaited it and it locked the holder's rows, it would hang on real connections too.
  */
-import { type CallbackMark, isWithin, type Origin, type Request, type Sender, tick } from './sender.ts';
+import type { CallbackMark, LogicalConnection, Origin, Request } from './logical-connection.ts';
+import { isWithin, tick } from './logical-connection.ts';
 
 /** `noWait` and `loopTurn` are special waiting times: none at all, and one iteration of the event loop. */
 const noWait = -1;
@@ -38,12 +39,10 @@ const conflictMs = 10_000;
 /** How many locking requests are kept per connection, to recognise a repeat of one. Of later requests, only the locked tables are kept. */
 const maxLockRequests = 100;
 
-/**
- * The state of one of the handler's logical connections (a `Sender`), for as long as it has an inner transaction or an advisory lock. Other
- * connections wait for it only once it has become a holder (step 2 at the top of this file).
- */
+/** A connection's state while it has an inner transaction or an advisory lock. Others wait for it only once it is a holder (step 2). */
 class Turn implements Origin {
-  readonly sender: Sender;
+  readonly connection: LogicalConnection;
+  readonly sender: LogicalConnection;
   readonly mark: CallbackMark | null;
   readonly parent: Origin | null;
   readonly askedAt: number;
@@ -52,7 +51,7 @@ class Turn implements Origin {
   readonly lockedNames = new Set<string>();
   readonly lockRequests: Request[] = [];
   /** The connections that have overtaken this one, each with whether that has been reported as an overlap. */
-  readonly overtakers = new Map<Sender, boolean>();
+  readonly overtakers = new Map<LogicalConnection, boolean>();
   /** Whether this holder lets others pass, because it has only read and then waited for an external call. Its next request ends that. */
   yields = false;
   hasTransaction = false;
@@ -63,8 +62,9 @@ class Turn implements Origin {
   expiredMs = noWait;
   timer: { readonly waitMs: number; cancel(): void } | null = null;
 
-  constructor({ sender, mark, opensMark, madeAt, origin }: Request) {
-    this.sender = sender;
+  constructor({ connection, mark, opensMark, madeAt, origin }: Request) {
+    this.connection = connection;
+    this.sender = connection;
     this.mark = opensMark ? mark : null;
     if (this.mark !== null) this.mark.origin = this;
     while (origin?.isOpen === false) origin = origin.parent;
@@ -95,11 +95,11 @@ export class Turns {
   hasOverlapped = false;
   /** Counts the events after which a request that had to wait may run. */
   releases = 0;
-  readonly #turns = new Map<Sender, Turn>();
+  readonly #turns = new Map<LogicalConnection, Turn>();
   readonly #holders = new Set<Turn>();
-  /** For each logical connection that has overtaken a holder (see the top of this file), the tables and functions that it has used since. */
-  readonly #used = new Map<Sender, Set<string>>();
-  /** The logical connection whose failed statement has aborted the shared Postgres transaction, or `null` once it has rolled back. */
+  /** For each connection that has overtaken a holder (see the top of this file), the tables and functions that it has used since. */
+  readonly #used = new Map<LogicalConnection, Set<string>>();
+  /** The connection whose failed statement has aborted the shared Postgres transaction, or `null` once it has rolled back. */
   #aborted: Turn | null = null;
   #unmarkedTurns = 0;
 
@@ -108,15 +108,15 @@ export class Turns {
     return this.#unmarkedTurns > 0;
   }
 
-  /** Returns the innermost open transaction or advisory lock that a request on this logical connection is part of. */
-  around(sender: Sender): Origin | null {
-    return this.#turnsAround(sender)[0] ?? null;
+  /** Returns the innermost open transaction or advisory lock that a request on this connection is part of. */
+  around(connection: LogicalConnection): Origin | null {
+    return this.#turnsAround(connection)[0] ?? null;
   }
 
   /** Returns the origin of the code that awaits the response to `request`. */
-  originAfter({ sender, statements, origin }: Request): Origin | null {
+  originAfter({ connection, statements, origin }: Request): Origin | null {
     // Code outside a transaction can name it in a publish, so that proves nothing about the publishing code.
-    const own = statements === null ? null : this.around(sender);
+    const own = statements === null ? null : this.around(connection);
     return own === null || isWithin(origin, own) ? origin : own;
   }
 
@@ -172,15 +172,15 @@ export class Turns {
    * Called when a request is made and when it ends. If the request comes from a holder's transaction or callback, that holder is not idle,
    * so its idle timer is cancelled.
    */
-  noteActivity({ sender, mark }: Request): void {
+  noteActivity({ connection, mark }: Request): void {
     for (const holder of this.#holders)
-      if (isWithin(sender, holder.sender) || (holder.mark !== null && isWithin(mark, holder.mark)))
+      if (isWithin(connection, holder.connection) || (holder.mark !== null && isWithin(mark, holder.mark)))
         holder.noteActivity();
   }
 
   /** Whether another connection's transaction has failed and not rolled back, so that Postgres would refuse the request. */
-  isBehindFailure({ sender }: Request): boolean {
-    return this.#aborted !== null && !isRelated(sender, this.#aborted);
+  isBehindFailure({ connection }: Request): boolean {
+    return this.#aborted !== null && !isRelated(connection, this.#aborted);
   }
 
   /**
@@ -194,8 +194,8 @@ export class Turns {
     for (const holder of this.#holders) {
       if (holder.yields && !request.footprint.isWork) continue;
       if (this.#waitMs(request, holder) <= loopTurn || !this.#conflicts(request, holder)) continue;
-      let overtaker = request.sender;
-      while (overtaker.parent !== null && !isWithin(holder.sender, overtaker.parent)) overtaker = overtaker.parent;
+      let overtaker = request.connection;
+      while (overtaker.parent !== null && !isWithin(holder.connection, overtaker.parent)) overtaker = overtaker.parent;
       if (holder.overtakers.get(overtaker)) continue;
       const passesLock = locks.length > 0 && holder.hasSent(request);
       if (passesLock) overlap ??= locks[0]!;
@@ -203,9 +203,9 @@ export class Turns {
       if (!this.#used.has(overtaker)) this.#used.set(overtaker, new Set());
     }
     for (const [overtaker, used] of this.#used)
-      if (isWithin(request.sender, overtaker)) for (const name of names) used.add(name);
+      if (isWithin(request.connection, overtaker)) for (const name of names) used.add(name);
     this.#noteLocks(request);
-    for (const { overtakers } of this.#turnsAround(request.sender)) {
+    for (const { overtakers } of this.#turnsAround(request.connection)) {
       for (const [overtaker, isReported] of overtakers) {
         const shared = isReported ? undefined : names.find((name) => this.#used.get(overtaker)!.has(name));
         if (shared === undefined) continue;
@@ -224,10 +224,10 @@ export class Turns {
     turn.isStrict = isStrict;
   }
 
-  /** Records that the inner transaction of this logical connection has ended, and with it all transactions nested in it. */
-  end(sender: Sender): void {
+  /** Records that the inner transaction of this connection has ended, and with it all transactions nested in it. */
+  end(connection: LogicalConnection): void {
     for (const turn of this.#turns.values()) {
-      if (!isWithin(turn.sender, sender)) continue;
+      if (!isWithin(turn.connection, connection)) continue;
       turn.hasTransaction = false;
       this.#dropIfOver(turn);
     }
@@ -238,26 +238,26 @@ export class Turns {
     this.#noteLocks(request);
   }
 
-  unlock(sender: Sender, isAll: boolean): void {
+  unlock(connection: LogicalConnection, isAll: boolean): void {
     const locking = [...this.#holders].filter(({ advisoryLocks }) => advisoryLocks > 0);
     // Each `pool.query` counts as a connection of its own, so an unlock may come from another connection than the lock did.
-    const turn = locking.find((each) => each.sender === sender) ?? locking.at(-1);
+    const turn = locking.find((each) => each.connection === connection) ?? locking.at(-1);
     if (turn === undefined) return;
     turn.advisoryLocks = isAll ? 0 : turn.advisoryLocks - 1;
     this.#dropIfOver(turn);
   }
 
-  /** Makes other connections wait for the inner transactions that `sender` is in, so that they do no work which a rollback would undo. */
-  take(sender: Sender): void {
-    for (const turn of this.#turnsAround(sender)) {
+  /** Makes other connections wait for the inner transactions that `connection` is in, so that they do no work which a rollback would undo. */
+  take(connection: LogicalConnection): void {
+    for (const turn of this.#turnsAround(connection)) {
       this.#holders.add(turn);
       turn.yields = false;
     }
   }
 
-  noteFailure(sender: Sender): void {
-    this.take(sender);
-    this.#aborted ??= this.#turnsAround(sender).find(({ hasTransaction }) => hasTransaction) ?? null;
+  noteFailure(connection: LogicalConnection): void {
+    this.take(connection);
+    this.#aborted ??= this.#turnsAround(connection).find(({ hasTransaction }) => hasTransaction) ?? null;
   }
 
   noteRollback(): void {
@@ -266,10 +266,10 @@ export class Turns {
   }
 
   #turnOf(request: Request): Turn {
-    let turn = this.#turns.get(request.sender);
+    let turn = this.#turns.get(request.connection);
     if (turn === undefined) {
       turn = new Turn(request);
-      this.#turns.set(request.sender, turn);
+      this.#turns.set(request.connection, turn);
       if (turn.mark === null) this.#unmarkedTurns++;
     }
     return turn;
@@ -279,30 +279,30 @@ export class Turns {
     if (turn.isOpen) return;
     if (turn.mark === null) this.#unmarkedTurns--;
     turn.noteActivity();
-    this.#turns.delete(turn.sender);
+    this.#turns.delete(turn.connection);
     if (this.#holders.delete(turn)) this.releases++;
     if (this.#aborted === turn) this.#aborted = null;
   }
 
   /**
-   * Returns the state of `sender` (a logical connection), followed by that of each nested `sendonce.transaction` around it, innermost first.
+   * Returns the state of `connection`, followed by that of each nested `sendonce.transaction` around it, innermost first.
    * A connection that has neither an inner transaction nor an advisory lock has no state, and is left out.
    */
-  #turnsAround(sender: Sender | null): Turn[] {
-    if (sender === null) return [];
-    const turn = this.#turns.get(sender);
-    return turn === undefined ? this.#turnsAround(sender.parent) : [turn, ...this.#turnsAround(sender.parent)];
+  #turnsAround(connection: LogicalConnection | null): Turn[] {
+    if (connection === null) return [];
+    const turn = this.#turns.get(connection);
+    return turn === undefined ? this.#turnsAround(connection.parent) : [turn, ...this.#turnsAround(connection.parent)];
   }
 
   /** Returns the names that the request counts as locking. Above READ COMMITTED, these include all that it reads. */
-  #namesLockedBy({ sender, footprint }: Request): readonly string[] {
-    return this.#turnsAround(sender).some(({ isStrict }) => isStrict) ? footprint.reads : footprint.locks;
+  #namesLockedBy({ connection, footprint }: Request): readonly string[] {
+    return this.#turnsAround(connection).some(({ isStrict }) => isStrict) ? footprint.reads : footprint.locks;
   }
 
   #noteLocks(request: Request): void {
     const lockedNames = this.#namesLockedBy(request);
     if (!request.footprint.isWork && lockedNames.length === 0) return;
-    for (const turn of this.#turnsAround(request.sender)) {
+    for (const turn of this.#turnsAround(request.connection)) {
       this.#holders.add(turn);
       turn.yields = request.isBeforeCall;
       for (const name of lockedNames) turn.lockedNames.add(name);
@@ -320,30 +320,28 @@ export class Turns {
 
   /** Returns how long the request waits for the connection `holder` while that is idle. See the table at the top of this file. */
   #waitMs(request: Request, holder: Turn): number {
-    if (isRelated(request.sender, holder)) return noWait;
+    if (isRelated(request.connection, holder)) return noWait;
     const conflicts = this.#conflicts(request, holder);
     const repeatsLock = (): boolean => conflicts && request.footprint.locks.length > 0 && holder.hasSent(request);
     if (holder.mark !== null && isWithin(request.mark, holder.mark)) return repeatsLock() ? parallelMs : noWait;
     const shortestMs = holder === this.#aborted ? parallelMs : loopTurn;
-    const isNested = isWithin<Origin>(request.origin, holder) || isWithin(this.around(request.sender), holder);
+    const isNested = isWithin<Origin>(request.origin, holder) || isWithin(this.around(request.connection), holder);
     if (isNested) return repeatsLock() ? parallelMs : shortestMs;
     const isParallel =
       holder.mark !== null ||
       request.madeAt < holder.begunAt ||
-      this.#turnsAround(request.sender).some(
-        (own) => !isWithin(holder.sender, own.sender) && own.askedAt < holder.begunAt && holder.askedAt < own.begunAt,
+      this.#turnsAround(request.connection).some(
+        (own) =>
+          !isWithin(holder.connection, own.connection) && own.askedAt < holder.begunAt && holder.askedAt < own.begunAt,
       );
     if (isParallel) return conflicts ? conflictMs : parallelMs;
     return repeatsLock() ? conflictMs : conflicts ? parallelMs : shortestMs;
   }
 }
 
-/**
- * Whether the logical connection `sender` must never wait for `holder`, because it is the same connection, or one of the two runs inside the
- * other's transaction.
- */
-function isRelated(sender: Sender, holder: Turn): boolean {
-  return isWithin(sender, holder.sender) || isWithin(holder.sender, sender);
+/** Whether `connection` must never wait for `holder`, because they are the same, or one runs inside the other's transaction. */
+function isRelated(connection: LogicalConnection, holder: Turn): boolean {
+  return isWithin(connection, holder.connection) || isWithin(holder.connection, connection);
 }
 
 /** Calls `callback` after `waitMs`, and returns a function that cancels the call. */

@@ -3,7 +3,7 @@ import { endedEarly } from '../model/classification.ts';
 import { transactionEnded } from '../model/errors.ts';
 import { sqlState, transactionAborted } from '../model/sql-state.ts';
 import { Attempt, type NestedScope } from '../session/attempt.ts';
-import { Sender } from '../session/sender.ts';
+import { LogicalConnection } from '../session/logical-connection.ts';
 import { sessionOf } from '../session/session-use.ts';
 
 /**
@@ -11,16 +11,16 @@ import { sessionOf } from '../session/session-use.ts';
  * that `work` sends through its SQL client, or through a pool or ORM from `joined`, belongs to it, and is refused once it has ended.
  */
 export function nestedTransaction<T>(attempt: Attempt, work: (nested: NestedScope) => Promise<T>): Promise<T> {
-  const { session, sender: caller, clientFor } = sessionOf(Attempt.joinableClient())!;
+  const { session, connection: caller, clientFor } = sessionOf(Attempt.joinableClient())!;
   // BEGIN and COMMIT go through a logical connection that the application never gets, so that a COMMIT from the application cannot end this
   // transaction.
-  const owner = new Sender(caller.parent);
+  const owner = new LogicalConnection(caller.parent);
   const send = (sql: string): Promise<unknown> =>
     session.run(owner, { sql, send: async () => {}, emulate: () => {}, combine: () => {} });
   const reportLateUse = (): void => attempt.report({ kind: 'late', what: 'a query or publish', site: callSite() });
   return Attempt.withCallbackMark(async () => {
     await send('BEGIN');
-    const nested: NestedScope = { client: clientFor(new Sender(owner)) };
+    const nested: NestedScope = { client: clientFor(new LogicalConnection(owner)) };
     let result: T;
     try {
       result = await Attempt.within({ ...Attempt.scope(), nested }, () => work(nested));

@@ -95,9 +95,10 @@ function setUp(rules: Partial<TransactionRules> = {}, fails: Record<string, unkn
 }
 
 function addRow(client: Client, name: string): Promise<void> {
-  const { session, sender } = sessionOf(client)!;
+  const { session, connection, sender } = sessionOf(client)!;
+  expect(sender, 'the released name').toBe(connection);
   const statementFor = (items: readonly string[]) => ({ sql: `insert ${items}`, explain: () => new Error('no row') });
-  return session.defer(sender, () => ({ statementFor }), [name], 1);
+  return session.defer(connection, () => ({ statementFor }), [name], 1);
 }
 
 const withBoth = async (transaction: Transaction<Client>): Promise<void> => {

@@ -12,16 +12,13 @@ export type DestinationCheck = (host: {
   exec(sql: string): Promise<readonly Row[]>;
 }) => Promise<void> | undefined;
 
-/**
- * A sender is a logical connection, which the application takes for a real one: the handler's SQL client, or a connection from a pool that
- * was passed to `joined`. In fact all senders of a handler share one real connection.
- */
-export class Sender {
+/** A handler's SQL client, or a connection from a pool that was passed to `joined`. All those of a handler share one real connection. */
+export class LogicalConnection {
   /**
    * If this connection was created inside a nested `sendonce.transaction`, the connection that sent that transaction's BEGIN; otherwise
    * `null`. Statements on this connection belong to the parent's transaction.
    */
-  readonly parent: Sender | null;
+  readonly parent: LogicalConnection | null;
   /** For a connection of a pool or ORM that was passed to `joined`, the check to run before its queries; otherwise `null`. */
   checkDestination: DestinationCheck | null = null;
   /**
@@ -38,7 +35,7 @@ export class Sender {
   /** Whether this connection's events are added again after another transaction's rollback has undone them (see implied-events.ts). */
   readonly keepsEvents: boolean;
 
-  constructor(parent: Sender | null = null, keepsEvents = false) {
+  constructor(parent: LogicalConnection | null = null, keepsEvents = false) {
     this.keepsEvents = keepsEvents;
     this.parent = parent;
   }
@@ -58,7 +55,9 @@ export function isWithin<Item extends { readonly parent: Item | null }>(
  * how we find out that a request comes from there.
  */
 export interface Origin {
-  readonly sender: Sender;
+  readonly connection: LogicalConnection;
+  /** @deprecated Use `connection`. */
+  readonly sender: LogicalConnection;
   /** The mark of the transaction's callback, or `null` if we could not wrap that. */
   readonly mark: CallbackMark | null;
   /** The origin of the code that began this one, or `null` if that is unknown. */
@@ -95,7 +94,7 @@ export function tick(): number {
 
 /** One request of the application, with what was known at the moment it was made. It may run much later. */
 export class Request {
-  readonly sender: Sender;
+  readonly connection: LogicalConnection;
   readonly mark: CallbackMark | null;
   /** The statements in the request's text, or `null` if the request runs statements of ours, as for a `publish`. */
   readonly statements: readonly ParsedStatement[] | null;
@@ -120,25 +119,25 @@ export class Request {
    * handler has written or locked, and the attempt fails if so.
    */
   isBeforeCall: boolean;
-  /** Runs the request again, if its sender `keepsEvents`. */
+  /** Runs the request again, if its connection `keepsEvents`. */
   redo: (() => Promise<unknown>) | null = null;
   #footprint: Footprint | undefined;
 
   /** If this request is one statement of a longer script, `whole` is the request for that script. */
   constructor(
-    sender: Sender,
+    connection: LogicalConnection,
     mark: CallbackMark | null,
     statements: readonly ParsedStatement[] | null,
     values?: unknown,
     whole?: Request,
   ) {
-    this.sender = sender;
+    this.connection = connection;
     this.mark = mark;
     this.statements = statements;
     this.values = values;
     this.madeAt = whole?.madeAt ?? tick();
     this.opensMark = whole?.opensMark ?? mark?.isUsed === false;
-    this.isAmbiguous = whole?.isAmbiguous ?? sender.queuedBegins > 0;
+    this.isAmbiguous = whole?.isAmbiguous ?? connection.queuedBegins > 0;
     this.origin = whole?.origin ?? null;
     this.isBeforeCall = whole?.isBeforeCall ?? false;
     if (mark !== null) mark.isUsed = true;
@@ -146,7 +145,8 @@ export class Request {
 
   /** Returns a copy of this request that has these statements instead of its own. */
   with(statements: readonly ParsedStatement[]): Request {
-    return statements === this.statements ? this : new Request(this.sender, this.mark, statements, this.values, this);
+    if (statements === this.statements) return this;
+    return new Request(this.connection, this.mark, statements, this.values, this);
   }
 
   /**
