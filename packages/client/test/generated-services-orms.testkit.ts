@@ -18,7 +18,7 @@ async function savepointInSql(tx, work) {
   await tx.query('RELEASE step');
 }
 
-/** The libraries that `npm test` leaves out are loaded only when they are used. */
+/** The libraries that only long tests need are loaded only when they are used. */
 const ownPools = () => import('./joined-own-pools.testkit.ts');
 
 /**

@@ -7,7 +7,7 @@ import type { BrokenRun } from './broken-thread.ts';
 import { planPath } from './plan.ts';
 import { type PathResult, runPathSeed } from './run-seed.ts';
 
-/** The seeds of `npm test`. They pass without patches, and each of `brokenPaths` fails one of them. */
+/** CI runs these seeds. They pass without patches, and each of `brokenPaths` fails one of them. */
 export const quickSeeds: readonly number[] = [9, 3, 7, 0, 11, 4];
 
 export interface Scenario {

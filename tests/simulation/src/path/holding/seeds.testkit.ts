@@ -3,7 +3,7 @@ import { planHolding } from './plan.ts';
 import { runHoldingSeed } from './run-seed.ts';
 import type { EarlierRelease } from './world.ts';
 
-/** The seeds of `npm test`. They pass without patches, and each of `brokenHoldings` fails one of them. */
+/** CI runs these seeds. They pass without patches, and each of `brokenHoldings` fails one of them. */
 export const quickSeeds: readonly number[] = [36, 9, 32, 245, 14];
 
 export function holding(earlier: EarlierRelease | null = null): Scenario {
