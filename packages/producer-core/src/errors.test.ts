@@ -27,7 +27,7 @@ describe('errors of another copy of this package', () => {
   it.each([
     ['SendBatchError', SendBatchError, () => import(`./api/send-batch.ts?copy=${'other'}`)],
     ['RecordBatchError', RecordBatchError, () => copyOfFoundation('record-batch/record-batch-error.ts')],
-    ['SendonceError', SendonceError, () => copyOfFoundation('errors/errors.ts')],
+    ['SendonceError', SendonceError, () => copyOfFoundation('common/errors/errors.ts')],
   ])('%s is recognised, too', async (name, own, load) => {
     const other = (await load())[name];
     expect(other).not.toBe(own);
@@ -42,7 +42,7 @@ describe('errors of another copy of this package', () => {
   });
 
   it('a transport’s failed InitProducerId request is retried', async () => {
-    const { TransportError } = await copyOfFoundation('errors/errors.ts');
+    const { TransportError } = await copyOfFoundation('common/errors/errors.ts');
     let requests = 0;
     const transport: Transport = {
       connect: async () => {},
