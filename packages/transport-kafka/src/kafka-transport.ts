@@ -229,12 +229,12 @@ export class KafkaTransport implements ProtocolTransport {
     }
   }
 
-  /** Callers need not retry a start, so one lost response must not fail it, unless the user has asked for a quick failure. */
+  /** Callers need not retry a start, so one lost response must not fail it. */
   async #connectToAny(signal?: AbortSignal): Promise<void> {
     try {
       await this.#controlLinks.connected(signal);
     } catch (error) {
-      if (this.#options.limitsHandshake || !isKafkaOutage(error) || !hadSilentSetup(error)) throw error;
+      if (!isKafkaOutage(error) || !hadSilentSetup(error)) throw error;
       await this.#controlLinks.connected(signal);
     }
   }

@@ -93,12 +93,18 @@ describe('a start', () => {
 
   test.each([
     [{}, 60],
-    [{ connectionTimeoutMs: 2_000 }, 2],
-    [{ connectionTimeoutMs: 2_000, sasl }, 7],
+    [{ connectionTimeoutMs: 2_000 }, 4],
+    [{ connectionTimeoutMs: 2_000, sasl }, 14],
   ])('with %j fails after %d s where the address accepts and stays silent', async (options, seconds) => {
     const broker = new SharedBroker();
     broker.loginMs = 600_000;
     expect(await broker.secondsOf(unreachable(broker.transport(options).connect()))).toBe(seconds);
+  });
+
+  test('with connectionTimeoutMs survives one lost response', async () => {
+    const broker = new SharedBroker();
+    broker.cluster.faults.loseReply({ api: 'apiVersions' });
+    expect(await broker.secondsOf(broker.transport({ connectionTimeoutMs: 10_000 }).connect())).toBe(10);
   });
 
   test.each([
