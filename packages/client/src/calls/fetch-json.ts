@@ -2,7 +2,7 @@ import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { FetchJson } from '../model/call.ts';
 import { LostResultError } from './errors.ts';
 import { readBody, readStart } from './http-body.ts';
-import { formAdviceFor, type RequestOptions, requestOf } from './http-request.ts';
+import { formAdviceFor, isStandardSchema, type RequestOptions, requestOf } from './http-request.ts';
 import {
   codeIn,
   failureOfBody,
@@ -116,6 +116,8 @@ async function exchange(request: Request, init: RequestOptions, signal: AbortSig
     return { response, text: '', verdict: { kind: 'lost', what } };
   }
   const { headers } = response;
-  const verdict = schema === undefined ? uncheckedVerdict(text, headers) : await checkedVerdict(text, headers, schema);
+  const verdict = isStandardSchema(schema)
+    ? await checkedVerdict(text, headers, schema)
+    : uncheckedVerdict(text, headers);
   return { response, text, verdict };
 }

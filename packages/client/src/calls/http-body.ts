@@ -34,9 +34,10 @@ function textOf(bytes: Uint8Array): string {
 
 type Reader = ReadableStreamDefaultReader<Uint8Array>;
 
-/** Returns `null` if the response has no body, or if it comes from a test's stand-in for `fetch`, which often has only `text()`. */
-function readerOf({ body }: Response): Reader | null {
-  return body?.getReader?.() ?? null;
+/** Returns `null` if the response has no body, or if a wrapper or a test's stand-in for `fetch` provides the body through `text()`. */
+function readerOf(response: Response): Reader | null {
+  if (response.bodyUsed || Object.hasOwn(response, 'text')) return null;
+  return response.body?.getReader?.() ?? null;
 }
 
 async function readChunks(reader: Reader, maxBytes: number): Promise<{ chunks: Uint8Array[]; isWhole: boolean }> {

@@ -20,7 +20,8 @@ export function requestOf(url: string | URL, init: RequestOptions, idempotencyKe
   if (target === null || !/^https?:$/.test(target.protocol)) return 'its URL must start with http:// or https://';
   if (target.username || target.password) return 'its URL has credentials, which belong in the Authorization header';
   const { schema, maxResponseBytes } = init;
-  if (schema !== undefined && typeof schema?.['~standard']?.validate !== 'function')
+  // Programs spread their own settings into the options, so a `schema` is refused only if it is meant to validate.
+  if (!isStandardSchema(schema) && (typeof schema === 'function' || 'parse' in Object(schema)))
     return 'its schema must be a Standard Schema, such as one from Zod or Valibot';
   if (maxResponseBytes !== undefined && !(typeof maxResponseBytes === 'number' && maxResponseBytes >= 1))
     return 'its maxResponseBytes must be a positive number';
@@ -50,6 +51,10 @@ export function requestOf(url: string | URL, init: RequestOptions, idempotencyKe
   } catch {
     return 'fetch refuses its options, such as a header with a line break, or a GET with a body';
   }
+}
+
+export function isStandardSchema(schema: unknown): schema is ValueSchema<unknown> {
+  return typeof Object(schema)['~standard']?.validate === 'function';
 }
 
 function isRaw(body: unknown): boolean {

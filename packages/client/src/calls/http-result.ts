@@ -17,7 +17,7 @@ export type Verdict =
 export const malformed: Verdict = { kind: 'lost', what: 'a malformed body' };
 
 /** The content type does not identify a page, since Express and PHP declare even "OK" as HTML. */
-const htmlStart = /^\s*(<[?!][^>]*>\s*)*<(!doctype\s+html|html|head|body)[\s>]/i;
+const htmlStart = /^\s*(<[?!][^>]*>\s*)*<(!doctype\s+html|html|head)[\s>]/i;
 const sniffedLength = 1_024;
 const maxNamedFields = 3;
 

@@ -3,7 +3,9 @@
 const credentialName = /auth|key|token|secret|passw|cookie|sig/i;
 /** The parts of a name that only look like those of a credential. A name that is in doubt counts as a credential's. */
 const ordinaryWords =
-  /authori[sz]ation[-_]?id|author(?!i[sz])|(idempotency|page|sort)[-_]?(key|token)|keyword|(as|con|de)sign/gi;
+  /authori[sz]ation[-_]?id|author(?!i[sz])|(idempotency|sort)[-_]?(key|token)|keyword|(as|con|de)sign/gi;
+/** In a query this names a cursor. In a header it may name the access token of a page. */
+const cursorWords = /page[-_]?(key|token)/gi;
 /** Whoever knows a webhook's path can post to it. */
 const webhook = /\b(web)?hooks?[./]./i;
 /** A long path segment with a digit or a capital letter may be a token, as in Telegram's `/bot<token>/sendMessage`. */
@@ -35,7 +37,10 @@ function credentialsOf({ url, headers }: Request): string[] {
   const { hostname, pathname, search, searchParams } = new URL(url);
   // A provider may quote a parameter either decoded or as it was sent.
   const asSent = new URLSearchParams(search.replace(/[%+]/g, encodeURIComponent));
-  const values = [...headers, ...searchParams, ...asSent].flatMap(([name, value]) => {
+  const parameters = [...searchParams, ...asSent].map(
+    ([name, value]) => [name.replace(cursorWords, '-'), value] as const,
+  );
+  const values = [...headers, ...parameters].flatMap(([name, value]) => {
     if (!credentialName.test(name.replace(ordinaryWords, '-'))) return [];
     const withoutScheme = name.endsWith('authorization') ? value.replace(/^[\w-]+ /, '') : value;
     return [value, ...withoutScheme.split(/[\s;]+/)];

@@ -255,6 +255,7 @@ it.each([
   ['a PDF', reply(200, Buffer.from('%PDF\xe2\xe3', 'latin1'), { 'content-type': 'application/pdf' }), 'binary data'],
   ['text that is declared as HTML', reply(200, 'OK', { 'content-type': 'text/html' }), null],
   ['Latin-1', reply(200, Buffer.from('reçu', 'latin1'), { 'content-type': 'text/plain' }), null],
+  ['XML whose root is Body', reply(200, '<Body>a</Body>'), null],
   ['XML', reply(200, '<?xml version="1.0"?><sms><body>a</body></sms>'), null],
   ['a page in JSON', reply(200, JSON.stringify(page), json), null],
 ])('returns %s without a schema, and notes whether it is odd', async (_, respond, odd) => {
@@ -390,4 +391,26 @@ describe('in a handler', () => {
     await vi.waitFor(() => expect(handle.mock.calls.length).toBeGreaterThan(2), 15_000);
     expect(requests).toHaveLength(1);
   });
+});
+
+it.each([null, 'charge', { type: 'object' }])(
+  'ignores the field schema: %j of an endpoint’s own settings',
+  async (schema) => {
+    const { url } = await provider(reply(200, '{"id":"a"}', json));
+    expect(await fetcher()(url, { schema })).toEqual({ id: 'a' });
+  },
+);
+
+it('uses the text() that a wrapper of fetch has put in place of the body that it has read', async () => {
+  const response = Response.json({ id: 'a' });
+  const read = await response.text();
+  const wrapper = vi.spyOn(globalThis, 'fetch').mockResolvedValue(Object.assign(response, { text: async () => read }));
+  onTestFinished(() => wrapper.mockRestore());
+  expect(await fetcher()((await provider(reply(500))).url)).toEqual({ id: 'a' });
+});
+
+it('masks a page token in a header, but not a cursor in the query', async () => {
+  const { url } = await provider(reply(400, 'made-up-secret cursor-12345'));
+  const sending = fetcher()(`${url}?page_token=cursor-12345`, { headers: { 'x-page-token': 'made-up-secret' } });
+  expect((await failureOf(sending)).body).toBe('*** cursor-12345');
 });
