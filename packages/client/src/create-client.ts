@@ -54,7 +54,7 @@ async function startClient(settings: Settings): Promise<Client> {
   };
   const databases = await openDatabases(settings, outboxDefaults, log);
   const { postgres, redisProbe } = databases;
-  const { producer, cluster } = await startProducer(settings, log);
+  const { producer, cluster, closeProducer } = await startProducer(settings, log);
   const untraced = telemetry?.untraced ?? outsideCallers;
   // Background checks follow the producer's clock, so that a simulation can run them on virtual time.
   const runtime = settings.producer?.runtime ?? platformRuntime;
@@ -65,9 +65,9 @@ async function startClient(settings: Settings): Promise<Client> {
     if (postgres !== null && relayOptions !== false)
       relay = postgres.outbox.startRelay({ ...relayOptions, logger: relayOptions.logger ?? logger, producer });
   } catch (error) {
-    await Promise.all([guard?.close(), producer.close({ timeoutMs: 0 })]);
+    await Promise.all([guard?.close(), closeProducer(0)]);
     throw error;
   }
   await Promise.all([postgres?.probe, redisProbe].map((probe) => untraced(() => probe?.start(runtime))));
-  return new RunningClient({ ...databases, settings, log, producer, relay, guard });
+  return new RunningClient({ ...databases, settings, log, producer, closeProducer, relay, guard });
 }

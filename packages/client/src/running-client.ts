@@ -26,6 +26,7 @@ interface Dependencies extends Databases {
   readonly settings: Settings;
   readonly log: Log;
   readonly producer: Producer;
+  readonly closeProducer: (timeoutMs: number) => Promise<void>;
   readonly relay: OutboxRelay | null;
   readonly guard: ClusterGuard | null;
 }
@@ -203,10 +204,7 @@ export class RunningClient implements Client {
     this.#acceptsEvents = false;
     await drain.wait(Promise.allSettled(this.#operations));
     await this.relay?.close({ timeoutMs: relay.leftMs });
-    await Promise.all([
-      end.wait(Promise.resolve(this.#deps.guard?.close())),
-      this.producer.close({ timeoutMs: end.leftMs }),
-    ]);
+    await Promise.all([end.wait(Promise.resolve(this.#deps.guard?.close())), this.#deps.closeProducer(end.leftMs)]);
     this.#stopWatchingPool?.();
     this.#state = 'closed';
   }

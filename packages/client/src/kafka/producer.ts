@@ -9,34 +9,44 @@ import type { Settings } from '../settings/options.ts';
 /** How long a client with an outbox waits for its producer at start-up: long enough for wrong credentials to make `createClient` reject. */
 const firstAttemptMs = 3_000;
 
+export interface StartedProducer {
+  readonly producer: Producer;
+  readonly cluster: ClusterSource;
+  /** Closes the producer, and also the connections of one that is still starting, which would keep the process alive. */
+  readonly closeProducer: (timeoutMs: number) => Promise<void>;
+}
+
 /**
  * Starts the client's producer. A client with an outbox can accept events while Kafka is down, so in that case this function rejects only
  * for errors that waiting cannot fix.
  */
-export async function startProducer(
-  settings: Settings,
-  log: Log,
-): Promise<{ readonly producer: Producer; readonly cluster: ClusterSource }> {
+export async function startProducer(settings: Settings, log: Log): Promise<StartedProducer> {
   const { kafka, postgres, logger, telemetry, waitForBrokersMs, producer: options = {} } = settings;
   const { hooks: ownHooks = {} } = options;
   const hooks = telemetry === undefined ? ownHooks : combineHooks(telemetry.producerHooks, ownHooks);
   let transport: Transport | undefined;
+  let isStarting = false;
   const pool = createProducerPool({
     hooks,
     maxBlockMs: options.maxBlockMs,
     create: () => {
       transport = kafka.transport();
+      isStarting = true;
       return createProducer({
         ...options,
         logger: options.logger ?? logger,
         waitForBrokersMs: options.waitForBrokersMs ?? (postgres === undefined ? waitForBrokersMs : 0),
         hooks,
         transport,
-      }).catch((error: unknown) => {
-        // The producer's error advises setting waitForBrokersMs. That advice is useless with an outbox, whose relay retries anyway, so the
-        // error's cause is thrown instead.
-        throw postgres !== undefined && isKafkaOutage(error) && isKafkaOutage(error.cause) ? error.cause : error;
-      });
+      })
+        .catch((error: unknown) => {
+          // The producer's error advises setting waitForBrokersMs. That advice is useless with an outbox, whose relay retries anyway, so the
+          // error's cause is thrown instead.
+          throw postgres !== undefined && isKafkaOutage(error) && isKafkaOutage(error.cause) ? error.cause : error;
+        })
+        .finally(() => {
+          isStarting = false;
+        });
     },
   });
   if (postgres === undefined) await pool.start();
@@ -53,5 +63,9 @@ export async function startProducer(
     id: () => (pool.health().state === 'ready' ? (transport!.clusterId ?? null) : undefined),
     refresh: async () => transport?.metadata([]),
   };
-  return { producer: pool, cluster };
+  const closeProducer = async (timeoutMs: number): Promise<void> => {
+    await pool.close({ timeoutMs });
+    if (isStarting) await transport?.close();
+  };
+  return { producer: pool, cluster, closeProducer };
 }

@@ -43,3 +43,15 @@ it('ensureTopics waits for a slow connection while the producer can send', async
   expect(kafka.records('refunds')).toEqual([]);
   expect(warnings()).toEqual([]);
 }, 60_000);
+
+it('close() ends the connection of a producer that is still starting', async () => {
+  const silent = createServer((socket) => socket.on('error', () => {}).resume());
+  await once(silent.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void silent.close());
+  const accepted = once(silent, 'connection');
+  const kafka = { brokers: `127.0.0.1:${(silent.address() as AddressInfo).port}`, requestTimeoutMs: 3_600_000 };
+  const { sendonce } = await start({ postgres: db, kafka });
+  const [socket] = await accepted;
+  await sendonce.close({ timeoutMs: 500 });
+  await expect.poll(() => socket.destroyed, { timeout: 10_000 }).toBe(true);
+});
