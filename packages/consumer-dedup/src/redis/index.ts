@@ -61,6 +61,9 @@ const defaultPrefix = 'sendonce:';
  * effect are separate steps: see the crash table in docs/reference/deduplication.md for the remaining
  * duplicate window.
  */
+export function redisStore(options: RedisStoreOptions<AnyRedisClient>): LeaseStore;
+// `Parameters<typeof redisStore>` reads the last signature, which released programs expect to be this one.
+export function redisStore(options: RedisStoreOptions): LeaseStore;
 export function redisStore(options: RedisStoreOptions<AnyRedisClient>): LeaseStore {
   checkOptions(options, ['client', 'prefix', 'allowEviction', 'unprefixedKeys']);
   const { prefix = defaultPrefix } = options;
