@@ -8,6 +8,12 @@ const servers = { KAFKA_BROKERS: 'kafka:9092', POSTGRES_URL: 'postgres://db', RE
 it.each([
   ['a unit test needs nothing', 'scripts/test-counts.test.ts', {}, []],
   ['a test kit’s server counts', 'packages/client/test/releases.long.test.ts', {}, ['java', 'mvn', 'postgres']],
+  [
+    'other test code counts',
+    'packages/consumer-dedup/test/conformance.test.ts',
+    {},
+    expect.arrayContaining(['redis-server']),
+  ],
   ['a running server replaces a program', 'packages/client/test/releases.long.test.ts', servers, []],
   [
     'a test’s own server is never replaced',

@@ -3,10 +3,12 @@
  * if it starts that program, or if test code that it imports does.
  */
 import { readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { type Program, programs } from '@sendonce/test-services/programs';
 import { importsOf } from './boundaries/imports.ts';
+import { repositoryRoot } from './workspaces.ts';
 
+const testCode = /(\.testkit|\/test\/.*)\.ts$/;
 const kafka = [programs.java, programs.maven];
 
 /** The calls that start programs. A call without arguments takes the server that its variable names, if that is set. */
@@ -28,8 +30,10 @@ export function programsNeededBy(testFile: string, env: NodeJS.ProcessEnv): Prog
     const source = readFileSync(file, 'utf8');
     for (const [call, needs, variable = ''] of starts)
       if (call.test(source) && !env[variable]) for (const program of needs) needed.add(program);
-    for (const { specifier } of importsOf(file, source))
-      if (/^\..*\.testkit\.ts$/.test(specifier)) files.add(join(dirname(file), specifier));
+    for (const { specifier } of importsOf(file, source)) {
+      const imported = join(dirname(file), specifier);
+      if (specifier.startsWith('.') && testCode.test(relative(repositoryRoot, imported))) files.add(imported);
+    }
   }
   return [...needed];
 }
