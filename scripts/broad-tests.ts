@@ -14,11 +14,14 @@ export const broadPatterns: readonly string[] = [
   'packages/consumer-dedup/test/redis-model',
   'packages/kafka-protocol/src/messages/round-trip',
   'packages/otel/src/producer/balance',
-  // These repeat their cases for each library, store, role or step of a crash.
+  // These repeat their cases for each library, store, role, format, recording or step of a crash.
   'packages/client/test/{service-code,team-database,like-pg,joined-copies,shared-database,shared-transactions}',
   'packages/client/src/scenarios/{call-reruns,lost-results,rerun-handlers,implied-events,foreign-records}',
   'packages/consumer/src/{operations/topics/replay-dead-letters,scenarios/moves-in-transactions,scenarios/crashing-messages}',
-  'packages/consumer-dedup/test/{crash-matrix,conformance-pglite,inner-transactions,node-redis}',
+  'packages/consumer-dedup/test/{crash-matrix,conformance-pglite,inner-transactions,node-redis,orm,stored-formats}',
+  'packages/consumer-dedup/src/postgres/{inspection,untrusted-roles}',
+  'packages/{cli/test/migrate,outbox/test/schema,consumer/test/avro}',
+  'packages/transport-memory/src/**/*-vectors',
   'packages/kafkajs/test/{compatibility,consumer-guarantees}',
   'packages/transport-kafka/test/conformance',
   // These stop servers, or wait for real timeouts and polls.
@@ -26,11 +29,12 @@ export const broadPatterns: readonly string[] = [
   'packages/consumer-dedup/test/{postgres,redis}-failures',
   'packages/client/{test/calls,test/delays,src/scenarios/slow-calls,src/scenarios/first-failures}',
   'packages/cli/test/{skip,path-commands}',
-  'packages/outbox/test/relay',
-  'packages/transport-memory/src/wire/mixed-group',
+  'packages/{outbox/test/relay,otel/test/outbox}',
+  'packages/transport-memory/src/wire/{mixed-group,other-clients,kafkajs-transactions}',
   // These start a process for most of their cases.
   'scripts/{docs/examples,docs/services,test-counts}',
   'packages/cli/test/{config,kafka-commands}',
+  'packages/*/src/**/process-lifetime',
   'apps/payments-demo/test/{command-line,upgrade}',
 ].map((name) => `${name}.test.ts`);
 
