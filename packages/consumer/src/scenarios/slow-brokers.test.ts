@@ -103,3 +103,18 @@ test('H5: a member stops starting messages when its session ends, although its h
     group.cluster.faults.clear();
   });
 });
+
+test('H1: lookups of start offsets that seem lost are reported as a wait, not as a failure', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(numbers(3));
+    group.cluster.faults.delay({ api: 'offsetFetch', times }, { replyMs: 2_000 });
+    group.cluster.faults.delay({ api: 'listOffsets', times }, { replyMs: 25_000 });
+    await group.consume({ handle: () => {} });
+    await group.until(() => group.committed() === 3);
+    expect(group.eventsOf('trouble').map(({ reason }) => reason)).toEqual([
+      'The start offset of the partition is being looked up.',
+    ]);
+    group.cluster.faults.clear();
+  }, 400_000);
+});

@@ -85,6 +85,14 @@ test('a request that may be throttled gets its whole timeout while the broker re
   link.close();
 });
 
+test('T4: such a request is also not given up for the silence of an earlier one', async () => {
+  await using broker = await startScriptedBroker();
+  const link = linkTo(broker, plainOpener(), runtimeAt(10));
+  const [, later] = await Promise.all([produce(link, 'a'), produce(link, 'b', true)].map(outcome));
+  expect(later).toMatchObject({ code: 'REQUEST_TIMEOUT', message: expect.stringContaining('timed out') });
+  link.close();
+});
+
 test('an event loop that was blocked is not taken for a silent broker', async () => {
   await using broker = await startScriptedBroker();
   const opener = openerWith(plainOpener().open);

@@ -15,26 +15,6 @@ const checker = 'simulation/src/consuming/watch-standstills.ts';
 
 export const pinnedSeeds: readonly PinnedSeed[] = [
   {
-    name: 'T4: the retry of a Metadata request gets its whole timeout, also behind another request',
-    mode: 'slow',
-    seed: 7_000_363,
-    patches: [
-      {
-        file: 'transport-kafka/src/connection/connection.ts',
-        find: 'this.#inFlight.some(({ mayBeThrottled }) => mayBeThrottled)',
-        replace: 'this.#inFlight[0]?.mayBeThrottled ?? false',
-      },
-    ],
-  },
-  {
-    name: 'H1: a slow lookup of start offsets is not reported as a failure',
-    mode: 'slow',
-    seed: 7_000_029,
-    patches: [
-      { file: 'consumer/src/start/start-finder.ts', find: ' && !(error instanceof LostResponseError)', replace: '' },
-    ],
-  },
-  {
     name: 'H1: an open transaction remains the cause while end offset lookups fail',
     mode: 'stalls',
     seed: 30_000_215,
