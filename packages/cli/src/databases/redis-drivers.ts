@@ -1,4 +1,5 @@
 import { type NodeRedis, openNodeRedisCopy } from '@sendonce/consumer-dedup/internal';
+import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import type { Redis } from 'ioredis';
 
 export type RedisCall = (command: string, ...args: string[]) => Promise<unknown>;
@@ -34,7 +35,7 @@ export function ioredisServer(template: Redis, timeoutMs: number, address: Addre
       });
       try {
         await client.connect();
-        return await read((...command) => within(timeoutMs, client.call(...command)));
+        return await read((...command) => inTime(timeoutMs, client.call(...command)));
       } catch (error) {
         throw cause ?? error;
       } finally {
@@ -52,15 +53,13 @@ export function nodeRedisServer(template: NodeRedis, timeoutMs: number, address:
     at: (other) => nodeRedisServer(template, timeoutMs, other),
     use(read) {
       const { commands, close } = openNodeRedisCopy(template, { socket: { ...address, connectTimeout: timeoutMs } });
-      return read((...command) => within(timeoutMs, commands.call(...command))).finally(close);
+      return read((...command) => inTime(timeoutMs, commands.call(...command))).finally(close);
     },
   };
 }
 
 /** Neither node-redis nor an early ioredis 4 limits the wait for a response. */
-function within<T>(timeoutMs: number, response: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error('Command timed out')), timeoutMs);
-    void response.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
+async function inTime<T>(timeoutMs: number, response: Promise<T>): Promise<T> {
+  if (await within(timeoutMs, response, platformRuntime)) return response;
+  throw new Error('Command timed out');
 }

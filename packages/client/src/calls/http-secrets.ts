@@ -1,5 +1,7 @@
 /** Masks a request's credentials in the provider's response, which may quote them. Handlers branch on that body, so all else stays as it is. */
 
+import { jsonIn } from './http-result.ts';
+
 const credentialName = /auth|key|token|secret|passw|cookie|sig/i;
 /** The parts of a name that only look like those of a credential. A name that is in doubt counts as a credential's. */
 const ordinaryWords =
@@ -22,11 +24,7 @@ export function withoutSecretsOf(request: Request, callKey: string, text: string
     .flatMap((secret) => [secret, encodeURIComponent(secret), secret.replaceAll('/', '\\/')])
     .sort((a, b) => b.length - a.length);
   const masked = (part: string): string => secrets.reduce((rest, secret) => rest.replaceAll(secret, mask), part);
-  try {
-    JSON.parse(text);
-  } catch {
-    return masked(text);
-  }
+  if (jsonIn(text) === undefined) return masked(text);
   return text.replace(stringOrNumber, (token) => {
     if (token.startsWith('"')) return JSON.stringify(masked(JSON.parse(token)));
     return secrets.includes(token) ? `"${mask}"` : token;
