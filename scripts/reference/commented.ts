@@ -8,6 +8,7 @@ export const commentedSets: ReadonlySet<string> = new Set([
   'consumer/ReturnParkedOptions',
   'kafka-protocol/DecodeOptions',
   'kafka-protocol/FieldOptions',
+  'kafka-protocol/ConnectOptions',
   'kafka-protocol/MetadataOptions',
   'kafka-protocol/ProtocolRequestOptions',
   'kafka-protocol/RetryPolicyOptions',

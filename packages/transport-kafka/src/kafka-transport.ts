@@ -16,6 +16,7 @@ import {
 } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
+  type ConnectOptions,
   leadsAll,
   type MetadataOptions,
   type PartitionResult,
@@ -33,6 +34,7 @@ import { ApiCall, submit } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
 import { canReset } from './connection/reset.ts';
+import { spareDelayMs } from './connection/setup-race.ts';
 import { ControlLinks, hadSilentSetup } from './control-links.ts';
 import { Logins } from './logins.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
@@ -61,6 +63,11 @@ export function createKafkaTransport(options: KafkaTransportOptions): ProtocolTr
   return new KafkaTransport(resolveOptions(options));
 }
 
+interface Start {
+  readonly onProgress: ConnectOptions['onProgress'];
+  spareAfterMs: number;
+}
+
 export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
   readonly clientId: string;
@@ -73,6 +80,9 @@ export class KafkaTransport implements ProtocolTransport {
   readonly #anyBroker: AnyBroker;
   readonly #clock: Runtime;
   readonly #unresponsive: UnresponsiveLinks;
+  /** The `connect` calls that are waiting for a connection. */
+  readonly #starts = new Set<Start>();
+  #spareAfterMs = Number.POSITIVE_INFINITY;
   #droppedForClusterId: string | undefined;
   #isClosed = false;
 
@@ -103,10 +113,11 @@ export class KafkaTransport implements ProtocolTransport {
     this.#unresponsive = new UnresponsiveLinks(this.#brokerLinks, this.#controlLinks, this.#anyBroker, this.#clock);
   }
 
-  async connect(signal?: AbortSignal): Promise<void> {
+  async connect(signal?: AbortSignal, { callerTimeoutsMs = [], onProgress }: ConnectOptions = {}): Promise<void> {
     this.#assertOpen();
+    this.#spareAfterMs = Math.min(this.#spareAfterMs, spareDelayMs(callerTimeoutsMs));
     if (!signal) {
-      await this.#findServingBroker();
+      await this.#findServingBroker(onProgress);
       return;
     }
     const aborted = withResolvers<never>();
@@ -121,7 +132,7 @@ export class KafkaTransport implements ProtocolTransport {
     if (signal.aborted) onAbort();
     else signal.addEventListener('abort', onAbort, { once: true });
     try {
-      await Promise.race([aborted.promise, this.#findServingBroker(signal)]);
+      await Promise.race([aborted.promise, this.#findServingBroker(onProgress, signal)]);
     } finally {
       signal.removeEventListener('abort', onAbort);
     }
@@ -213,11 +224,12 @@ export class KafkaTransport implements ProtocolTransport {
   }
 
   /** Listeners serve ApiVersions before authentication, so only another request proves that a broker is usable. */
-  async #findServingBroker(signal?: AbortSignal): Promise<void> {
+  async #findServingBroker(onProgress: Start['onProgress'], signal?: AbortSignal): Promise<void> {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
       const isRetry = this.#anyBroker.hasTimedOut;
       try {
-        await this.#connectToAny(signal);
+        await this.#connectToAny(onProgress, signal);
+        onProgress?.();
         await this.#metadata([], false);
         return;
       } catch (error) {
@@ -229,13 +241,18 @@ export class KafkaTransport implements ProtocolTransport {
     }
   }
 
-  /** Callers need not retry a start, so one lost response must not fail it. */
-  async #connectToAny(signal?: AbortSignal): Promise<void> {
+  /** Callers need not retry a start, so a lost response must not fail it. The second try is the last, and therefore gets a spare. */
+  async #connectToAny(onProgress: Start['onProgress'], signal?: AbortSignal): Promise<void> {
+    const start: Start = { onProgress, spareAfterMs: Number.POSITIVE_INFINITY };
+    this.#starts.add(start);
     try {
       await this.#controlLinks.connected(signal);
     } catch (error) {
       if (!isKafkaOutage(error) || !hadSilentSetup(error)) throw error;
+      start.spareAfterMs = spareDelayMs([setupTimeouts(this.#options).handshakeTimeoutMs]);
       await this.#controlLinks.connected(signal);
+    } finally {
+      this.#starts.delete(start);
     }
   }
 
@@ -284,6 +301,10 @@ export class KafkaTransport implements ProtocolTransport {
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
+      spareAfterMs: () => Math.min(this.#spareAfterMs, ...Array.from(this.#starts, (start) => start.spareAfterMs)),
+      onSetupProgress: () => {
+        for (const start of this.#starts) start.onProgress?.();
+      },
       onUnresponsive: () => this.#unresponsive.check(link),
     });
     return link;

@@ -6,6 +6,8 @@ import { payment, SharedBroker } from './testkit/shared-broker.testkit.ts';
 const unreachable = (connecting: Promise<unknown>): Promise<void> =>
   expect(connecting).rejects.toMatchObject({ code: 'NO_BROKER_REACHABLE' });
 
+const shortTimeouts = [{ deliveryTimeoutMs: 20_000, requestTimeoutMs: 10_000 }, { maxBlockMs: 20_000 }];
+
 describe('fifty producers that share a broker which needs 400 ms for each login', () => {
   const clients = 50;
 
@@ -23,6 +25,16 @@ describe('fifty producers that share a broker which needs 400 ms for each login'
     expect(broker.accepted.length).toBeLessThanOrEqual(1.5 * clients);
     expect(seconds).toBeLessThanOrEqual(30);
     expect(broker.cluster.records('payments')).toHaveLength(4 * clients);
+  });
+
+  test('recover as soon with a short timeout, which adds one spare connection each', async () => {
+    const broker = new SharedBroker();
+    const producers: Producer[] = [];
+    while (producers.length < clients) producers.push(await broker.producer({ maxBlockMs: 15_000 }));
+    broker.loginMs = 400;
+    await broker.resetConnections();
+    expect(await broker.secondsOf(Promise.all(producers.map(sendThree)))).toBeLessThanOrEqual(30);
+    expect(broker.accepted.length).toBeLessThanOrEqual(2 * clients);
   });
 
   test('start together with their two connections and at most two probes each', async () => {
@@ -62,6 +74,33 @@ describe('a running producer', () => {
     await broker.resetConnections();
     broker.cluster.faults.loseReply({ api: 'apiVersions' });
     expect(await broker.secondsOf(producer.send(payment))).toBe(30);
+  });
+
+  test.each(shortTimeouts)('with %j sends in time although a response of the setup is lost', async (options) => {
+    const broker = new SharedBroker();
+    const producer = await broker.producer(options);
+    await broker.resetConnections();
+    broker.cluster.faults.loseReply({ api: 'apiVersions' });
+    expect(await broker.secondsOf(producer.send(payment))).toBe(10);
+    expect(broker.accepted[0]!.destroyed).toBe(true);
+  });
+
+  test('with a short timeout keeps a setup that was only slow', async () => {
+    const broker = new SharedBroker();
+    const producer = await broker.producer({ maxBlockMs: 20_000 });
+    await broker.resetConnections();
+    broker.cluster.faults.delay({ api: 'apiVersions', times: 2 }, { replyMs: 15_000 });
+    expect(await broker.secondsOf(producer.send(payment))).toBe(15);
+    expect(broker.accepted.map(({ destroyed }) => destroyed)).toEqual([false, true]);
+  });
+
+  test('commits within a short transaction timeout although a response of the setup is lost', async () => {
+    const broker = new SharedBroker();
+    const { runtime } = broker;
+    const options = { transactionalId: 'billing-1', transactionTimeoutMs: 20_000, runtime, logger: () => {} };
+    const producer = await runtime.runUntilSettled(createProducer({ ...options, transport: broker.transport() }));
+    broker.cluster.faults.loseReply({ api: 'apiVersions' });
+    expect(await broker.secondsOf(producer.transaction((tx) => tx.send(payment)))).toBe(11);
   });
 
   test('keeps its connection to a broker that stalls for longer than connectionTimeoutMs', async () => {
@@ -108,6 +147,15 @@ describe('a start', () => {
   });
 
   test.each([
+    [{}, 45],
+    [{ connectionTimeoutMs: 10_000 }, 15],
+  ])('with %j survives two lost responses', async (options, seconds) => {
+    const broker = new SharedBroker();
+    broker.cluster.faults.loseReply({ api: 'apiVersions', times: 2 });
+    expect(await broker.secondsOf(broker.transport(options).connect())).toBe(seconds);
+  });
+
+  test.each([
     ['a DNS lookup', { lookupMs: 12_000 }, {}],
     ['a socket factory’s own handshake', { factoryMs: 12_000 }, {}],
     ['a broker, under KafkaJS’s connectionTimeout,', { loginMs: 12_000 }, { connectionTimeout: 1_000 }],
@@ -117,12 +165,18 @@ describe('a start', () => {
     expect(broker.accepted).toHaveLength(1);
   });
 
-  test('calls a connectionOpener only once while it waits, since that may be logging in', async () => {
+  test.each([
+    ['once if it reports progress', true, 1],
+    ['three times if it reports nothing', false, 3],
+  ])('calls a connectionOpener %s', async (_, reports, times) => {
     const broker = new SharedBroker();
-    const open = vi.fn<ConnectionOpener['open']>(() => new Promise(() => {}));
+    const open = vi.fn<ConnectionOpener['open']>((_address, _signal, onProgress) => {
+      if (reports) onProgress?.();
+      return new Promise(() => {});
+    });
     void broker.transport({ socketFactory: undefined, connectionOpener: { open } }).connect();
     await broker.runtime.advance(29_000);
-    expect(open).toHaveBeenCalledOnce();
+    expect(open).toHaveBeenCalledTimes(times);
   });
 
   test.each([1, 2, 3, 4])('and a transaction succeed if ApiVersions response %d is lost', async (nth) => {

@@ -192,7 +192,7 @@ function slowGzip(runtime: Runtime): CompressionCodec {
 function withFirstEpoch(transport: Transport, firstEpoch: number, { coverage }: World): Transport {
   let asked = 0;
   return {
-    connect: (signal) => transport.connect(signal),
+    connect: (...args) => transport.connect(...args),
     close: () => transport.close(),
     metadata: (topics) => transport.metadata(topics),
     produce: (brokerId, request) => transport.produce(brokerId, request),

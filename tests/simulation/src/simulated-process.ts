@@ -58,7 +58,7 @@ export class SimulatedProcess {
   /** The transport as code in this process sees it. */
   wrap(transport: Transport): Transport {
     return {
-      connect: (signal) => this.#gate(transport.connect(signal)),
+      connect: (...args) => this.#gate(transport.connect(...args)),
       close: () => this.#gate(transport.close()),
       metadata: (topics, options) => this.#gate(transport.metadata(topics, options)),
       initProducerId: () => this.#gate(transport.initProducerId()),

@@ -71,7 +71,7 @@ export class WireMonitor {
 
   wrap(transport: Transport): Transport {
     return {
-      connect: (signal) => transport.connect(signal),
+      connect: (...args) => transport.connect(...args),
       close: () => transport.close(),
       metadata: (topics) => this.#watched(`metadata of ${topics.join(', ')}`, transport.metadata(topics)),
       initProducerId: () => this.#watched('initProducerId', transport.initProducerId()),

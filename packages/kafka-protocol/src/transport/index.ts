@@ -9,6 +9,7 @@ export type {
   Acks,
   BrokerMetadata,
   ClusterMetadata,
+  ConnectOptions,
   MetadataOptions,
   PartitionMetadata,
   PartitionResult,

@@ -51,7 +51,11 @@ export function sharedTransport(
     get clusterId() {
       return transport.clusterId;
     },
-    connect: (signal) => transport.connect(signal),
+    connect: (signal, options) =>
+      transport.connect(signal, {
+        ...options,
+        callerTimeoutsMs: [...(options?.callerTimeoutsMs ?? []), transactionTimeoutMs],
+      }),
     close: async () => {},
     initProducerId: () => transport.initProducerId(),
 

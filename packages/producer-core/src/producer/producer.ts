@@ -336,11 +336,13 @@ export class SessionProducer extends Producer {
 
   async #connect(signal: AbortSignal): Promise<void> {
     const { clientId, runtime, transport, waitForBrokersMs } = this.#options;
+    const { deliveryTimeoutMs, maxBlockMs, transactionTimeoutMs } = this.#options;
+    const callerTimeoutsMs = [deliveryTimeoutMs, maxBlockMs, transactionTimeoutMs];
     const who = `The producer ${clientId}`;
     const attempts = new StartAttempts({ who, waitForBrokersMs, backoff: this.#options }, runtime);
     while (true) {
       try {
-        return await abortable(transport.connect(signal), signal);
+        return await abortable(transport.connect(signal, { callerTimeoutsMs }), signal);
       } catch (error) {
         signal.throwIfAborted();
         const { pauseMs, warning } = attempts.after(withClosedTransportRemedy(error));

@@ -27,6 +27,7 @@ export type {
   Acks,
   BrokerMetadata,
   ClusterMetadata,
+  ConnectOptions,
   MetadataOptions,
   PartitionMetadata,
   PartitionResult,

@@ -27,6 +27,10 @@ export interface LinkOptions extends SetupOptions {
   readonly maxIdleMs?: number | undefined;
   /** Replaces the timeouts of a probe's setup. Its failure drops a connection that may only be slow, so it is not meant to fail fast. */
   readonly probeTimeouts?: SetupTimeouts | undefined;
+  /** How long a setup that calls wait for may stand still before a spare joins it: see setup-race.ts. */
+  readonly spareAfterMs?: (() => number) | undefined;
+  /** Called after each step of a setup that calls wait for. */
+  readonly onSetupProgress?: (() => void) | undefined;
   /** Called every two seconds while the broker responds on no connection of this link. */
   readonly onUnresponsive?: (() => void) | undefined;
   readonly onRequest?: ((event: RequestEvent) => void) | undefined;
@@ -213,17 +217,22 @@ export class BrokerLink {
   ): Promise<Connection> {
     const abort = new AbortController();
     this.#abort = abort;
-    const { clock, onUnresponsive, reportsAcceptance = false } = this.#options;
+    const { clock, onUnresponsive, onSetupProgress, reportsAcceptance = false } = this.#options;
     const setup = { ...this.#options, ...timeouts };
+    const spareAfterMs = this.#options.spareAfterMs?.() ?? Number.POSITIVE_INFINITY;
+    const needsSpare = this.#state.name === 'opening' && spareAfterMs < setup.handshakeTimeoutMs;
     const wrap = (opened: OpenConnection): Connection => this.#wrap(opened);
     try {
       const fresh = await raceSetups({
         clock,
         signal: abort.signal,
         reportsAcceptance,
+        spareAfterMs: needsSpare ? spareAfterMs : Number.POSITIVE_INFINITY,
         attempt: (own, onProgress) => setUpConnection(setup, { clock, abort: own, wrap, onProgress }),
         onProgress: () => {
-          if (this.#state.name === 'opening') this.#restartTimeouts();
+          if (this.#state.name !== 'opening') return;
+          this.#restartTimeouts();
+          onSetupProgress?.();
         },
         onStandstill: () => {
           if (this.isSilent || (this.#state.name === 'opening' && this.#waiting.length > 0)) onUnresponsive?.();

@@ -41,7 +41,10 @@ export const isTlsSocket = (socket: Socket): boolean => 'encrypted' in socket;
  * release all resources of an attempt when `signal` aborts.
  */
 export interface ConnectionOpener {
-  /** An opener that takes several round trips calls `onProgress` after each, which starts the timeout again. */
+  /**
+   * An opener that takes several round trips calls `onProgress` after each, which starts the timeout again. Until the first of those calls,
+   * the transport may call `open` twice more, four seconds apart.
+   */
   open(address: BrokerAddress, signal: AbortSignal, onProgress?: () => void): Promise<OpenConnection>;
 }
 

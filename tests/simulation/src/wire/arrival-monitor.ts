@@ -41,7 +41,7 @@ export class ArrivalMonitor {
 
   wrap(transport: ProtocolTransport): ProtocolTransport {
     return {
-      connect: (signal) => transport.connect(signal),
+      connect: (...args) => transport.connect(...args),
       close: () => transport.close(),
       metadata: (topics, options) => transport.metadata(topics, options),
       initProducerId: () => transport.initProducerId(),

@@ -118,8 +118,10 @@ async function execute(
     createTransport: () => createTransport({ onRequest }),
     // Connecting takes several round trips before one shows how slow the brokers are, and the transport limits each. Only a shorter
     // `--timeout` applies to all of them together.
-    connect: (transport) =>
-      args.timeoutMs < defaultRequestTimeoutMs ? transport.connect(signal) : withOwnTimeout(transport.connect(signal)),
+    connect: (transport) => {
+      const connecting = transport.connect(signal, { callerTimeoutsMs: [args.timeoutMs] });
+      return args.timeoutMs < defaultRequestTimeoutMs ? connecting : withOwnTimeout(connecting);
+    },
     print: async (lines) => {
       isPrinting = true;
       const isRead = await print(stdout, lines);
