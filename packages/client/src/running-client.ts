@@ -97,7 +97,7 @@ export class RunningClient implements Client {
       publisher: this.#publisher,
       findings: this.#findings,
       ensureTopics: this.#ensureRetryTopics,
-      limitWait: this.#startWaits.limit,
+      connectBriefly: this.#startWaits.connect,
       adapt,
     };
     const running = await this.#retryTopicReaders.admit(options, () =>
@@ -125,12 +125,12 @@ export class RunningClient implements Client {
 
   readonly #ensureTopics: ConsumeParts['ensureTopics'] = async (names, plan) => {
     const { settings, log } = this.#deps;
-    const ensure = (waitMs: number, limitWait?: StartWaits['limit']): Promise<void> =>
+    const ensure = (waitMs: number, connectBriefly?: StartWaits['connect']): Promise<void> =>
       this.#withTransport((transport) =>
-        ensureTopics(transport, plan, waitMs, log, limitWait).finally(() => transport.close()),
+        ensureTopics(transport, plan, waitMs, log, connectBriefly).finally(() => transport.close()),
       );
     try {
-      if (settings.waitForBrokersMs === undefined) await ensure(0, this.#startWaits.limit);
+      if (settings.waitForBrokersMs === undefined) await ensure(0, this.#startWaits.connect);
       else await ensure(settings.waitForBrokersMs);
     } catch (error) {
       // With an outbox, a service must be able to start and accept events while Kafka is down.

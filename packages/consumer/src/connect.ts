@@ -1,5 +1,5 @@
 import { isKafkaOutage } from '@sendonce/kafka-protocol/common';
-import { StartAttempts } from '@sendonce/kafka-protocol/transport';
+import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Observer } from './observe/observer.ts';
 import type { ResolvedOptions } from './options.ts';
 import { Condition } from './time/condition.ts';
@@ -7,8 +7,8 @@ import { Condition } from './time/condition.ts';
 export interface StartOptions {
   /** Whether the consumer starts even if no broker is reachable. Once started, it retries every request, and reports the outage itself. */
   readonly startsDuringOutage?: boolean;
-  /** With `startsDuringOutage`, this may report an outage before the transport does. The attempt to connect goes on. */
-  readonly limitWait?: (connecting: Promise<void>) => Promise<void>;
+  /** With `startsDuringOutage`, this connects the transport, and may report an outage before the transport does. The attempt to connect goes on. */
+  readonly connectBriefly?: (transport: ProtocolTransport) => Promise<void>;
 }
 
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
@@ -19,14 +19,13 @@ const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
  */
 export async function connect(
   { transport, waitForBrokersMs, runtime }: ResolvedOptions,
-  { startsDuringOutage = false, limitWait }: StartOptions,
+  { startsDuringOutage = false, connectBriefly }: StartOptions,
   observer: Observer,
 ): Promise<void> {
   const attempts = new StartAttempts({ who: 'The consumer', waitForBrokersMs, backoff }, runtime);
   while (true) {
     try {
-      const connecting = transport.connect();
-      return await (startsDuringOutage && limitWait ? limitWait(connecting) : connecting);
+      return await (startsDuringOutage && connectBriefly ? connectBriefly(transport) : transport.connect());
     } catch (error) {
       if (startsDuringOutage && isKafkaOutage(error)) return;
       const { pauseMs, warning } = attempts.after(error);

@@ -38,7 +38,7 @@ export interface ConsumeParts {
   readonly log: Log;
   ensureTopics(names: readonly string[], plan: TopicPlan): Promise<void>;
   /** Ends the wait for a first connection while Kafka is silent. */
-  readonly limitWait: (connecting: Promise<void>) => Promise<void>;
+  readonly connectBriefly: (transport: ProtocolTransport) => Promise<void>;
   /** Lets `@sendonce/nestjs` wrap the deduplicator and the failure policy, so that it can reply to a request once its outcome is known. */
   adapt<Options extends Pick<ConsumerOptions, 'transport'>>(options: Options): Options;
 }
@@ -92,7 +92,10 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
         onFailure,
       }),
       settings.rerunHandlers ? withReruns(run, options.groupId, parts.findings) : run,
-      { startsDuringOutage: (rest.waitForBrokersMs ?? waitForBrokersMs) === undefined, limitWait: parts.limitWait },
+      {
+        startsDuringOutage: (rest.waitForBrokersMs ?? waitForBrokersMs) === undefined,
+        connectBriefly: parts.connectBriefly,
+      },
     );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);

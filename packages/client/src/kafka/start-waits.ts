@@ -1,11 +1,12 @@
 import { platformRuntime, TransportError, within, withoutPauses } from '@sendonce/kafka-protocol/common';
+import type { Transport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
 
 // A service with an outbox must start while Kafka is down. A refused connection shows the outage at once, but a silent broker only after
 // the transport's timeouts, by when a liveness probe has restarted the service. So the client stops waiting sooner, and goes on in the
-// background. While its producer can send, Kafka is only slow, and the client keeps waiting.
+// background. While the connection's setup makes progress or its producer can send, Kafka is only slow, and the client keeps waiting.
 
-/** This is long enough for a slow login to refuse wrong credentials. */
+/** This is long enough for one step of a slow login. */
 const firstWaitMs = 10_000;
 /** A start may consist of many calls, and only the first needs to find the outage. */
 const laterWaitMs = 1_000;
@@ -20,10 +21,17 @@ export class StartWaits {
     this.#producer = producer;
   }
 
-  /** Settles like `connecting`, or rejects as a refused connection would if Kafka stays silent. */
-  readonly limit = async (connecting: Promise<void>): Promise<void> => {
-    while (!(await within(this.#waitMs, connecting, this.#clock))) {
-      if (this.#producer.health().canSend) continue;
+  /** Connects the transport, or rejects as a refused connection would if Kafka stays silent. */
+  readonly connect = async (transport: Transport): Promise<void> => {
+    let progressAtMs = this.#clock.monotonicMs();
+    const onProgress = (): void => {
+      progressAtMs = this.#clock.monotonicMs();
+    };
+    const leftMs = (): number => progressAtMs + this.#waitMs - this.#clock.monotonicMs();
+    const connecting = transport.connect(undefined, { onProgress });
+    while (!(await within(Math.max(1, leftMs()), connecting, this.#clock))) {
+      if (this.#producer.health().canSend) onProgress();
+      if (leftMs() > 0) continue;
       this.#waitMs = laterWaitMs;
       throw new TransportError('No broker has responded yet.', {
         sent: 'no',

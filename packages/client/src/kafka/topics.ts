@@ -69,7 +69,7 @@ export async function ensureTopics(
   plan: TopicPlan,
   waitForBrokersMs: number,
   log: Log,
-  limitWait = (connecting: Promise<void>): Promise<void> => connecting,
+  connectBriefly = (own: ProtocolTransport): Promise<void> => own.connect(),
 ): Promise<void> {
   const attempts = new StartAttempts({ who: 'ensureTopics', waitForBrokersMs, backoff }, platformRuntime);
   const created = new Set<string>();
@@ -78,7 +78,7 @@ export async function ensureTopics(
   while (true) {
     let pending: readonly string[];
     try {
-      await limitWait(transport.connect());
+      await connectBriefly(transport);
       if (topics === undefined) {
         topics = await plan(transport);
         for (const [topic, { caveat }] of Object.entries(topics)) if (caveat) warnOfUnknownSettings(topic, caveat, log);

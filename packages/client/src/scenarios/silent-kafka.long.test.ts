@@ -44,6 +44,23 @@ it('ensureTopics waits for a slow connection while the producer can send', async
   expect(warnings()).toEqual([]);
 }, 60_000);
 
+it('a start rejects a wrong password although the login takes longer than the wait for a silent broker', async () => {
+  const listening = await createMemoryCluster({ brokers: 1 }).listen({ users: { billing: 'made-up' } });
+  onTestFinished(() => listening.close());
+  const proxy = createServer((client) => {
+    const broker = connect(Number(listening.brokers[0]!.split(':')[1]), '127.0.0.1').on('error', () => {});
+    client.on('error', () => {}).pipe(broker);
+    broker.on('data', (chunk) => setTimeout(() => client.write(chunk), 4_000));
+  });
+  await once(proxy.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void proxy.close());
+  const sasl = { mechanism: 'scram-sha-256', username: 'billing', password: 'wrong' } as const;
+  const kafka = { brokers: `127.0.0.1:${(proxy.address() as AddressInfo).port}`, sasl };
+  const { sendonce } = await start({ postgres: db, kafka });
+  const calls = await Promise.allSettled([sendonce.ensureTopics({ orders: {} }), sendonce.consume(billing)]);
+  expect(calls).toMatchObject(Array(2).fill({ reason: { code: 'AUTHENTICATION_FAILED' } }));
+}, 60_000);
+
 it('close() ends the connection of a producer that is still starting', async () => {
   const silent = createServer((socket) => socket.on('error', () => {}).resume());
   await once(silent.listen(0, '127.0.0.1'), 'listening');
