@@ -39,6 +39,8 @@ const identityOf = (type: Type): Declared | Type => type.getAliasSymbol() ?? typ
 const isExternal = (symbol: Declared | undefined): boolean =>
   /\/node_modules\/|^bundled:/.test(symbol?.declarations[0]?.path ?? '');
 
+const partsOf = (type: Type): readonly Type[] => (type.isIntersectionType() ? type.getTypes() : [type]);
+
 const unionMembers = new WeakMap<Type, readonly Type[]>();
 
 function membersOf(type: Type): readonly Type[] {
@@ -199,8 +201,7 @@ export class TypeComparison {
   }
 
   #constraintOf(type: Type): Type {
-    const parts = type.isIntersectionType() ? type.getTypes() : [type];
-    if (!parts.some(({ flags }) => flags & (TypeFlags.InstantiableNonPrimitive | TypeFlags.Index))) return type;
+    if (!partsOf(type).some(({ flags }) => flags & (TypeFlags.InstantiableNonPrimitive | TypeFlags.Index))) return type;
     return this.#checker.getBaseConstraintOfType(type) ?? this.#checker.getUnknownType();
   }
 
@@ -234,7 +235,7 @@ export class TypeComparison {
   /** The members of `union` that may be the other version of an object type; none where assignability decides. */
   #counterpartsOf(member: Type, union: Type): Type[] {
     if (member.flags & TypeFlags.InstantiableNonPrimitive)
-      return membersOf(union).filter(({ flags }) => flags === member.flags);
+      return membersOf(union).filter((other) => partsOf(other).some(({ flags }) => flags === member.flags));
     if (!isObject(member)) return [];
     const objects = membersOf(union).filter(isObject);
     if (isLibraryType(member) || this.#checker.isTupleType(member))

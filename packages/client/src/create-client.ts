@@ -28,6 +28,12 @@ export type KeyStoreOf<Database, Redis> = Redis extends undefined
     : 'postgres'
   : 'redis';
 
+/** Released programs call ioredis's methods on the `redis` of `Parameters<typeof createClient>`, which a union of all libraries would refuse. */
+type ReadableRedis<Redis> = {
+  // biome-ignore lint/suspicious/noExplicitAny: Only `any` both accepts every library and has the methods of one.
+  readonly redis?: AnyRedisClient extends Redis ? any : unknown;
+};
+
 /**
  * Connects the outbox, the producer, consumers and deduplication. With `postgres`, it resolves even while Kafka is down.
  * @throws {ConfigError} naming the invalid option.
@@ -37,7 +43,7 @@ export async function createClient<
   Database extends Postgres | DataSource | undefined = undefined,
   Redis extends AnyRedisClient | undefined = undefined,
 >(
-  options: ClientOptions<Database, Redis> = {},
+  options: ClientOptions<Database, Redis> & ReadableRedis<Redis> = {},
 ): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>> {
   // The return type derives the handlers' context from the options. The implementation has one type for all stores, hence the cast.
   return (await startClient(resolveOptions(options))) as never;
