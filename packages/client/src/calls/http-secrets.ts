@@ -10,8 +10,8 @@ const ordinaryWords =
 const cursorWords = /page[-_]?(key|token)/gi;
 /** Whoever knows a webhook's path can post to it. */
 const webhook = /\b(web)?hooks?[./]./i;
-/** A long path segment with a digit or a capital letter may be a token, as in Telegram's `/bot<token>/sendMessage`. */
-const opaqueSegment = /\/(?=[^/]{16})[^/]*[\dA-Z]/;
+/** A path segment of eight or more characters with a digit or a capital letter may be a token, as in Telegram's `/bot<token>/sendMessage`. */
+const opaqueSegment = /\/(?=[^/]{8})[^/]*[\dA-Z]/;
 /** Shorter values are not masked, since they would match ordinary words. */
 const minSecretLength = 8;
 const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.e+-]*/gi;

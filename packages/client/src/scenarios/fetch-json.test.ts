@@ -180,6 +180,7 @@ it.each([
   ['/', { cookie: 'a=1; session=abc' }, '{"session=abc":null}', { '***': null }],
   ['/?sig=ab%2fcd+efgh', {}, 'Bad sig=ab%2fcd+efgh', 'Bad sig=***'],
   ['/bot12:made-up-token/send', {}, 'Cannot GET /bot12:made-up-token/send', 'Cannot GET ***'],
+  ['/notify/k3Jx9Qw2', {}, 'Cannot GET /notify/k3Jx9Qw2', 'Cannot GET ***'],
   ['/v2/MadeUpKeyOfLetters?a=1', {}, '{"path":"/v2/MadeUpKeyOfLetters"}', { path: '***' }],
   ['/weather?appid=abcdefgh', {}, 'Cannot GET /weather?appid=abcdefgh', 'Cannot GET ***'],
   ['/?auth[token]=abcdefgh', {}, 'Bad abcdefgh', 'Bad ***'],
