@@ -8,6 +8,7 @@ import type { Driver } from './partition/driver.ts';
 
 export { Admin, indexesByTopic } from './cluster/admin.ts';
 export { matchingTopics } from './cluster/matching-topics.ts';
+export { isStandardSchema } from './decode/decode-function.ts';
 export { longNumbersIn, withExactNumbers } from './decode/long-numbers.ts';
 export { isOutage } from './decode/outage.ts';
 export { reasonsOf } from './failure/reason.ts';

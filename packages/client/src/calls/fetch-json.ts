@@ -1,8 +1,9 @@
+import { isStandardSchema } from '@sendonce/consumer/internal';
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { FetchJson } from '../model/call.ts';
 import { LostResultError } from './errors.ts';
 import { readBody, readStart } from './http-body.ts';
-import { formAdviceFor, isStandardSchema, type RequestOptions, requestOf } from './http-request.ts';
+import { formAdviceFor, type RequestOptions, requestOf } from './http-request.ts';
 import {
   codeIn,
   failureOfBody,

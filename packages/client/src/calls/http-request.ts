@@ -1,6 +1,7 @@
 /** Builds the request of `fetchJson`. */
 
 import type { ValueSchema } from '@sendonce/consumer';
+import { isStandardSchema } from '@sendonce/consumer/internal';
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import type { FetchJsonInit } from '../model/call.ts';
 import { refuseLossy } from '../model/json.ts';
@@ -51,10 +52,6 @@ export function requestOf(url: string | URL, init: RequestOptions, idempotencyKe
   } catch {
     return 'fetch refuses its options, such as a header with a line break, or a GET with a body';
   }
-}
-
-export function isStandardSchema(schema: unknown): schema is ValueSchema<unknown> {
-  return typeof Object(schema)['~standard']?.validate === 'function';
 }
 
 function isRaw(body: unknown): boolean {

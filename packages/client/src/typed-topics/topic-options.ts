@@ -1,3 +1,4 @@
+import { isStandardSchema } from '@sendonce/consumer/internal';
 import { ConfigError, isTopicName } from '@sendonce/kafka-protocol/common';
 import { callback, checkFields, fail, isPlainObject, optional } from '@sendonce/kafka-protocol/option-reader';
 import { readTypeLocation, type TypeLocation } from './type-location.ts';
@@ -56,8 +57,7 @@ function readSchemas(events: EventSchemas): ReadonlyMap<string, EventSchema> {
   if (!isPlainObject(events) || '~standard' in events || Object.keys(events).length === 0)
     fail('events', 'an object with a schema for each event type', events);
   for (const [type, schema] of Object.entries(events)) {
-    if (typeof schema?.['~standard']?.validate !== 'function')
-      fail(`events.${type}`, 'a Standard Schema, such as one from Zod or Valibot', schema);
+    if (!isStandardSchema(schema)) fail(`events.${type}`, 'a Standard Schema, such as one from Zod or Valibot', schema);
   }
   return new Map(Object.entries(events));
 }

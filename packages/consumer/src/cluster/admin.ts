@@ -13,6 +13,8 @@ type Options = Parameters<Send>[2];
 type BodyOf<A extends { readonly response: Fields }> = ValueOf<A['response']>;
 type ClassicGroup = BodyOf<typeof kafka.describeGroups>['groups'][number];
 export type DescribedGroup = BodyOf<typeof kafka.consumerGroupDescribe>['groups'][number];
+type FetchedOffsets = BodyOf<typeof kafka.offsetFetch>;
+type ListedOffset = BodyOf<typeof kafka.listOffsets>['topics'][number]['partitions'][number];
 type NewTopic = Given<{ name: string; partitions: number; replicationFactor: number; config: Record<string, unknown> }>;
 
 const adminOptions = { timeoutMs: defaultRequestTimeoutMs, connection: 'admin' };
@@ -45,7 +47,11 @@ export class Admin {
     return (await this.#send(kafka.createTopics, { topics, timeoutMs: 10_000 })).body.topics;
   }
 
-  async describeConfigs(type: 'topic' | 'broker', names: readonly string[], configurationKeys: readonly string[]) {
+  async describeConfigs(
+    type: 'topic' | 'broker',
+    names: readonly string[],
+    configurationKeys: readonly string[],
+  ): Promise<BodyOf<typeof kafka.describeConfigs>['results']> {
     const resourceType = resourceTypes[type];
     const resources = names.map((resourceName) => ({ resourceType, resourceName, configurationKeys }));
     return (await this.#send(kafka.describeConfigs, { resources })).body.results;
@@ -64,7 +70,11 @@ export class Admin {
   }
 
   /** Fetches a group's commits. From version 2, all topics can be requested. From version 8, groups are batched. */
-  async fetchOffsets(groupId: string, of: readonly TopicPartition[] | 'all', { isStable = false, maxVersion = 9 }) {
+  async fetchOffsets(
+    groupId: string,
+    of: readonly TopicPartition[] | 'all',
+    { isStable = false, maxVersion = 9 },
+  ): Promise<FetchedOffsets | FetchedOffsets['groups'][number]> {
     const topics = of === 'all' ? null : indexesByTopic(of);
     const request = { groupId, topics, groups: [{ groupId, topics }], requireStable: isStable };
     const { version, body } = await this.#send(kafka.offsetFetch, request, { versions: { min: 2, max: maxVersion } });
@@ -72,7 +82,12 @@ export class Admin {
   }
 
   /** With `isCommitted`, a log ends at its first open transaction. `timeoutMs` limits the broker's lookup in remote storage. */
-  async listOffsets(led: readonly TopicPartition[], timestamp: bigint, isCommitted: boolean, timeoutMs = 0) {
+  async listOffsets(
+    led: readonly TopicPartition[],
+    timestamp: bigint,
+    isCommitted: boolean,
+    timeoutMs = 0,
+  ): Promise<(ListedOffset & { name: string })[]> {
     const topics = groupByTopic(led).map(({ topic, partitions }) => ({
       name: topic,
       partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, timestamp })),

@@ -31,8 +31,7 @@ export const skippedTombstone: Error = new Error("The topic's definition skips t
 export const decodeFunction: FieldReader<DecodeFunction<unknown>> = (given, field) => {
   const format = recordFormatIn(given);
   if (format !== null) return inFormat(format);
-  if (typeof fieldOf(fieldOf(given, '~standard'), 'validate') === 'function')
-    return validating(given as ValueSchema<unknown>);
+  if (isStandardSchema(given)) return validating(given);
   if (typeof given === 'function') return given as DecodeFunction<unknown>;
   return fail(field, 'a function, (value, context) => …, or a Standard Schema such as one from Zod or Valibot', given);
 };
@@ -71,6 +70,10 @@ function validValueOf(result: ProbeResult, bytes: Buffer | null): unknown {
   if (result.issues === undefined) return result.value;
   const what = bytes === null ? 'is a tombstone (null), which the schema does not allow' : 'is invalid';
   throw invalid(`${what}: ${issuesText(result.issues)}`);
+}
+
+export function isStandardSchema(schema: unknown): schema is ValueSchema<unknown> {
+  return typeof fieldOf(fieldOf(schema, '~standard'), 'validate') === 'function';
 }
 
 function validating({ '~standard': schema }: ValueSchema<unknown>): DecodeFunction<unknown> {
