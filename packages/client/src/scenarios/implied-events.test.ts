@@ -80,7 +80,28 @@ it.each([
     );
     cancelled.push(await cancel('old'), await cancel('new'));
   });
-  expect([outcome, cancelled]).toEqual([{ events: 1, failure: null, reports: [spared, spared] }, [false, true]]);
+  expect([outcome, cancelled]).toEqual([{ events: 1, failure: null, reports: [spared, dropped] }, [true, true]]);
+});
+
+// "old" is scheduled before the transaction, and "new" has the same idempotency key.
+it.each([
+  ['old, BEGIN, SAVEPOINT a, cancel, ROLLBACK TO a', ['old']],
+  ['old, BEGIN, SAVEPOINT a, write, cancel, ROLLBACK TO a', ['old']],
+  ['old, BEGIN, SAVEPOINT a, write, cancel, RELEASE a', []],
+  ['old, BEGIN, SAVEPOINT a, cancel, new, ROLLBACK TO a', ['new']],
+  ['BEGIN, SAVEPOINT a, new, cancel, ROLLBACK TO a', []],
+  ['BEGIN, SAVEPOINT a, write, new, cancel, ROLLBACK TO a', []],
+  ['BEGIN, SAVEPOINT a, new, SAVEPOINT b, cancel, ROLLBACK TO b', ['new']],
+])('with a cancel of unknown origin, %s leaves %j', async (program, expected) => {
+  const { sendonce, kafka } = await start({ postgres: db });
+  await sendonce.transaction(({ client, publish, cancel }) => {
+    const schedule = (value) => () => publish({ topic: 'invoices', value, delayMs: 3_600_000, idempotencyKey: 'k' });
+    const steps = { write, old: schedule('old'), new: schedule('new'), cancel: () => cancel('k') };
+    return runOn(client, [...program.split(', ').flatMap((step) => [pause, steps[step] ?? step]), 'COMMIT']);
+  });
+  await sendonce.outbox.makeDue();
+  await sendonce.idle();
+  expect(kafka.records('invoices', { format: 'text' }).map(({ value }) => value)).toEqual(expected);
 });
 
 it('an event stays with its transaction while a schema validates it', async () => {

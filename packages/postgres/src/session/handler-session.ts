@@ -190,10 +190,10 @@ export class HandlerSession implements RunnerSession {
    * Returns the connection to whose transaction the caller's `publish` or `cancel` belongs, if that names no transaction and was
    * given a client on the connection `publisher`. `topic` is that of the events, or `null` for a `cancel`.
    */
-  placeEvent(publisher: LogicalConnection, topic: string | null): LogicalConnection {
+  placeEvent(publisher: LogicalConnection, topic: string | null, keys: unknown[] = []): LogicalConnection {
     return this.#closed
       ? publisher
-      : this.#runner.placeEvent(publisher, this.#origins.of(this.#host.callerMark), topic);
+      : this.#runner.placeEvent(publisher, this.#origins.of(this.#host.callerMark), topic, keys);
   }
 
   /**
@@ -302,6 +302,7 @@ export class HandlerSession implements RunnerSession {
         settle = reject;
         outcome = error;
       }
+      request.connection.pendingRequests--;
       const { turns } = this.#runner;
       if (turns.hasUnmarked)
         await this.#origins.deliver(turns.originAfter(request), settle.bind(null, outcome as never));
@@ -314,6 +315,7 @@ export class HandlerSession implements RunnerSession {
       this.#queue.leave(request);
     };
     request.origin = this.#origins.of(request.mark);
+    request.connection.pendingRequests++;
     const waiting = this.#queue.enter(request);
     void (waiting === undefined ? turn() : measured(waiting, request.mark).then(turn));
     return promise;

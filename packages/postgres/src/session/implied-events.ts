@@ -8,15 +8,20 @@
  * client through which it was published, and is reported if such a transaction rolls back. If that had written before, its rollback undoes
  * the event too, and fails the attempt. Beside a nested transaction, released programs rely on success, so there the event is added again.
  *
+ * In doubt an event survives, so a cancel of unknown origin is treated the other way round: it joins a nested transaction that may be awaiting
+ * it, and is undone with that. Only the cancel of an event that the same rollback would spare is spared too.
+ *
  * Reports wait for the handler's success, because an event that a later failure undoes anyway is of no concern.
  */
 import type { Finding } from '../model/finding.ts';
 import type { InnerTransactions } from './inner-transactions.ts';
 import { isWithin, LogicalConnection, type Origin, tick } from './logical-connection.ts';
 import { markedAround } from './origins.ts';
+import type { Turns } from './turns.ts';
 
 interface ImpliedEvent {
   readonly what: string;
+  readonly keptKeys: readonly unknown[];
   readonly madeAt: number;
   /** The connection of the client through which the event was published. */
   readonly publisher: LogicalConnection;
@@ -28,10 +33,12 @@ interface ImpliedEvent {
 
 export class ImpliedEvents {
   readonly #inner: InnerTransactions;
+  readonly #turns: Turns;
   #events: ImpliedEvent[] = [];
 
-  constructor(inner: InnerTransactions) {
+  constructor(inner: InnerTransactions, turns: Turns) {
     this.#inner = inner;
+    this.#turns = turns;
   }
 
   /** The events that a rollback has dropped, or has spared although they may be its transaction's. */
@@ -39,17 +46,31 @@ export class ImpliedEvents {
     return this.#events.flatMap(({ finding: kind, what }) => (kind === null ? [] : { kind, what }));
   }
 
-  /** Returns the connection on which an event must be added. `topic` is `null` for a `cancel`. */
-  place(publisher: LogicalConnection, origin: Origin | null, topic: string | null): LogicalConnection {
+  /** Returns the connection on which an event must be added. `topic` is `null` for a `cancel`, and `keys` are idempotency keys. */
+  place(publisher: LogicalConnection, origin: Origin | null, topic: string | null, keys: unknown[]): LogicalConnection {
     const what = topic === null ? 'a cancel' : `an event for "${topic}"`;
     let known = origin;
     while (known !== null && !known.hasTransaction) known = known.parent;
-    const found = known?.connection ?? publisher;
+    const nestedAt = known?.mark === null ? null : this.#inner.nestedAt();
+    const isKept = nestedAt !== null && (topic !== null || this.#hasKept(keys[0], nestedAt));
+    const found = (nestedAt === null || isKept ? null : this.#idleNested(origin)) ?? known?.connection ?? publisher;
     const canJoin =
       !isWithin(publisher, found) && isWithin(found, publisher.parent) && !this.#inner.ownerOf(found)?.modes.readOnly;
-    this.#events.push({ what, madeAt: tick(), publisher, origin, owner: canJoin ? found : null, finding: null });
-    if (canJoin) return found;
-    return known?.mark !== null && this.#inner.hasNested ? new LogicalConnection(publisher, true) : publisher;
+    const owner = canJoin ? found : null;
+    const keptKeys = isKept && !canJoin ? keys : [];
+    this.#events.push({ what, keptKeys, madeAt: tick(), publisher, origin, owner, finding: null });
+    return owner ?? (isKept ? new LogicalConnection(publisher, true) : publisher);
+  }
+
+  #hasKept(idempotencyKey: unknown, since: number): boolean {
+    return this.#events.some(({ madeAt, keptKeys }) => madeAt > since && keptKeys.includes(idempotencyKey));
+  }
+
+  /** Returns the connection of the only transaction that code of this origin may be in, if that is idle in a nested transaction. */
+  #idleNested(origin: Origin | null): LogicalConnection | null {
+    const [only, other] = this.#turns.open.filter((each) => each.hasTransaction && mayBeIn(origin, each));
+    if (other !== undefined || only?.connection.pendingRequests !== 0) return null;
+    return this.#inner.nestedAt(only.connection) === null ? null : only.connection;
   }
 
   /** Records that `transaction`, or the handler's own if that is `null`, has undone its work since the logical time `since`. */

@@ -115,9 +115,11 @@ export class InnerTransactions {
     return this.#open.length > 0;
   }
 
-  /** Whether the code has set a savepoint in an inner transaction, as ORMs do for a nested one. */
-  get hasNested(): boolean {
-    return [...this.#stack, ...this.#lifted].some((each) => each.owner !== null && !each.isBegin && !each.isReleased);
+  /** Returns when the newest open nested transaction (the code's savepoint in an inner one) began, on this or any connection, or `null`. */
+  nestedAt(connection?: LogicalConnection): number | null {
+    const nested = [...this.#stack, ...this.#lifted].filter((each) => each.owner && !each.isBegin && !each.isReleased);
+    const times = nested.flatMap(({ owner, setAt }) => (connection && owner!.connection !== connection ? [] : setAt));
+    return times.length === 0 ? null : Math.max(...times);
   }
 
   get isUnused(): boolean {

@@ -28,6 +28,8 @@ export class LogicalConnection {
   onLateUse: ((error: Error) => void) | null = null;
   /** How many requests on this connection contain a BEGIN and have not ended yet. */
   queuedBegins = 0;
+  /** How many requests on this connection are queued or running. */
+  pendingRequests = 0;
   /** How many requests with a ROLLBACK or ROLLBACK TO have been made on this connection. */
   rollbacks = 0;
   /** Whether the last statement on this connection ended an inner transaction. */

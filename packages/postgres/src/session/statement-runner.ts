@@ -68,10 +68,15 @@ export class StatementRunner {
   }
 
   /** Returns the connection to whose transaction an event belongs that names none (see implied-events.ts). */
-  placeEvent(publisher: LogicalConnection, origin: Origin | null, topic: string | null): LogicalConnection {
+  placeEvent(
+    publisher: LogicalConnection,
+    origin: Origin | null,
+    topic: string | null,
+    keys: unknown[],
+  ): LogicalConnection {
     if (!this.#inner.hasOpen) return publisher;
-    this.#impliedEvents ??= new ImpliedEvents(this.#inner);
-    return this.#impliedEvents.place(publisher, origin, topic);
+    this.#impliedEvents ??= new ImpliedEvents(this.#inner, this.turns);
+    return this.#impliedEvents.place(publisher, origin, topic, keys);
   }
 
   reportEvents(): void {
