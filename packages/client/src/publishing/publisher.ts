@@ -119,17 +119,18 @@ export class Publisher {
     options: CancelOptions,
     client: OutboxClient | undefined,
     topic: string | null,
+    idempotencyKeys: unknown[],
   ): OutboxClient | undefined {
     // An explicit `transaction: undefined` is a mistake, and the events must not silently commit by themselves. So an empty object is
     // passed instead, which the outbox refuses with a clear error.
     if ('transaction' in options) return options.transaction ?? ({} as OutboxClient);
     const canJoin = client === undefined && this.#joinable(({ isRunning }) => isRunning) !== null;
-    return clientForEvents(canJoin ? (Attempt.joinableClient() as OutboxClient) : client, topic);
+    return clientForEvents(canJoin ? (Attempt.joinableClient() as OutboxClient) : client, topic, idempotencyKeys);
   }
 
   async publish(events: OutgoingEvents, options: PublishOptions = {}, client?: OutboxClient): Promise<void> {
     checkFields('publish', options, ['transaction', 'message']);
-    const transaction = this.#transactionOf(options, client, topicOf(events));
+    const transaction = this.#transactionOf(options, client, topicOf(events), idempotencyKeysOf(events));
     const { message } = options;
     const valid = isValidating(events) ? await this.#validated(events, transaction) : events;
     const records = recordsOf(valid, handledMessages()?.headers);
@@ -191,7 +192,7 @@ export class Publisher {
     checkFields('cancel', options, ['transaction']);
     if (this.#postgres === null) throw needsPostgres('cancel');
     const { outbox } = this.#postgres;
-    const transaction = this.#transactionOf(options, client, null);
+    const transaction = this.#transactionOf(options, client, null, [idempotencyKey]);
     if (transaction !== undefined) return outbox.cancel(transaction, idempotencyKey);
     return this.#ownTransaction(this.#postgres, ({ client: own }) => outbox.cancel(own, idempotencyKey));
   }
@@ -277,6 +278,10 @@ function describe({ topic, key, headers }: OutboxRecord): string {
 function topicOf(events: OutgoingEvents): string {
   const { topic } = Object(Array.isArray(events) ? events[0] : events) as { readonly topic?: unknown };
   return typeof topic === 'string' ? topic : '';
+}
+
+function idempotencyKeysOf(events: OutgoingEvents): unknown[] {
+  return (Array.isArray(events) ? events : [events]).map((event) => Object(event).idempotencyKey);
 }
 
 function needsPostgres(what: string): ConfigError {
