@@ -54,7 +54,7 @@ export function joined<
   else if (has('createQueryRunner')) joinTypeorm(database);
   else if (has('getQueryInterface')) joinSequelize(database);
   else if (has('queryBuilder') && has('raw')) joinKnex(database);
-  else if (has('txIf') && '$pool' in database) joinPgPromise(database);
+  else if (has('txIf') && '$pool' in database) return joinPgPromise(database) ? database : joinedPool(database);
   else if (has('connect') && has('query') && !has('escapeLiteral')) return joinedPool(database);
   else
     invalid(
