@@ -64,6 +64,15 @@ describe('Postgres', () => {
     expect(await search(store, 'ledger')).toBe('present');
   });
 
+  it("finds the keys of a group that has left scope: 'namespace', among another's tenants", async () => {
+    const { store, add } = await open();
+    await add('audit', ofTenants(500));
+    await search(store, 'audit', true);
+    await using dedup = createDeduplicator({ store, namespace: 'ledger', scope: 'namespace' });
+    await dedup.process(messageOf('orders/x'), () => {});
+    expect(await search(store, 'ledger')).toBe('present');
+  });
+
   it('finds a format 1 key behind many tenants', async () => {
     const { store, add } = await open();
     await add('ledger', [...ofTenants(500), 'payment-1']);
@@ -113,6 +122,23 @@ describe('Redis', () => {
     const { client, store } = await open();
     await client.set('sendonce:bücher\0a', 'D');
     expect([await search(store, 'audit'), await search(store, 'bücher')]).toEqual(['absent', 'present']);
+  });
+
+  it.for(['+script', '-script'])('searches as a user with -pexpire and %s', async (rule) => {
+    const { client, store } = await open();
+    await client.acl('SETUSER', 'default', '-pexpire', rule);
+    expect([await search(store, 'audit'), await search(store, 'ledger')]).toEqual(['absent', 'absent']);
+  });
+
+  it("finds the keys of a group that has had scope: 'namespace' since another namespace's search", async () => {
+    const { store } = await open();
+    await search(store, 'audit');
+    const handledWith: string[] = [];
+    for (const scope of ['namespace', 'topic'] as const) {
+      await using dedup = createDeduplicator({ store, namespace: 'ledger', scope });
+      await dedup.process(messageOf('a'), () => void handledWith.push(scope));
+    }
+    expect([handledWith, await search(store, 'ledger')]).toEqual([['namespace'], 'present']);
   });
 
   it('searches all keys again after the first release has used the server, also once its script is gone', async () => {

@@ -91,6 +91,7 @@ export class LegacyMode {
         namespace,
         retentionMs,
         scopedKey: legacyKeys === 'auto' ? scopedKeyPattern(scope) : null,
+        isUnscoped: legacyKeys === 'auto' && scopedKeyPattern(scope) === null,
         decide: this.#messages >= trialMessages,
         signal,
       });

@@ -73,6 +73,19 @@ FROM (SELECT max(applied_at) AS set_up_at FROM ${versions} WHERE version = 1) fi
   return save(exists.join(' OR '), scopedKey);
 }
 
+/** Records that a namespace gets keys without a prefix, as an outdated search that found some. Its next search then scans. */
+export async function noteUnscoped(
+  send: Query,
+  { surveys }: { surveys: string },
+  { namespace }: LegacyKeysQuery,
+): Promise<void> {
+  await send(
+    `INSERT INTO ${surveys} SELECT $1::text, true, '-infinity' WHERE NOT EXISTS (SELECT FROM ${surveys} WHERE namespace = $1 AND has_legacy_keys)
+ON CONFLICT (namespace) DO UPDATE SET has_legacy_keys = true, surveyed_at = excluded.surveyed_at`,
+    [namespace],
+  );
+}
+
 const isOwnOriginal = `namespace = $1 AND note IS DISTINCT FROM '${aliasNote}'`;
 
 const answerOf = (found: unknown): LegacyKeysAnswer => ({ keys: found === 'true' ? 'present' : 'absent' });

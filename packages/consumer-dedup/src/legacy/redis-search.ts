@@ -2,7 +2,8 @@
 //
 // Redis has no ordered index, so a search of one namespace scans the names of all keys on the server. To do that only once, a complete scan
 // leaves a census: the list of the namespaces that had names in the earlier form. A namespace that is not in the census, such as a new
-// group's, is then searched with a single SCAN on each node. The census is dropped when the format 1 release has used the server.
+// group's, is then searched with a single SCAN on each node. The census is dropped when the format 1 release has used the server, and is
+// ignored by a namespace that has had `scope: 'namespace'`. Only GET and SET touch it, which a restricted user may already run.
 
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
 import { aliasNote } from './alias.ts';
@@ -23,7 +24,7 @@ interface Heads {
 interface Search {
   /** The prefix of the names to search. */
   readonly prefix: string;
-  /** The name of the census for this kind of search, or `null` if the earlier release may be adding keys. */
+  /** The name of the census for this kind of search, or `null` if keys may have been added since. */
   readonly census: string | null;
   isCandidate(key: string): boolean;
 }
@@ -51,8 +52,17 @@ export class LegacyKeySearch {
    * Records that an application without an ioredis `keyPrefix` owns this namespace. An application with a `keyPrefix` then does not mistake
    * these keys for ones that it once wrote without its prefix.
    */
-  async register({ namespace, retentionMs }: LegacyKeysQuery): Promise<void> {
-    await this.#client.callBuffer('set', this.#marker('owner', namespace), '', 'PX', 2 * retentionMs + 60_000);
+  register(query: LegacyKeysQuery): Promise<void> {
+    return this.#mark('owner', query);
+  }
+
+  /** Records that the namespace gets keys without a prefix, of which an earlier census knows nothing. */
+  noteUnscoped(query: LegacyKeysQuery): Promise<void> {
+    return this.#mark('unscoped', query);
+  }
+
+  async #mark(kind: string, { namespace, retentionMs }: LegacyKeysQuery): Promise<void> {
+    await this.#client.callBuffer('set', this.#marker(kind, namespace), '', 'PX', 2 * retentionMs + 60_000);
   }
 
   /**
@@ -70,9 +80,11 @@ export class LegacyKeySearch {
       (await this.#mayHaveRunFormat1());
     return this.#remembered(isSuspect ? 'format1' : 'format1-unused', query, async () => {
       const census = this.#marker('census', scopedKey);
-      if (isSuspect) await this.#client.callBuffer('pexpire', census, 0);
+      if (isSuspect) await this.#client.callBuffer('set', census, '', 'PX', 1, 'XX');
+      const isStale =
+        isSuspect || (await this.#client.callBuffer('get', this.#marker('unscoped', query.namespace))) !== null;
       const isCandidate = (key: string): boolean => !scoped.test(key);
-      const found = await this.#search(query, { prefix: this.#prefix, census: isSuspect ? null : census, isCandidate });
+      const found = await this.#search(query, { prefix: this.#prefix, census: isStale ? null : census, isCandidate });
       if (found === 'found') return 'present';
       return found === 'empty' && isSuspect && !query.decide ? 'undecided' : 'absent';
     });
@@ -136,8 +148,8 @@ export class LegacyKeySearch {
     // A namespace is identified by the head of its keys' names. Latin-1 has one character for each byte.
     const ownHead = Buffer.from(this.#heads.keyHead(prefix, namespace)).toString('latin1');
     const prefixBytes = Buffer.byteLength(prefix);
-    const saved = census === null ? null : await this.#client.callBuffer('get', census);
-    const isCleared = saved !== null && !(JSON.parse(String(saved)) as string[]).includes(ownHead);
+    const saved = census === null ? '' : String((await this.#client.callBuffer('get', census)) ?? '');
+    const isCleared = saved !== '' && !(JSON.parse(saved) as string[]).includes(ownHead);
     const listed = new Set<string>();
     let seen: 'others' | 'empty' = 'empty';
     for await (const names of this.#scan(prefix, !isCleared, signal)) {
@@ -153,7 +165,7 @@ export class LegacyKeySearch {
     }
     if (census === null) return seen;
     const keepMs = retentionMs + censusMarginMs;
-    if (isCleared) await this.#client.callBuffer('pexpire', census, keepMs);
+    if (isCleared) await this.#client.callBuffer('set', census, saved, 'PX', keepMs, 'XX');
     else await this.#client.callBuffer('set', census, JSON.stringify([...listed]), 'PX', keepMs);
     return seen;
   }

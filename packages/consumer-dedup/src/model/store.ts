@@ -76,6 +76,8 @@ export interface LegacyKeysQuery {
    * `null`, the store need not search for format 1 keys.
    */
   readonly scopedKey: string | null;
+  /** Whether the consumer itself stores keys without a prefix, which a search must find once the namespace has another `scope`. */
+  readonly isUnscoped?: boolean;
   /**
    * If true, the store must respond `present` or `absent`, not `undecided`. The consumer has then handled enough messages that it no longer
    * waits for format 1 keys to appear.

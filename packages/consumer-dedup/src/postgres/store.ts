@@ -10,7 +10,7 @@ import {
   Transactions,
 } from '@sendonce/postgres';
 import { checkOptions } from '../argument-checks.ts';
-import { findLegacyKeys } from '../legacy/postgres-search.ts';
+import { findLegacyKeys, noteUnscoped } from '../legacy/postgres-search.ts';
 import { StaleRun } from '../model/calls.ts';
 import { StoreSetupError, StoreUnavailableError } from '../model/errors.ts';
 import { reasonWithCodesOf, warn } from '../model/logger.ts';
@@ -273,6 +273,8 @@ SET LOCAL lock_timeout = ${lockMs}; ${sql}`;
   }
 
   async findLegacyKeys(query: LegacyKeysQuery): Promise<LegacyKeysAnswer> {
+    // The note matters only after a change of `scope`, and the next call repeats it, so its failure deserves no warning.
+    if (query.isUnscoped) await this.#own('', (send) => noteUnscoped(send, this.#names, query)).catch(() => {});
     if (query.scopedKey === null) return { keys: 'absent' };
     return this.#own('', (send) => findLegacyKeys(send, this.#names, migration1RanLast(this.#names), query));
   }

@@ -152,6 +152,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
     try {
       const warnings = this.#searchesUnprefixed ? await this.#findUnprefixed(query) : [];
       if (this.#client.keyPrefix === '') await this.#legacy.register(query);
+      if (query.isUnscoped) await this.#legacy.noteUnscoped(query);
       if (query.scopedKey === null) return { keys: 'absent', warnings };
       // A warning means that keys without `keyPrefix` were found. Such keys may also be in format 1 (without a topic or tenant), so report
       // format 1 as present for as long as they are read or written.
