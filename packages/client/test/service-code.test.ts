@@ -290,6 +290,9 @@ describe('D3: settings', () => {
       a: ({ publish }) => publish(order('a')),
       b: () => transaction((tx) => add('b2', '1', tx)),
       c: ({ client }) => add('c2', '1', client).then(() => under('reader', ignore)),
+      d: ({ client }) => client.query('UPDATE stock SET n = 1'),
+      e: ({ client, publish }) => client.query('UPDATE stock SET n = 1').then(() => publish(order('e'))),
+      f: ({ client, publish }) => add('f2', '1', client).then(() => publish(order('f'))),
     };
     for (const [id, next] of Object.entries(afterwards))
       await sendonce.transaction((context) =>
@@ -298,7 +301,21 @@ describe('D3: settings', () => {
     expect(await observed()).toEqual([
       'a1 tenant',
       ...['b1', 'b2', 'c1', 'c2'].map((id) => `${id} tenant, "$user", public`),
+      'd1 tenant',
+      'e1 tenant',
+      ...['f1', 'f2'].map((id) => `${id} tenant, "$user", public`),
     ]);
+  });
+
+  it('of a tenant commit under a role that may not use PL/pgSQL', async () => {
+    const { sendonce, transaction, pool, add, legs } = await setUp();
+    await pool.query('REVOKE USAGE ON LANGUAGE plpgsql FROM PUBLIC; GRANT ALL ON stock TO pg_monitor');
+    await sendonce.transaction(async ({ client }) => {
+      const write = 'SET LOCAL search_path = tenant; SET LOCAL ROLE pg_monitor; UPDATE public.stock SET n = 1';
+      await transaction((tx) => tx.query(write));
+      await add('a', '1', client);
+    });
+    expect(await legs()).toEqual(['a1']);
   });
 
   it('that two connections make alike are no conflict', async () => {

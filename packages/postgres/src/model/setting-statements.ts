@@ -8,6 +8,21 @@ export const searchPath = 'search_path';
 /** The values of `synchronous_commit`, from the weakest to the strongest. */
 const levels = ['off', 'local', 'remote_write', 'on', 'remote_apply'];
 
+const furtherPathSetting = 'sendonce.further_path';
+
+/**
+ * Runs the deferred triggers of writes under two search paths. A tenant's trigger may read the path itself, so they all run under the
+ * tenant's exact path first. Only if a name is not found there are they undone, and run again with the handler's path appended.
+ */
+export const runDeferredOnBothPaths: Statement = {
+  sql: `DO $$ BEGIN SET CONSTRAINTS ALL IMMEDIATE;
+EXCEPTION WHEN syntax_error_or_access_rule_violation THEN
+  PERFORM pg_catalog.set_config('${searchPath}', pg_catalog.concat_ws(', ', NULLIF(pg_catalog.current_setting('${searchPath}'), ''),
+    NULLIF(pg_catalog.current_setting('${furtherPathSetting}', true), '')), true);
+  SET CONSTRAINTS ALL IMMEDIATE;
+END $$`,
+};
+
 /** Returns a query with one column for each setting. */
 export function readSettings(names: readonly string[]): Statement {
   // We prefer SHOW, because a SELECT takes the transaction's snapshot. Above READ COMMITTED, reads after a later LOCK TABLE would then miss
@@ -31,10 +46,11 @@ function selectCurrent(_: string, at: number): string {
 }
 
 /**
- * Returns the query that sets `values` for the commit, or `null` if there is nothing to set. Two settings are combined, not replaced:
+ * Returns the query that sets `values` for the commit, or `null` if there is nothing to set.
  *
  * - `synchronous_commit` becomes the strongest of its current value and `durabilities`.
- * - `search_path` is followed by `furtherPath` if that is given. `null` stands for the current path.
+ * - `furtherPath` is stored for {@link runDeferredOnBothPaths}, and the column `has_further_path` says whether that may run. `null` stands for
+ *   the current path.
  */
 export function setForCommit(
   values: SettingValues,
@@ -45,16 +61,18 @@ export function setForCommit(
   const text = (value: string | null): string => `$${parameters.push(value)}::pg_catalog.text`;
   const current = (name: string): string => `pg_catalog.current_setting('${name}')`;
   const expressions = new Map<string, string>();
+  const hasFurtherPath = furtherPath !== undefined && values.has(searchPath);
+  // This expression comes first, because it may read the path that a later one replaces.
+  if (hasFurtherPath)
+    expressions.set(furtherPathSetting, furtherPath === null ? current(searchPath) : text(furtherPath));
   for (const [name, value] of values) if (name !== durability) expressions.set(name, text(value));
-  if (furtherPath !== undefined && expressions.has(searchPath)) {
-    const paths = [expressions.get(searchPath), furtherPath === null ? current(searchPath) : text(furtherPath)];
-    expressions.set(searchPath, `pg_catalog.concat_ws(', ', ${paths.map((path) => `NULLIF(${path}, '')`).join(', ')})`);
-  }
   const least = levels.findLastIndex((level) => durabilities.includes(level));
   if (least > 0) {
     const isWeaker = `${current(durability)} = ANY ('{${levels.slice(0, least).join()}}')`;
     expressions.set(durability, `CASE WHEN ${isWeaker} THEN '${levels[least]}' ELSE ${current(durability)} END`);
   }
   const setters = Array.from(expressions, ([name, value]) => `pg_catalog.set_config(${text(name)}, ${value}, true)`);
+  if (hasFurtherPath)
+    setters.push(`pg_catalog.has_language_privilege('plpgsql', 'USAGE')::pg_catalog.text AS has_further_path`);
   return setters.length === 0 ? null : { sql: `SELECT ${setters.join(', ')}`, values: parameters };
 }

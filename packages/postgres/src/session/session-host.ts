@@ -18,6 +18,8 @@ export interface SessionHost {
    * The session sets this when the handler uses a session-level advisory lock. The transaction then releases all such locks when it ends.
    */
   mayHoldSessionLocks: boolean;
+  /** The session sets this if deferred triggers may need a second search path (see model/setting-statements.ts). */
+  hasFurtherPath?: boolean;
   /** The innermost {@link CallbackMark} in the caller's async context, or `null` if there is none. */
   readonly callerMark: CallbackMark | null;
   isolationLevel(): Promise<IsolationLevel>;

@@ -56,7 +56,7 @@ export class LocalSettings {
 /**
  * Deferred triggers run when the handler's transaction commits, and not with the inner transaction that caused them. A trigger that checks a
  * tenant's rows would then find no tenant. So before the commit, each setting gets the value of the last transaction that wrote under it.
- * The commit is everyone's, though: it gets the strongest durability, and later writes need the handler's own search path too.
+ * The commit is everyone's, though: it gets the strongest durability, and later writes may need the handler's own search path too.
  */
 export class CommitSettings<Writer extends { readonly settings: LocalSettings | null }> {
   /** The transactions that have written and committed, the oldest first, each with the settings that the handler has not taken back since. */

@@ -93,7 +93,10 @@ export class StatementRunner {
   /** Restores the settings that deferred triggers need (see `CommitSettings`). Returns `undefined` if there are none to restore. */
   beforeCommit(): Promise<void> | undefined {
     const step = this.#inner.stepBeforeCommit();
-    return step === null ? undefined : this.#exec(step, null);
+    if (step === null) return undefined;
+    return this.#host.exec(step.sql, step.values).then(([row]) => {
+      this.#host.hasFurtherPath = row?.has_further_path === 'true';
+    });
   }
 
   /**

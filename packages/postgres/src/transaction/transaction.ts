@@ -22,6 +22,7 @@
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { endedEarly, explain, leaseLost } from '../model/classification.ts';
 import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
+import { runDeferredOnBothPaths } from '../model/setting-statements.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
 import { commit, type Row, resultsOf, type Statement, type Value } from '../model/statement.ts';
 import { keepLocksUntilEnd, releaseSessionLocks } from '../session/advisory-locks.ts';
@@ -96,6 +97,7 @@ export class Transaction<Client> implements SessionHost {
   changesSettings = false;
   holdsPoolSlot = false;
   mayHoldSessionLocks = false;
+  hasFurtherPath?: boolean = false;
   /**
    * How to begin the transaction again after an external call, or `null` if the handler cannot make calls. The deduplicator sets this
    * before the handler runs, and may then start the handler without calling `begin` first.
@@ -409,6 +411,8 @@ export class Transaction<Client> implements SessionHost {
     const own = this.#commitStatements.concat(this.writes.take(true));
     const changes = own.length > 0 || this.#changes?.mayOutlast ? this.#changes : null;
     const statements = changes === null ? [] : [runDeferred].concat(restoreRole(this.#role, changes));
+    // This takes the place of `runDeferred`, since a second run in one request would give the outbox's rows their IDs early.
+    if (this.hasFurtherPath) statements[0] = runDeferredOnBothPaths;
     if (this.mayHoldSessionLocks) statements.push(keepLocksUntilEnd, releaseSessionLocks);
     const firstOwn = statements.length;
     const committed = statements.push(...own, closeGuard, commit);
