@@ -45,7 +45,6 @@ export const internalSubpaths: Readonly<Record<string, readonly string[]>> = {
     'Acks',
     'BrokerMetadata',
     'ClusterMetadata',
-    'ConnectOptions',
     'CoordinatorKey',
     'lookUpCoordinator',
     'maxPartitions',

@@ -8,7 +8,6 @@ export const commentedSets: ReadonlySet<string> = new Set([
   'consumer/ReturnParkedOptions',
   'kafka-protocol/DecodeOptions',
   'kafka-protocol/FieldOptions',
-  'kafka-protocol/ConnectOptions',
   'kafka-protocol/MetadataOptions',
   'kafka-protocol/ProtocolRequestOptions',
   'kafka-protocol/RetryPolicyOptions',

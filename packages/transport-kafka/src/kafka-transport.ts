@@ -16,7 +16,6 @@ import {
 } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
-  type ConnectOptions,
   leadsAll,
   type MetadataOptions,
   type PartitionResult,
@@ -63,11 +62,6 @@ export function createKafkaTransport(options: KafkaTransportOptions): ProtocolTr
   return new KafkaTransport(resolveOptions(options));
 }
 
-interface Start {
-  readonly onProgress: ConnectOptions['onProgress'];
-  spareAfterMs: number;
-}
-
 export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
   readonly clientId: string;
@@ -80,8 +74,9 @@ export class KafkaTransport implements ProtocolTransport {
   readonly #anyBroker: AnyBroker;
   readonly #clock: Runtime;
   readonly #unresponsive: UnresponsiveLinks;
-  /** The `connect` calls that are waiting for a connection. */
-  readonly #starts = new Set<Start>();
+  /** How many `connect` calls are in their first and in their last try for a connection. */
+  readonly #tries = { first: 0, last: 0 };
+  #onConnectProgress: (() => void) | undefined;
   #spareAfterMs = Number.POSITIVE_INFINITY;
   #droppedForClusterId: string | undefined;
   #isClosed = false;
@@ -113,11 +108,19 @@ export class KafkaTransport implements ProtocolTransport {
     this.#unresponsive = new UnresponsiveLinks(this.#brokerLinks, this.#controlLinks, this.#anyBroker, this.#clock);
   }
 
-  async connect(signal?: AbortSignal, { callerTimeoutsMs = [], onProgress }: ConnectOptions = {}): Promise<void> {
+  // These two are bound, because a wrapper that does not know them may still inherit or copy them.
+  readonly noteCallerTimeout = (timeoutMs: number): void => {
+    this.#spareAfterMs = Math.min(this.#spareAfterMs, spareDelayMs(timeoutMs));
+  };
+
+  readonly onConnectProgress = (listener: () => void): void => {
+    this.#onConnectProgress = listener;
+  };
+
+  async connect(signal?: AbortSignal): Promise<void> {
     this.#assertOpen();
-    this.#spareAfterMs = Math.min(this.#spareAfterMs, spareDelayMs(callerTimeoutsMs));
     if (!signal) {
-      await this.#findServingBroker(onProgress);
+      await this.#findServingBroker();
       return;
     }
     const aborted = withResolvers<never>();
@@ -132,7 +135,7 @@ export class KafkaTransport implements ProtocolTransport {
     if (signal.aborted) onAbort();
     else signal.addEventListener('abort', onAbort, { once: true });
     try {
-      await Promise.race([aborted.promise, this.#findServingBroker(onProgress, signal)]);
+      await Promise.race([aborted.promise, this.#findServingBroker(signal)]);
     } finally {
       signal.removeEventListener('abort', onAbort);
     }
@@ -224,12 +227,11 @@ export class KafkaTransport implements ProtocolTransport {
   }
 
   /** Listeners serve ApiVersions before authentication, so only another request proves that a broker is usable. */
-  async #findServingBroker(onProgress: Start['onProgress'], signal?: AbortSignal): Promise<void> {
+  async #findServingBroker(signal?: AbortSignal): Promise<void> {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
       const isRetry = this.#anyBroker.hasTimedOut;
       try {
-        await this.#connectToAny(onProgress, signal);
-        onProgress?.();
+        await this.#connectToAny(signal);
         await this.#metadata([], false);
         return;
       } catch (error) {
@@ -241,19 +243,20 @@ export class KafkaTransport implements ProtocolTransport {
     }
   }
 
-  /** Callers need not retry a start, so a lost response must not fail it. The second try is the last, and therefore gets a spare. */
-  async #connectToAny(onProgress: Start['onProgress'], signal?: AbortSignal): Promise<void> {
-    const start: Start = { onProgress, spareAfterMs: Number.POSITIVE_INFINITY };
-    this.#starts.add(start);
+  /** Callers need not retry a start, so a lost response must not fail it. */
+  async #connectToAny(signal?: AbortSignal): Promise<void> {
     try {
-      await this.#controlLinks.connected(signal);
+      await this.#tryToConnect('first', signal);
     } catch (error) {
       if (!isKafkaOutage(error) || !hadSilentSetup(error)) throw error;
-      start.spareAfterMs = spareDelayMs([setupTimeouts(this.#options).handshakeTimeoutMs]);
-      await this.#controlLinks.connected(signal);
-    } finally {
-      this.#starts.delete(start);
+      await this.#tryToConnect('last', signal);
     }
+    this.#onConnectProgress?.();
+  }
+
+  async #tryToConnect(which: 'first' | 'last', signal?: AbortSignal): Promise<void> {
+    this.#tries[which]++;
+    await this.#controlLinks.connected(signal).finally(() => this.#tries[which]--);
   }
 
   /** Errors raised before sending become rejections, never synchronous throws. */
@@ -287,6 +290,7 @@ export class KafkaTransport implements ProtocolTransport {
     this.#assertOpen();
     const { runtime, reauthenticationThresholdMs, sasl } = this.#options;
     const mayAuthenticate = sasl !== undefined || this.#options.connectionOpener !== undefined;
+    const timeouts = setupTimeouts(this.#options);
     const link: BrokerLink = new BrokerLink({
       address,
       opener: this.#opener,
@@ -294,16 +298,18 @@ export class KafkaTransport implements ProtocolTransport {
       clock: this.#clock,
       clientId: this.#options.clientId,
       reportsAcceptance: this.#options.connectionOpener === undefined,
-      ...setupTimeouts(this.#options),
+      ...timeouts,
       probeTimeouts: setupTimeouts({ ...this.#options, limitsHandshake: false }),
       maxIdleMs: this.#options.connectionMaxIdleMs,
       usesSasl: mayAuthenticate,
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
-      spareAfterMs: () => Math.min(this.#spareAfterMs, ...Array.from(this.#starts, (start) => start.spareAfterMs)),
+      needsSpare: (stillMs) =>
+        stillMs >= this.#spareAfterMs || (this.#tries.last > 0 && stillMs >= spareDelayMs(timeouts.handshakeTimeoutMs)),
+      // A silent address accepts the last try as it did the first, which is no progress.
       onSetupProgress: () => {
-        for (const start of this.#starts) start.onProgress?.();
+        if (this.#tries.first > 0) this.#onConnectProgress?.();
       },
       onUnresponsive: () => this.#unresponsive.check(link),
     });

@@ -85,6 +85,16 @@ describe('a running producer', () => {
     expect(broker.accepted[0]!.destroyed).toBe(true);
   });
 
+  test('sends before its close times out although a response of the setup is lost', async () => {
+    const broker = new SharedBroker();
+    const producer = await broker.producer();
+    await broker.resetConnections();
+    broker.cluster.faults.loseReply({ api: 'apiVersions' });
+    const sending = producer.send(payment);
+    await broker.runtime.advance(15_000);
+    expect(await broker.secondsOf(Promise.all([sending, producer.close({ timeoutMs: 10_000 })]))).toBe(1);
+  });
+
   test('with a short timeout keeps a setup that was only slow', async () => {
     const broker = new SharedBroker();
     const producer = await broker.producer({ maxBlockMs: 20_000 });
@@ -140,6 +150,20 @@ describe('a start', () => {
     expect(await broker.secondsOf(unreachable(broker.transport(options).connect()))).toBe(seconds);
   });
 
+  test('reports no further progress once a silent address has accepted it', async () => {
+    const broker = new SharedBroker();
+    broker.loginMs = 600_000;
+    const transport = broker.transport({ connectionTimeoutMs: 8_000 });
+    const onProgress = vi.fn();
+    transport.onConnectProgress!(onProgress);
+    const failing = unreachable(transport.connect());
+    await broker.runtime.advance(100);
+    expect(onProgress).toHaveBeenCalled();
+    onProgress.mockClear();
+    await broker.runtime.runUntilSettled(failing);
+    expect(onProgress).not.toHaveBeenCalled();
+  });
+
   test('with connectionTimeoutMs survives one lost response', async () => {
     const broker = new SharedBroker();
     broker.cluster.faults.loseReply({ api: 'apiVersions' });
@@ -147,8 +171,8 @@ describe('a start', () => {
   });
 
   test.each([
-    [{}, 45],
-    [{ connectionTimeoutMs: 10_000 }, 15],
+    [{}, 46],
+    [{ connectionTimeoutMs: 10_000 }, 16],
   ])('with %j survives two lost responses', async (options, seconds) => {
     const broker = new SharedBroker();
     broker.cluster.faults.loseReply({ api: 'apiVersions', times: 2 });

@@ -192,7 +192,8 @@ function slowGzip(runtime: Runtime): CompressionCodec {
 function withFirstEpoch(transport: Transport, firstEpoch: number, { coverage }: World): Transport {
   let asked = 0;
   return {
-    connect: (...args) => transport.connect(...args),
+    noteCallerTimeout: transport.noteCallerTimeout,
+    connect: (signal) => transport.connect(signal),
     close: () => transport.close(),
     metadata: (topics) => transport.metadata(topics),
     produce: (brokerId, request) => transport.produce(brokerId, request),

@@ -58,7 +58,8 @@ export class SimulatedProcess {
   /** The transport as code in this process sees it. */
   wrap(transport: Transport): Transport {
     return {
-      connect: (...args) => this.#gate(transport.connect(...args)),
+      noteCallerTimeout: transport.noteCallerTimeout,
+      connect: (signal) => this.#gate(transport.connect(signal)),
       close: () => this.#gate(transport.close()),
       metadata: (topics, options) => this.#gate(transport.metadata(topics, options)),
       initProducerId: () => this.#gate(transport.initProducerId()),

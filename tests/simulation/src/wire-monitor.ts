@@ -71,7 +71,8 @@ export class WireMonitor {
 
   wrap(transport: Transport): Transport {
     return {
-      connect: (...args) => transport.connect(...args),
+      noteCallerTimeout: transport.noteCallerTimeout,
+      connect: (signal) => transport.connect(signal),
       close: () => transport.close(),
       metadata: (topics) => this.#watched(`metadata of ${topics.join(', ')}`, transport.metadata(topics)),
       initProducerId: () => this.#watched('initProducerId', transport.initProducerId()),

@@ -1,4 +1,11 @@
-import { platformRuntime, TransportError, within, withoutPauses } from '@sendonce/kafka-protocol/common';
+import {
+  isKafkaOutage,
+  platformRuntime,
+  type Runtime,
+  TransportError,
+  within,
+  withoutPauses,
+} from '@sendonce/kafka-protocol/common';
 import type { Transport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
 
@@ -14,31 +21,41 @@ const laterWaitMs = 1_000;
 /** Limits how long a client's `ensureTopics` and `consume` calls wait for their first connections. */
 export class StartWaits {
   readonly #producer: Producer;
-  readonly #clock = withoutPauses(platformRuntime);
+  readonly #clock: Runtime;
   #waitMs = firstWaitMs;
 
-  constructor(producer: Producer) {
+  constructor(producer: Producer, runtime: Runtime = platformRuntime) {
+    this.#clock = withoutPauses(runtime);
     this.#producer = producer;
   }
 
   /** Connects the transport, or rejects as a refused connection would if Kafka stays silent. */
   readonly connect = async (transport: Transport): Promise<void> => {
+    try {
+      await this.#connectUnlessSilent(transport);
+      this.#waitMs = firstWaitMs;
+    } catch (error) {
+      if (isKafkaOutage(error)) this.#waitMs = laterWaitMs;
+      throw error;
+    }
+  };
+
+  async #connectUnlessSilent(transport: Transport): Promise<void> {
     let progressAtMs = this.#clock.monotonicMs();
     const onProgress = (): void => {
       progressAtMs = this.#clock.monotonicMs();
     };
     const leftMs = (): number => progressAtMs + this.#waitMs - this.#clock.monotonicMs();
-    const connecting = transport.connect(undefined, { onProgress });
+    transport.onConnectProgress?.(onProgress);
+    const connecting = transport.connect();
     while (!(await within(Math.max(1, leftMs()), connecting, this.#clock))) {
       if (this.#producer.health().canSend) onProgress();
       if (leftMs() > 0) continue;
-      this.#waitMs = laterWaitMs;
       throw new TransportError('No broker has responded yet.', {
         sent: 'no',
         kind: 'unreachable',
         code: 'NO_BROKER_REACHABLE',
       });
     }
-    this.#waitMs = firstWaitMs;
-  };
+  }
 }

@@ -9,7 +9,6 @@ export type {
   Acks,
   BrokerMetadata,
   ClusterMetadata,
-  ConnectOptions,
   MetadataOptions,
   PartitionMetadata,
   PartitionResult,

@@ -145,21 +145,6 @@ export interface MetadataOptions {
   readonly allowAutoTopicCreation?: boolean | undefined;
 }
 
-/** The options of {@link Transport.connect}. A transport may ignore them. */
-export interface ConnectOptions {
-  /**
-   * The caller's own timeouts, which include the time for connecting, now and later. The transport then tries to recover from a lost
-   * response of a connection's setup before they end.
-   * @defaultValue none: such a response is awaited until the setup times out
-   */
-  readonly callerTimeoutsMs?: readonly number[] | undefined;
-  /**
-   * Called after each step of the connection's setup, so that the caller can tell a slow broker from a silent one.
-   * @defaultValue none
-   */
-  readonly onProgress?: (() => void) | undefined;
-}
-
 // The items are rules T1 to T4, in order, and the conformance suite is rule T5.
 /**
  * Sends requests to a cluster and returns the responses. It makes no delivery decisions:
@@ -190,8 +175,19 @@ export interface Transport {
    * @defaultValue none: a consumer's spans name no client
    */
   readonly clientId?: string | undefined;
+  /**
+   * Announces a timeout of the caller that includes the time for connecting. From then on, the transport tries to recover from a lost
+   * response of a connection's setup before the shortest such timeout ends.
+   * @defaultValue none: such a response is awaited until the setup times out
+   */
+  readonly noteCallerTimeout?: ((timeoutMs: number) => void) | undefined;
+  /**
+   * Sets the listener for the steps of {@link connect}, by which a caller can tell a slow broker from a silent one.
+   * @defaultValue none: a broker counts as silent until `connect` resolves
+   */
+  readonly onConnectProgress?: ((listener: () => void) => void) | undefined;
   /** Opens the connections needed for {@link metadata}. Rejects with `TransportError` if no broker is reachable. */
-  connect(signal?: AbortSignal, options?: ConnectOptions): Promise<void>;
+  connect(signal?: AbortSignal): Promise<void>;
   /** Closes every connection; pending requests reject. Never rejects, may be called twice. */
   close(): Promise<void>;
   /** The cluster's brokers, and the given topics with their leaders. A topic that is missing comes back with its error code. */

@@ -46,16 +46,14 @@ export function sharedTransport(
     }
   }
 
+  transport.noteCallerTimeout?.(transactionTimeoutMs);
   return {
     limits: transport.limits,
     get clusterId() {
       return transport.clusterId;
     },
-    connect: (signal, options) =>
-      transport.connect(signal, {
-        ...options,
-        callerTimeoutsMs: [...(options?.callerTimeoutsMs ?? []), transactionTimeoutMs],
-      }),
+    noteCallerTimeout: (timeoutMs) => transport.noteCallerTimeout?.(timeoutMs),
+    connect: (signal) => transport.connect(signal),
     close: async () => {},
     initProducerId: () => transport.initProducerId(),
 

@@ -337,12 +337,12 @@ export class SessionProducer extends Producer {
   async #connect(signal: AbortSignal): Promise<void> {
     const { clientId, runtime, transport, waitForBrokersMs } = this.#options;
     const { deliveryTimeoutMs, maxBlockMs, transactionTimeoutMs } = this.#options;
-    const callerTimeoutsMs = [deliveryTimeoutMs, maxBlockMs, transactionTimeoutMs];
+    for (const ms of [deliveryTimeoutMs, maxBlockMs, transactionTimeoutMs]) transport.noteCallerTimeout?.(ms);
     const who = `The producer ${clientId}`;
     const attempts = new StartAttempts({ who, waitForBrokersMs, backoff: this.#options }, runtime);
     while (true) {
       try {
-        return await abortable(transport.connect(signal, { callerTimeoutsMs }), signal);
+        return await abortable(transport.connect(signal), signal);
       } catch (error) {
         signal.throwIfAborted();
         const { pauseMs, warning } = attempts.after(withClosedTransportRemedy(error));
@@ -402,6 +402,7 @@ export class SessionProducer extends Producer {
   async #close(timeoutMs: number): Promise<void> {
     if (this.#state === 'ready') {
       this.#moveTo('closing');
+      this.#options.transport.noteCallerTimeout?.(timeoutMs);
       await this.#deadlines.within(timeoutMs, this.flush());
     }
     if (this.#fatalError === null) {

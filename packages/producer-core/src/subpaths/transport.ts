@@ -27,7 +27,6 @@ export type {
   Acks,
   BrokerMetadata,
   ClusterMetadata,
-  ConnectOptions,
   MetadataOptions,
   PartitionMetadata,
   PartitionResult,

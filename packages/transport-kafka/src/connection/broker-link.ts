@@ -27,8 +27,8 @@ export interface LinkOptions extends SetupOptions {
   readonly maxIdleMs?: number | undefined;
   /** Replaces the timeouts of a probe's setup. Its failure drops a connection that may only be slow, so it is not meant to fail fast. */
   readonly probeTimeouts?: SetupTimeouts | undefined;
-  /** How long a setup that calls wait for may stand still before a spare joins it: see setup-race.ts. */
-  readonly spareAfterMs?: (() => number) | undefined;
+  /** Whether a spare joins a setup that calls wait for, after it has stood still for this long: see setup-race.ts. */
+  readonly needsSpare?: ((stillMs: number) => boolean) | undefined;
   /** Called after each step of a setup that calls wait for. */
   readonly onSetupProgress?: (() => void) | undefined;
   /** Called every two seconds while the broker responds on no connection of this link. */
@@ -217,17 +217,16 @@ export class BrokerLink {
   ): Promise<Connection> {
     const abort = new AbortController();
     this.#abort = abort;
-    const { clock, onUnresponsive, onSetupProgress, reportsAcceptance = false } = this.#options;
+    const { clock, onUnresponsive, onSetupProgress, needsSpare, reportsAcceptance = false } = this.#options;
     const setup = { ...this.#options, ...timeouts };
-    const spareAfterMs = this.#options.spareAfterMs?.() ?? Number.POSITIVE_INFINITY;
-    const needsSpare = this.#state.name === 'opening' && spareAfterMs < setup.handshakeTimeoutMs;
     const wrap = (opened: OpenConnection): Connection => this.#wrap(opened);
     try {
       const fresh = await raceSetups({
         clock,
         signal: abort.signal,
         reportsAcceptance,
-        spareAfterMs: needsSpare ? spareAfterMs : Number.POSITIVE_INFINITY,
+        needsSpare: (stillMs) =>
+          this.#state.name === 'opening' && stillMs < setup.handshakeTimeoutMs && needsSpare?.(stillMs) === true,
         attempt: (own, onProgress) => setUpConnection(setup, { clock, abort: own, wrap, onProgress }),
         onProgress: () => {
           if (this.#state.name !== 'opening') return;

@@ -16,9 +16,9 @@ const attemptEveryMs = checksPerAttempt * standstillMs;
 /** An opener that has reported nothing may already be logging in, so its attempts are limited. */
 const maxUnreportedAttempts = 3;
 
-/** Returns how long a setup may stand still before its spare starts. Timeouts that are too short for another attempt are ignored. */
-export function spareDelayMs(timeoutsMs: readonly number[]): number {
-  return Math.max(attemptEveryMs, Math.min(...timeoutsMs.filter((ms) => ms > attemptEveryMs)) / 2);
+/** Returns how long a setup may stand still before its spare starts. A timeout that is too short for another attempt gets none. */
+export function spareDelayMs(timeoutMs: number): number {
+  return timeoutMs > attemptEveryMs ? Math.max(attemptEveryMs, timeoutMs / 2) : Number.POSITIVE_INFINITY;
 }
 
 export interface SetupRace {
@@ -27,8 +27,8 @@ export interface SetupRace {
   readonly signal: AbortSignal;
   /** Whether an attempt reports progress as soon as the address accepts it. */
   readonly reportsAcceptance: boolean;
-  /** How long the accepted attempt may stand still before the spare starts. With `Infinity`, there is no spare. */
-  readonly spareAfterMs: number;
+  /** Whether the spare starts, now that the accepted attempt has stood still for this long. */
+  readonly needsSpare: (stillMs: number) => boolean;
   readonly attempt: (abort: AbortController, onProgress: () => void) => Promise<Connection>;
   /** A step of the accepted attempt has ended. */
   readonly onProgress: () => void;
@@ -38,16 +38,14 @@ export interface SetupRace {
 
 /** Resolves with the first ready connection. Only the accepted attempt's failure rejects, or before that the first's, since a limit may refuse the others. */
 export async function raceSetups(race: SetupRace): Promise<Connection> {
-  const { clock, signal, reportsAcceptance, spareAfterMs, attempt, onProgress, onStandstill } = race;
+  const { clock, signal, reportsAcceptance, needsSpare, attempt, onProgress, onStandstill } = race;
   const result = withResolvers<Connection>();
   const attempts: AbortController[] = [];
   let accepted: AbortController | null = null;
   let cancelCheck = (): void => {};
-  let cancelSpare = (): void => {};
-  let mayStartSpare = Number.isFinite(spareAfterMs);
+  let hasSpare = false;
   const end = (reason: unknown, except?: AbortController): void => {
     cancelCheck();
-    cancelSpare();
     for (const abort of attempts) if (abort !== except) abort.abort(reason);
   };
   const scheduleCheck = (count: number): void => {
@@ -56,12 +54,12 @@ export async function raceSetups(race: SetupRace): Promise<Connection> {
       scheduleCheck(count + 1);
       const mayTryAgain = accepted === null && (reportsAcceptance || attempts.length < maxUnreportedAttempts);
       if (count % checksPerAttempt === 0 && mayTryAgain) void start();
+      else if (accepted !== null && !hasSpare && needsSpare(count * standstillMs)) {
+        hasSpare = true;
+        void start();
+      }
       onStandstill();
     });
-  };
-  const startSpare = (): void => {
-    mayStartSpare = false;
-    void start();
   };
   const start = async (): Promise<void> => {
     const abort = new AbortController();
@@ -72,7 +70,6 @@ export async function raceSetups(race: SetupRace): Promise<Connection> {
         if (abort !== accepted) return;
         end(unneededError(), abort);
         scheduleCheck(1);
-        if (mayStartSpare) cancelSpare = scheduleLastCall(clock, spareAfterMs, startSpare);
         onProgress();
       });
       // Another attempt may have ended the race since this one's last check.

@@ -34,8 +34,8 @@ test('H5: a KIP-848 join that was retried while its connection opened is never s
   const request: ProtocolTransport['request'] = (brokerId, api, body, options) => {
     if (api.key === consumerGroupHeartbeat.key && Reflect.get(body, 'memberEpoch') === 0 && joins++ === 0) {
       network.set({ latencyMs: connectMs });
-      // Only the connection of this join is slow.
-      runtime.schedule(1_000, () => network.set({}));
+      // The slowness lasts until the transport has begun all of its attempts to connect.
+      runtime.schedule(9_000, () => network.set({}));
     }
     return transport.request(brokerId, api, body, options);
   };

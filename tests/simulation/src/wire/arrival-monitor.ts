@@ -41,7 +41,8 @@ export class ArrivalMonitor {
 
   wrap(transport: ProtocolTransport): ProtocolTransport {
     return {
-      connect: (...args) => transport.connect(...args),
+      noteCallerTimeout: transport.noteCallerTimeout,
+      connect: (signal) => transport.connect(signal),
       close: () => transport.close(),
       metadata: (topics, options) => transport.metadata(topics, options),
       initProducerId: () => transport.initProducerId(),

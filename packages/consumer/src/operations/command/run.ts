@@ -115,13 +115,15 @@ async function execute(
     }
   };
   const context: CommandContext = {
-    createTransport: () => createTransport({ onRequest }),
+    createTransport: () => {
+      const transport = createTransport({ onRequest });
+      transport.noteCallerTimeout?.(args.timeoutMs);
+      return transport;
+    },
     // Connecting takes several round trips before one shows how slow the brokers are, and the transport limits each. Only a shorter
     // `--timeout` applies to all of them together.
-    connect: (transport) => {
-      const connecting = transport.connect(signal, { callerTimeoutsMs: [args.timeoutMs] });
-      return args.timeoutMs < defaultRequestTimeoutMs ? connecting : withOwnTimeout(connecting);
-    },
+    connect: (transport) =>
+      args.timeoutMs < defaultRequestTimeoutMs ? transport.connect(signal) : withOwnTimeout(transport.connect(signal)),
     print: async (lines) => {
       isPrinting = true;
       const isRead = await print(stdout, lines);
