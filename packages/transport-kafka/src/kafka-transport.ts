@@ -77,7 +77,7 @@ export class KafkaTransport implements ProtocolTransport {
   /** How many `connect` calls are in their first and in their last try for a connection. */
   readonly #tries = { first: 0, last: 0 };
   #onConnectProgress: (() => void) | undefined;
-  #spareAfterMs = Number.POSITIVE_INFINITY;
+  readonly #spareAfterMs = { produce: Number.POSITIVE_INFINITY, other: Number.POSITIVE_INFINITY };
   #droppedForClusterId: string | undefined;
   #isClosed = false;
 
@@ -109,8 +109,9 @@ export class KafkaTransport implements ProtocolTransport {
   }
 
   // These two are bound, because a wrapper that does not know them may still inherit or copy them.
-  readonly noteCallerTimeout = (timeoutMs: number): void => {
-    this.#spareAfterMs = Math.min(this.#spareAfterMs, spareDelayMs(timeoutMs));
+  readonly noteCallerTimeout = (timeoutMs: number, except?: 'produce'): void => {
+    for (const kind of ['produce', 'other'] as const)
+      if (kind !== except) this.#spareAfterMs[kind] = Math.min(this.#spareAfterMs[kind], spareDelayMs(timeoutMs));
   };
 
   readonly onConnectProgress = (listener: () => void): void => {
@@ -306,7 +307,8 @@ export class KafkaTransport implements ProtocolTransport {
       checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
       needsSpare: (stillMs) =>
-        stillMs >= this.#spareAfterMs || (this.#tries.last > 0 && stillMs >= spareDelayMs(timeouts.handshakeTimeoutMs)),
+        stillMs >= this.#spareAfterMs[connection === produceConnection ? 'produce' : 'other'] ||
+        (this.#tries.last > 0 && stillMs >= spareDelayMs(timeouts.handshakeTimeoutMs)),
       // A silent address accepts the last try as it did the first, which is no progress.
       onSetupProgress: () => {
         if (this.#tries.first > 0) this.#onConnectProgress?.();

@@ -6,8 +6,6 @@ import { payment, SharedBroker } from './testkit/shared-broker.testkit.ts';
 const unreachable = (connecting: Promise<unknown>): Promise<void> =>
   expect(connecting).rejects.toMatchObject({ code: 'NO_BROKER_REACHABLE' });
 
-const shortTimeouts = [{ deliveryTimeoutMs: 20_000, requestTimeoutMs: 10_000 }, { maxBlockMs: 20_000 }];
-
 describe('fifty producers that share a broker which needs 400 ms for each login', () => {
   const clients = 50;
 
@@ -27,14 +25,17 @@ describe('fifty producers that share a broker which needs 400 ms for each login'
     expect(broker.cluster.records('payments')).toHaveLength(4 * clients);
   });
 
-  test('recover as soon with a short timeout, which adds one spare connection each', async () => {
+  test.each([
+    [{ maxBlockMs: 15_000 }, 1],
+    [{ deliveryTimeoutMs: 31_000 }, 2],
+  ])('recover as soon with %j, on at most %d new connections each', async (options, each) => {
     const broker = new SharedBroker();
     const producers: Producer[] = [];
-    while (producers.length < clients) producers.push(await broker.producer({ maxBlockMs: 15_000 }));
+    while (producers.length < clients) producers.push(await broker.producer(options));
     broker.loginMs = 400;
     await broker.resetConnections();
     expect(await broker.secondsOf(Promise.all(producers.map(sendThree)))).toBeLessThanOrEqual(30);
-    expect(broker.accepted.length).toBeLessThanOrEqual(2 * clients);
+    expect(broker.accepted.length).toBeLessThanOrEqual(each * clients);
   });
 
   test('start together with their two connections and at most two probes each', async () => {
@@ -76,13 +77,26 @@ describe('a running producer', () => {
     expect(await broker.secondsOf(producer.send(payment))).toBe(30);
   });
 
-  test.each(shortTimeouts)('with %j sends in time although a response of the setup is lost', async (options) => {
+  test.each([{ deliveryTimeoutMs: 20_000, requestTimeoutMs: 10_000 }])(
+    'with %j sends in time although a response of the setup is lost',
+    async (options) => {
+      const broker = new SharedBroker();
+      const producer = await broker.producer(options);
+      await broker.resetConnections();
+      broker.cluster.faults.loseReply({ api: 'apiVersions' });
+      expect(await broker.secondsOf(producer.send(payment))).toBe(10);
+      expect(broker.accepted[0]!.destroyed).toBe(true);
+    },
+  );
+
+  test('gets its metadata within maxBlockMs although a response of the setup is lost', async () => {
     const broker = new SharedBroker();
-    const producer = await broker.producer(options);
+    const { runtime } = broker;
+    const options = { transport: broker.transport(), maxBlockMs: 20_000, runtime, logger: () => {} };
+    const producer = await runtime.runUntilSettled(createProducer(options));
     await broker.resetConnections();
     broker.cluster.faults.loseReply({ api: 'apiVersions' });
     expect(await broker.secondsOf(producer.send(payment))).toBe(10);
-    expect(broker.accepted[0]!.destroyed).toBe(true);
   });
 
   test('sends before its close times out although a response of the setup is lost', async () => {
@@ -97,7 +111,7 @@ describe('a running producer', () => {
 
   test('with a short timeout keeps a setup that was only slow', async () => {
     const broker = new SharedBroker();
-    const producer = await broker.producer({ maxBlockMs: 20_000 });
+    const producer = await broker.producer({ deliveryTimeoutMs: 20_000, requestTimeoutMs: 19_000 });
     await broker.resetConnections();
     broker.cluster.faults.delay({ api: 'apiVersions', times: 2 }, { replyMs: 15_000 });
     expect(await broker.secondsOf(producer.send(payment))).toBe(15);

@@ -7,7 +7,7 @@ const outage = new TransportError('No broker could be reached.', { sent: 'no', c
 
 it.each([
   ['stays silent', [], 60, [10, 1]],
-  ['falls silent after two steps', [7, 14], 60, [24, 1]],
+  ['falls silent after two steps', [0.5, 7], 60, [17, 1]],
   ['is given up by the transport', [], 8, [8, 1]],
 ])('only the first call of a start waits for a broker that %s', async (_, steps: number[], failsAt, expected) => {
   const runtime = createSimulatedRuntime({ seed: 1 });

@@ -46,7 +46,8 @@ export class StartWaits {
       progressAtMs = this.#clock.monotonicMs();
     };
     const leftMs = (): number => progressAtMs + this.#waitMs - this.#clock.monotonicMs();
-    transport.onConnectProgress?.(onProgress);
+    // During a known outage, each silent address that accepts a connection would prolong every call.
+    if (this.#waitMs === firstWaitMs) transport.onConnectProgress?.(onProgress);
     const connecting = transport.connect();
     while (!(await within(Math.max(1, leftMs()), connecting, this.#clock))) {
       if (this.#producer.health().canSend) onProgress();

@@ -177,10 +177,10 @@ export interface Transport {
   readonly clientId?: string | undefined;
   /**
    * Announces a timeout of the caller that includes the time for connecting. From then on, the transport tries to recover from a lost
-   * response of a connection's setup before the shortest such timeout ends.
+   * response of a connection's setup before the shortest such timeout ends. `except` names requests that it does not limit.
    * @defaultValue none: such a response is awaited until the setup times out
    */
-  readonly noteCallerTimeout?: ((timeoutMs: number) => void) | undefined;
+  readonly noteCallerTimeout?: ((timeoutMs: number, except?: 'produce') => void) | undefined;
   /**
    * Sets the listener for the steps of {@link connect}, by which a caller can tell a slow broker from a silent one.
    * @defaultValue none: a broker counts as silent until `connect` resolves

@@ -52,7 +52,7 @@ export function sharedTransport(
     get clusterId() {
       return transport.clusterId;
     },
-    noteCallerTimeout: (timeoutMs) => transport.noteCallerTimeout?.(timeoutMs),
+    noteCallerTimeout: transport.noteCallerTimeout,
     connect: (signal) => transport.connect(signal),
     close: async () => {},
     initProducerId: () => transport.initProducerId(),

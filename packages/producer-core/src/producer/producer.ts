@@ -337,7 +337,8 @@ export class SessionProducer extends Producer {
   async #connect(signal: AbortSignal): Promise<void> {
     const { clientId, runtime, transport, waitForBrokersMs } = this.#options;
     const { deliveryTimeoutMs, maxBlockMs, transactionTimeoutMs } = this.#options;
-    for (const ms of [deliveryTimeoutMs, maxBlockMs, transactionTimeoutMs]) transport.noteCallerTimeout?.(ms);
+    for (const ms of [deliveryTimeoutMs, transactionTimeoutMs]) transport.noteCallerTimeout?.(ms);
+    transport.noteCallerTimeout?.(maxBlockMs, 'produce');
     const who = `The producer ${clientId}`;
     const attempts = new StartAttempts({ who, waitForBrokersMs, backoff: this.#options }, runtime);
     while (true) {
