@@ -1,9 +1,11 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { Redis } from 'ioredis';
 import pg from 'pg';
-import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
+import { bundleImports } from './bundled-imports.testkit.ts';
 import { extractExamples } from './extracted.ts';
 import { gettingStarted, result, run } from './run-example.testkit.ts';
 
@@ -38,11 +40,19 @@ afterAll(async () => {
 
 const extracted = extractExamples('docs-services');
 const runnable = extracted.filter(({ example }) => example.runs === 'with services');
+const [service, replacement] = extracted.filter(({ markdown }) => markdown === gettingStarted);
+const quickPGlite = import.meta.resolve('./quick-pglite.testkit.ts');
+
+beforeAll(() =>
+  bundleImports([service!.file, ...runnable.map(({ file }) => file)], join(dirname(service!.file), 'bundle')),
+);
 
 /** The variables that name Kafka, a new database and an empty Redis. */
 async function newServices() {
   const database = `example_${++databases}`;
   await pool.query(`CREATE DATABASE ${database}`);
+  // A database is removed much faster before the system has written its files to disk.
+  onTestFinished(async () => void (await pool.query(`DROP DATABASE ${database} WITH (FORCE)`)));
   const keys = new Redis(redis.url);
   await keys.flushall().finally(() => keys.disconnect());
   const { hostname, port, username } = new URL(postgres.url);
@@ -60,13 +70,13 @@ it.for(runnable.map(({ markdown, example, file }) => [`${markdown}:${example.lin
   '%s runs to its end with Kafka and Postgres',
   async ([, file]) => {
     const env = await newServices();
-    writeFileSync(file, readFileSync(file, 'utf8').replaceAll('localhost:9092', env.KAFKA_BROKERS));
+    const code = readFileSync(file, 'utf8').replaceAll('localhost:9092', env.KAFKA_BROKERS);
+    writeFileSync(file, code.replace("'@electric-sql/pglite'", `'${quickPGlite}'`));
     expect((await run(file, env)).stderr).toBe('');
   },
 );
 
 it('the first service runs on Kafka and Postgres, with its three lines replaced', async () => {
-  const [service, replacement] = extracted.filter(({ markdown }) => markdown === gettingStarted);
   const lines = replacement!.example.code.split('\n');
   const code = readFileSync(service!.file, 'utf8').replace(/^.*(?:PGlite|postgres\.close).*$/gm, () => lines.shift()!);
   const file = service!.file.replace(/\.ts$/, '-real.ts');
