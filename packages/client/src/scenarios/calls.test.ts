@@ -3,9 +3,9 @@ import { memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { type Call, UnprocessableError } from '../index.ts';
-import { billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
+import { billing, idsIn, order, start, useOwnSchema, usePGlite } from '../testkit/service.testkit.ts';
 
-const db = usePGlite({ dropsSchema: true });
+const db = usePGlite();
 const until = <T>(check: () => T) => vi.waitFor(check, { timeout: 15_000, interval: 10 });
 const keyed = (id: string) => ({ ...order(id), headers: { 'idempotency-key': `placed-${id}` } });
 const records = async () =>
@@ -277,6 +277,7 @@ describe('call', () => {
   });
 
   it('waits for its table instead of calling unrecorded', async () => {
+    await useOwnSchema(db);
     const { sendonce, kafka } = await start({ postgres: db });
     const work = vi.fn(() => 'ch_1');
     const consumer = await sendonce.consume({

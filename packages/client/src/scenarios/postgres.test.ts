@@ -4,13 +4,13 @@ import { createOutbox } from '@sendonce/outbox';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
-import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { createClient, transactionPool } from '../index.ts';
-import { bill, billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
+import { bill, billing, idsIn, order, start, useOwnSchema, usePGlite } from '../testkit/service.testkit.ts';
 import { expectSkip, expectWaitForDeploy } from '../testkit/typed-topics.testkit.ts';
 
-const postgres = usePGlite({ dropsSchema: true });
+const postgres = usePGlite();
 const schemasOf = async (table) =>
   (await postgres.query('SELECT schemaname FROM pg_tables WHERE tablename = $1', [table])).rows.flatMap(Object.values);
 
@@ -266,6 +266,8 @@ describe('a transaction', () => {
 });
 
 describe('the tables', () => {
+  beforeEach(() => useOwnSchema(postgres));
+
   it('go into the schema sendonce', async () => {
     await start({ postgres });
     expect([await schemasOf('sendonce_outbox'), await schemasOf('sendonce_dedup_state')]).toEqual([
@@ -339,6 +341,7 @@ describe('health and idle', () => {
   });
 
   it("starts the README's service while Kafka is down, and completes it when Kafka returns", async () => {
+    await useOwnSchema(postgres);
     const cluster = createMemoryCluster({ brokers: 1 });
     const address = await cluster.listen();
     onTestFinished(() => address.close());

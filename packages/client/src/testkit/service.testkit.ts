@@ -6,6 +6,7 @@ import { createClient } from '../index.ts';
 export const tables =
   'CREATE TABLE orders (id text PRIMARY KEY, total int); CREATE TABLE invoices (id text, total int)';
 
+const dropSchema = 'DROP SCHEMA IF EXISTS sendonce CASCADE';
 /** Deletes every row of sendonce's tables, except those that the migrations have written. */
 const deleteRows = `DO $$ DECLARE name text; BEGIN
   FOR name IN SELECT tablename FROM pg_tables WHERE schemaname = 'sendonce' AND tablename !~ '_(versions|state)$' LOOP
@@ -20,11 +21,17 @@ END $$`;
 export function usePGlite({ dropsSchema = false } = {}) {
   const db = new PGlite();
   beforeEach(async () => {
-    await db.exec(dropsSchema ? 'DROP SCHEMA IF EXISTS sendonce CASCADE' : deleteRows);
+    await db.exec(dropsSchema ? dropSchema : deleteRows);
     await db.exec(`DROP SCHEMA public CASCADE; CREATE SCHEMA public; ${tables}`);
   }, 60_000);
   afterAll(() => db.close());
   return db;
+}
+
+/** Does what `dropsSchema` does for the running test alone, and leaves none of its changes to the next one. */
+export async function useOwnSchema(db) {
+  await db.exec(dropSchema);
+  onTestFinished(() => db.exec(dropSchema));
 }
 
 export async function start(options = {}) {
