@@ -10,6 +10,7 @@ import {
 
 import { clients } from './clients/index.ts';
 import { type Figures, figuresOf, idOf, type SentRecord } from './figures.ts';
+import { LostSetups } from './lost-setups.ts';
 import { awaitedLater, injectBrokerFaults } from './service-faults.ts';
 import { joinHooks, type Trace } from './trace.ts';
 
@@ -34,6 +35,8 @@ export interface ChaosReport {
   readonly acknowledgedPerSecond: number;
   /** From the end of the last fault until nothing was pending, or until we stopped waiting. */
   readonly recoveryMs: number;
+  /** For how long after the last fault a connection setup could still be waiting for a lost response: see lost-setups.ts. */
+  readonly setupWaitMs: number;
   readonly faults: Readonly<Record<string, number>>;
 }
 
@@ -156,7 +159,11 @@ export async function runChaos(cluster: KafkaBehindProxy, options: ChaosOptions)
   const faultsBefore = new Map<string, number>(proxy.faults.counts);
   const over = new AbortController();
   const note = (text: string) => trace?.note(text);
-  proxy.faults.onFault = (kind, brokerId, apiKey) => note(`${kind} at broker ${brokerId}, request kind ${apiKey}`);
+  const lostSetups = new LostSetups();
+  proxy.faults.onFault = (kind, brokerId, apiKey, nth) => {
+    note(`${kind} at broker ${brokerId}, request kind ${apiKey}, number ${nth} of its connection`);
+    lostSetups.noteFault(kind, apiKey, nth, performance.now());
+  };
   proxy.faults.injectRandom(rates, { seed, maxDelayMs });
   const injecting = awaitedLater(injectBrokerFaults(cluster, seededRandom(seed ^ 0x5eed), over.signal, note));
   const startedMs = performance.now();
@@ -189,6 +196,7 @@ export async function runChaos(cluster: KafkaBehindProxy, options: ChaosOptions)
     audit: figuresOf(outcome, stored),
     acknowledgedPerSecond: Math.round(acknowledgedDuringFaults / ((faultsEndedMs - startedMs) / 1000)),
     recoveryMs,
+    setupWaitMs: lostSetups.waitLeftMs(faultsEndedMs),
     faults: Object.fromEntries([...brokerFaults, ...onTheWay]),
   };
 }

@@ -23,6 +23,7 @@ const result = (seed: number, lost: number, p99: number): ChaosResult => ({
   },
   acknowledgedPerSecond: 90 + seed,
   recoveryMs: 100,
+  setupWaitMs: 0,
   spans: 6_000,
   openSpans: 0,
   faults: { killed: seed },

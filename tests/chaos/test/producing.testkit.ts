@@ -25,7 +25,7 @@ export async function expectExactlyOnce(seed: number, minutes: number): Promise<
       failedUnknown: 0,
       pending: 0,
     });
-    expect(report.recoveryMs, what).toBeLessThan(longestRecoveryMs);
+    expect(report.recoveryMs, what).toBeLessThan(report.setupWaitMs + longestRecoveryMs);
     expect(spans.ended, `of ${spans.started} spans`).toBe(spans.started);
     expect(spans.byName.get('send'), what).toBe(minutes * 60 * rate);
     expect(spans.byName.get('attempt'), what).toBeGreaterThan(spans.byName.get('produce')!);

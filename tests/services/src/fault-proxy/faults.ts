@@ -145,8 +145,8 @@ export function seededRandom(seed: number): () => number {
 /** Faults ordered one by one, and faults at random. */
 export class FaultPlan {
   readonly counts = new Map<FaultKind, number>();
-  /** Called for each fault as it happens, for a trace. */
-  onFault: ((kind: FaultKind, brokerId: number, apiKey: number) => void) | undefined;
+  /** Called for each fault as it happens. `nth` is 1 for a connection's first request, and for the reply to that. */
+  onFault: ((kind: FaultKind, brokerId: number, apiKey: number, nth: number) => void) | undefined;
   readonly #requests = new Map<number, number>();
   readonly #releases: (() => void)[] = [];
   #rules: Rule[] = [];
@@ -203,12 +203,12 @@ export class FaultPlan {
     for (const release of this.#releases.splice(0)) release();
   }
 
-  next(direction: Direction, brokerId: number, apiKey: number): PlannedFault | undefined {
+  next(direction: Direction, brokerId: number, apiKey: number, nth: number): PlannedFault | undefined {
     if (direction === 'request') this.#requests.set(apiKey, this.requestsSeen(apiKey) + 1);
     const planned = this.#ordered(direction, brokerId, apiKey) ?? this.#atRandom(direction);
     if (planned) {
       this.counts.set(planned.kind, (this.counts.get(planned.kind) ?? 0) + 1);
-      this.onFault?.(planned.kind, brokerId, apiKey);
+      this.onFault?.(planned.kind, brokerId, apiKey, nth);
     }
     return planned;
   }

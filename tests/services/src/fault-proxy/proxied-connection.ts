@@ -24,6 +24,7 @@ export class ProxiedConnection {
   readonly #plan: FaultPlan;
   readonly #apiKeyByCorrelationId = new Map<number, number>();
   readonly #muted = { request: false, reply: false };
+  readonly #frames = { request: 0, reply: 0 };
   /** Requests that were read and not yet passed on. */
   #waitingRequests = 0;
   /** While the path stands still. */
@@ -111,7 +112,8 @@ export class ProxiedConnection {
       this.#waitingRequests--;
     }
     if (this.#muted[direction] || this.#isOver) return;
-    const fault = this.#plan.next(direction, this.brokerId, this.#apiKeyOf(frame, direction));
+    const nth = ++this.#frames[direction];
+    const fault = this.#plan.next(direction, this.brokerId, this.#apiKeyOf(frame, direction), nth);
     if (fault) await this.#passWithFault(fault, frame, to, direction);
     else to.write(frame);
   }
