@@ -57,6 +57,12 @@ it('a schema types the result of fetchJson, and options without one fit every re
   expectTypeOf((fetchJson: FetchJson) => fetchJson<string>('url', { schema })).toBeFunction();
 });
 
+it('fetchJson keeps its type parameter through a generic wrapper', () => {
+  const resultOf = (timed: <A extends unknown[], R>(work: (...args: A) => R) => (...args: A) => R, real: FetchJson) =>
+    timed(real)<{ id: string }>('url', { body: {} });
+  expectTypeOf(resultOf).returns.resolves.toEqualTypeOf<{ id: string }>();
+});
+
 it('a fake fetchJson that knows no schema compiles', () => {
   const fakesOf = (real: FetchJson): FetchJson[] => [
     async <T>() => ({}) as T,

@@ -24,17 +24,16 @@ export interface HttpCallContext extends CallContext {
  * if it is not JSON. `T` is checked only if you pass a `schema`.
  * @throws {FetchJsonError} if no response arrives, if its status is not in the 200s, or if it is not the JSON that a `schema` needs.
  */
-export type FetchJson = {
-  <T = unknown>(
-    url: string | URL,
-    init?: FetchJsonInit & {
-      /** A Standard Schema, as for `decode`, whose output is the result. JSON that does not match fails the event with `CALL_RESULT`. */
-      readonly schema?: ValueSchema<T> | undefined;
-    },
-  ): Promise<T>;
-  // `Parameters<FetchJson>` reads the last signature, and those options must fit every `T`.
-  <T = unknown>(url: string | URL, init?: FetchJsonInit): Promise<T>;
-};
+export type FetchJson = <T = unknown>(
+  url: string | URL,
+  // The plain options stand alone too, so that `Parameters<FetchJson>` fits every `T`. Overloads would lose `T` in a generic wrapper.
+  init?:
+    | FetchJsonInit
+    | (FetchJsonInit & {
+        /** A Standard Schema, as for `decode`, whose output is the result. JSON that does not match fails the event with `CALL_RESULT`. */
+        readonly schema?: ValueSchema<T> | undefined;
+      }),
+) => Promise<T>;
 
 /** The options of `fetch`. With a `body`, the method defaults to POST. Redirects are followed only with `redirect: 'follow'`. */
 export interface FetchJsonInit extends Omit<RequestInit, 'body'> {
