@@ -45,6 +45,7 @@ export const internalSubpaths: Readonly<Record<string, readonly string[]>> = {
     'Acks',
     'BrokerMetadata',
     'ClusterMetadata',
+    'ConnectionSetups',
     'CoordinatorKey',
     'lookUpCoordinator',
     'maxPartitions',

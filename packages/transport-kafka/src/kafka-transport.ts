@@ -33,7 +33,6 @@ import { ApiCall, submit } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
 import { canReset } from './connection/reset.ts';
-import { spareDelayMs } from './connection/setup-race.ts';
 import { ControlLinks, hadSilentSetup } from './control-links.ts';
 import { Logins } from './logins.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
@@ -46,6 +45,7 @@ import { type ProduceContext, produceRequest } from './protocol/produce.ts';
 import type { RequestSpec } from './protocol/request-spec.ts';
 import { showsCredentials } from './sasl/mechanisms.ts';
 import { setupTimeouts } from './setup-timeouts.ts';
+import { SetupWaits } from './setup-waits.ts';
 import { socketOpener } from './socket-opener.ts';
 import { TextGuard } from './text-guard.ts';
 import { tlsLimits } from './tls-options.ts';
@@ -66,6 +66,7 @@ export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
   readonly clientId: string;
   clusterId: string | undefined;
+  readonly setups = new SetupWaits();
   readonly #options: ResolvedOptions;
   readonly #opener: ConnectionOpener;
   readonly #produceContext: ProduceContext;
@@ -74,10 +75,6 @@ export class KafkaTransport implements ProtocolTransport {
   readonly #anyBroker: AnyBroker;
   readonly #clock: Runtime;
   readonly #unresponsive: UnresponsiveLinks;
-  /** How many `connect` calls are in their first and in their last try for a connection. */
-  readonly #tries = { first: 0, last: 0 };
-  #onConnectProgress: (() => void) | undefined;
-  readonly #spareAfterMs = { produce: Number.POSITIVE_INFINITY, other: Number.POSITIVE_INFINITY };
   #droppedForClusterId: string | undefined;
   #isClosed = false;
 
@@ -107,16 +104,6 @@ export class KafkaTransport implements ProtocolTransport {
     });
     this.#unresponsive = new UnresponsiveLinks(this.#brokerLinks, this.#controlLinks, this.#anyBroker, this.#clock);
   }
-
-  // These two are bound, because a wrapper that does not know them may still inherit or copy them.
-  readonly noteCallerTimeout = (timeoutMs: number, except?: 'produce'): void => {
-    for (const kind of ['produce', 'other'] as const)
-      if (kind !== except) this.#spareAfterMs[kind] = Math.min(this.#spareAfterMs[kind], spareDelayMs(timeoutMs));
-  };
-
-  readonly onConnectProgress = (listener: () => void): void => {
-    this.#onConnectProgress = listener;
-  };
 
   async connect(signal?: AbortSignal): Promise<void> {
     this.#assertOpen();
@@ -177,6 +164,7 @@ export class KafkaTransport implements ProtocolTransport {
   }
 
   produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
+    if (request.callerTimeoutMs !== undefined) this.setups.noteCallerTimeout(request.callerTimeoutMs);
     const spec = produceRequest(request, this.#produceContext);
     const link = this.#brokerLinks.existing(brokerId, produceConnection);
     if (request.mayBeCopied && link?.isRetrying) return produceWithCopies(this.#routeOf(brokerId, link, request, spec));
@@ -246,18 +234,13 @@ export class KafkaTransport implements ProtocolTransport {
 
   /** Callers need not retry a start, so a lost response must not fail it. */
   async #connectToAny(signal?: AbortSignal): Promise<void> {
+    const connect = (): Promise<unknown> => this.#controlLinks.connected(signal);
     try {
-      await this.#tryToConnect('first', signal);
+      await this.setups.track('first', connect);
     } catch (error) {
       if (!isKafkaOutage(error) || !hadSilentSetup(error)) throw error;
-      await this.#tryToConnect('last', signal);
+      await this.setups.track('last', connect);
     }
-    this.#onConnectProgress?.();
-  }
-
-  async #tryToConnect(which: 'first' | 'last', signal?: AbortSignal): Promise<void> {
-    this.#tries[which]++;
-    await this.#controlLinks.connected(signal).finally(() => this.#tries[which]--);
   }
 
   /** Errors raised before sending become rejections, never synchronous throws. */
@@ -306,13 +289,8 @@ export class KafkaTransport implements ProtocolTransport {
       reauthenticationThresholdMs,
       checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
-      needsSpare: (stillMs) =>
-        stillMs >= this.#spareAfterMs[connection === produceConnection ? 'produce' : 'other'] ||
-        (this.#tries.last > 0 && stillMs >= spareDelayMs(timeouts.handshakeTimeoutMs)),
-      // A silent address accepts the last try as it did the first, which is no progress.
-      onSetupProgress: () => {
-        if (this.#tries.first > 0) this.#onConnectProgress?.();
-      },
+      needsSpare: (stillMs) => this.setups.needsSpare(stillMs, connection, timeouts),
+      onSetupProgress: () => this.setups.noteStep(),
       onUnresponsive: () => this.#unresponsive.check(link),
     });
     return link;

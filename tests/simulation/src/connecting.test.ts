@@ -1,4 +1,4 @@
-import { createProducer, type Producer } from '@sendonce/producer-core';
+import { createProducer, type Producer, type ProtocolTransport, type Transport } from '@sendonce/producer-core';
 import type { ConnectionOpener } from '@sendonce/transport-kafka';
 import { describe, expect, test, vi } from 'vitest';
 import { payment, SharedBroker } from './testkit/shared-broker.testkit.ts';
@@ -138,6 +138,39 @@ describe('a running producer', () => {
   });
 });
 
+describe('a wrapper that knows only the members of 0.4.0', () => {
+  test('sends within a short delivery timeout although a response of the setup is lost', async () => {
+    const broker = new SharedBroker();
+    const inner = broker.transport();
+    const transport: Transport = {
+      connect: (signal) => inner.connect(signal),
+      close: () => inner.close(),
+      metadata: (topics) => inner.metadata(topics),
+      initProducerId: () => inner.initProducerId(),
+      produce: (brokerId, request) => inner.produce(brokerId, request),
+    };
+    const producer = await broker.producer({ transport, deliveryTimeoutMs: 20_000, requestTimeoutMs: 10_000 });
+    await broker.resetConnections();
+    broker.cluster.faults.loseReply({ api: 'apiVersions' });
+    expect(await broker.secondsOf(producer.send(payment))).toBe(10);
+  });
+
+  test('may take each function that is called for an operation that returns a promise', async () => {
+    const broker = new SharedBroker();
+    const ended = new Set<string>();
+    const transport = new Proxy(broker.transport(), {
+      get(inner, name: keyof ProtocolTransport) {
+        const member: unknown = inner[name];
+        if (typeof member !== 'function') return member;
+        return (...args: unknown[]) => member.apply(inner, args).finally(() => ended.add(name));
+      },
+    });
+    const producer = await broker.producer({ transport });
+    await broker.runtime.runUntilSettled(producer.close());
+    expect([...ended].sort()).toEqual(['close', 'connect', 'initProducerId', 'metadata', 'produce']);
+  });
+});
+
 describe('a start', () => {
   const sasl = { mechanism: 'scram-sha-256', username: 'billing', password: 'made-up' } as const;
 
@@ -169,7 +202,7 @@ describe('a start', () => {
     broker.loginMs = 600_000;
     const transport = broker.transport({ connectionTimeoutMs: 8_000 });
     const onProgress = vi.fn();
-    transport.onConnectProgress!(onProgress);
+    transport.setups!.onConnectProgress(onProgress);
     const failing = unreachable(transport.connect());
     await broker.runtime.advance(100);
     expect(onProgress).toHaveBeenCalled();

@@ -192,7 +192,7 @@ function slowGzip(runtime: Runtime): CompressionCodec {
 function withFirstEpoch(transport: Transport, firstEpoch: number, { coverage }: World): Transport {
   let asked = 0;
   return {
-    noteCallerTimeout: transport.noteCallerTimeout,
+    setups: transport.setups,
     connect: (signal) => transport.connect(signal),
     close: () => transport.close(),
     metadata: (topics) => transport.metadata(topics),

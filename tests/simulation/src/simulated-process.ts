@@ -58,7 +58,7 @@ export class SimulatedProcess {
   /** The transport as code in this process sees it. */
   wrap(transport: Transport): Transport {
     return {
-      noteCallerTimeout: transport.noteCallerTimeout,
+      setups: transport.setups,
       connect: (signal) => this.#gate(transport.connect(signal)),
       close: () => this.#gate(transport.close()),
       metadata: (topics, options) => this.#gate(transport.metadata(topics, options)),

@@ -71,7 +71,7 @@ export class WireMonitor {
 
   wrap(transport: Transport): Transport {
     return {
-      noteCallerTimeout: transport.noteCallerTimeout,
+      setups: transport.setups,
       connect: (signal) => transport.connect(signal),
       close: () => transport.close(),
       metadata: (topics) => this.#watched(`metadata of ${topics.join(', ')}`, transport.metadata(topics)),

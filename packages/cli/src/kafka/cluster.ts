@@ -59,7 +59,7 @@ export class Cluster implements AsyncDisposable {
     this.#session.onProgress('Connecting to Kafka');
     // Connecting takes several round trips, and the transport limits each. Only a shorter --timeout needs a timer of its own.
     const timeout = this.timeoutMs < defaultRequestTimeoutMs ? AbortSignal.timeout(this.timeoutMs) : undefined;
-    this.transport.noteCallerTimeout?.(this.timeoutMs);
+    this.transport.setups?.noteCallerTimeout(this.timeoutMs);
     await this.transport.connect(timeout).catch((error: unknown) => {
       const message = `No broker responded within ${this.#session.timeoutMs / 1_000} s.`;
       throw timeout?.aborted ? new SendonceError(message, { code: 'NO_BROKER_REACHABLE', cause: error }) : error;

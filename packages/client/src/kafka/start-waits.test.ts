@@ -13,7 +13,7 @@ it.each([
   const runtime = createSimulatedRuntime({ seed: 1 });
   const waits = new StartWaits({ health: () => ({ canSend: false }) } as never, runtime);
   const transport = {
-    onConnectProgress: (listener: () => void) => steps.map((at) => runtime.schedule(at * 1_000, listener)),
+    setups: { onConnectProgress: (listener: () => void) => steps.map((at) => runtime.schedule(at * 1_000, listener)) },
     connect: () => new Promise((_resolve, reject) => runtime.schedule(failsAt * 1_000, () => reject(outage))),
   };
   for (const seconds of expected) {

@@ -47,7 +47,7 @@ export class StartWaits {
     };
     const leftMs = (): number => progressAtMs + this.#waitMs - this.#clock.monotonicMs();
     // During a known outage, each silent address that accepts a connection would prolong every call.
-    if (this.#waitMs === firstWaitMs) transport.onConnectProgress?.(onProgress);
+    if (this.#waitMs === firstWaitMs) transport.setups?.onConnectProgress(onProgress);
     const connecting = transport.connect();
     while (!(await within(Math.max(1, leftMs()), connecting, this.#clock))) {
       if (this.#producer.health().canSend) onProgress();

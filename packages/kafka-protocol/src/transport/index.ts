@@ -9,6 +9,7 @@ export type {
   Acks,
   BrokerMetadata,
   ClusterMetadata,
+  ConnectionSetups,
   MetadataOptions,
   PartitionMetadata,
   PartitionResult,

@@ -53,6 +53,11 @@ export interface ProduceRequest {
    * It must then report no error for a partition that another copy may have stored. A transport may ignore it.
    */
   readonly mayBeCopied?: boolean | undefined;
+  /**
+   * The same as a call of {@link ConnectionSetups.noteCallerTimeout}, but it also passes through a wrapper that lacks `setups`. A transport may
+   * ignore it.
+   */
+  readonly callerTimeoutMs?: number | undefined;
   readonly partitions: readonly ProducePartition[];
   /**
    * The cluster that issued the batches' producer ID. If the broker is in another one, which may have issued the same ID to
@@ -145,6 +150,17 @@ export interface MetadataOptions {
   readonly allowAutoTopicCreation?: boolean | undefined;
 }
 
+/** What a transport and its caller tell each other about the setup of connections. */
+export interface ConnectionSetups {
+  /**
+   * Announces a timeout of the caller that includes the time for connecting. From then on, the transport tries to recover from a lost
+   * response of a connection's setup before the shortest such timeout ends. `except` names requests that it does not limit.
+   */
+  noteCallerTimeout(timeoutMs: number, except?: 'produce'): void;
+  /** Sets the listener for the steps of {@link Transport.connect}, by which a caller can tell a slow broker from a silent one. */
+  onConnectProgress(listener: () => void): void;
+}
+
 // The items are rules T1 to T4, in order, and the conformance suite is rule T5.
 /**
  * Sends requests to a cluster and returns the responses. It makes no delivery decisions:
@@ -176,16 +192,11 @@ export interface Transport {
    */
   readonly clientId?: string | undefined;
   /**
-   * Announces a timeout of the caller that includes the time for connecting. From then on, the transport tries to recover from a lost
-   * response of a connection's setup before the shortest such timeout ends. `except` names requests that it does not limit.
-   * @defaultValue none: such a response is awaited until the setup times out
+   * Lets a caller follow and shorten the setup of connections. It is an object, because wrappers take each of a transport's own functions
+   * for an operation that returns a promise.
+   * @defaultValue none: a lost response is awaited until the setup times out, and a broker counts as silent until `connect` resolves
    */
-  readonly noteCallerTimeout?: ((timeoutMs: number, except?: 'produce') => void) | undefined;
-  /**
-   * Sets the listener for the steps of {@link connect}, by which a caller can tell a slow broker from a silent one.
-   * @defaultValue none: a broker counts as silent until `connect` resolves
-   */
-  readonly onConnectProgress?: ((listener: () => void) => void) | undefined;
+  readonly setups?: ConnectionSetups | undefined;
   /** Opens the connections needed for {@link metadata}. Rejects with `TransportError` if no broker is reachable. */
   connect(signal?: AbortSignal): Promise<void>;
   /** Closes every connection; pending requests reject. Never rejects, may be called twice. */

@@ -46,13 +46,13 @@ export function sharedTransport(
     }
   }
 
-  transport.noteCallerTimeout?.(transactionTimeoutMs);
+  transport.setups?.noteCallerTimeout(transactionTimeoutMs);
   return {
     limits: transport.limits,
     get clusterId() {
       return transport.clusterId;
     },
-    noteCallerTimeout: transport.noteCallerTimeout,
+    setups: transport.setups,
     connect: (signal) => transport.connect(signal),
     close: async () => {},
     initProducerId: () => transport.initProducerId(),

@@ -337,8 +337,8 @@ export class SessionProducer extends Producer {
   async #connect(signal: AbortSignal): Promise<void> {
     const { clientId, runtime, transport, waitForBrokersMs } = this.#options;
     const { deliveryTimeoutMs, maxBlockMs, transactionTimeoutMs } = this.#options;
-    for (const ms of [deliveryTimeoutMs, transactionTimeoutMs]) transport.noteCallerTimeout?.(ms);
-    transport.noteCallerTimeout?.(maxBlockMs, 'produce');
+    for (const ms of [deliveryTimeoutMs, transactionTimeoutMs]) transport.setups?.noteCallerTimeout(ms);
+    transport.setups?.noteCallerTimeout(maxBlockMs, 'produce');
     const who = `The producer ${clientId}`;
     const attempts = new StartAttempts({ who, waitForBrokersMs, backoff: this.#options }, runtime);
     while (true) {
@@ -403,7 +403,7 @@ export class SessionProducer extends Producer {
   async #close(timeoutMs: number): Promise<void> {
     if (this.#state === 'ready') {
       this.#moveTo('closing');
-      this.#options.transport.noteCallerTimeout?.(timeoutMs);
+      this.#options.transport.setups?.noteCallerTimeout(timeoutMs);
       await this.#deadlines.within(timeoutMs, this.flush());
     }
     if (this.#fatalError === null) {

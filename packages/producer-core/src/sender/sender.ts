@@ -381,6 +381,7 @@ export class Sender implements PartitionTimes {
         timeoutMs: requestTimeoutMs,
         mayBeThrottled,
         mayBeCopied: options.idempotence,
+        callerTimeoutMs: Math.min(options.deliveryTimeoutMs, options.transactionTimeoutMs),
         clusterId: this.clusterId,
         partitions: request.map(({ partition: { topic, index }, attempt }) => ({
           topic: topic.name,

@@ -27,6 +27,7 @@ export type {
   Acks,
   BrokerMetadata,
   ClusterMetadata,
+  ConnectionSetups,
   MetadataOptions,
   PartitionMetadata,
   PartitionResult,

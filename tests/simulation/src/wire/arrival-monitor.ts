@@ -41,7 +41,7 @@ export class ArrivalMonitor {
 
   wrap(transport: ProtocolTransport): ProtocolTransport {
     return {
-      noteCallerTimeout: transport.noteCallerTimeout,
+      setups: transport.setups,
       connect: (signal) => transport.connect(signal),
       close: () => transport.close(),
       metadata: (topics, options) => transport.metadata(topics, options),

@@ -117,7 +117,7 @@ async function execute(
   const context: CommandContext = {
     createTransport: () => {
       const transport = createTransport({ onRequest });
-      transport.noteCallerTimeout?.(args.timeoutMs);
+      transport.setups?.noteCallerTimeout(args.timeoutMs);
       return transport;
     },
     // Connecting takes several round trips before one shows how slow the brokers are, and the transport limits each. Only a shorter
