@@ -13,13 +13,11 @@ import { KeyLanes } from '../partition/key-lanes.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { type InheritedState, newReading } from '../partition/reading.ts';
-/** The options and services that one round of start offset lookups needs. */ import type {
-  GroupOffset,
-  LogLookup,
-} from '../partition/start-offsets.ts';
+import type { GroupOffset, LogLookup } from '../partition/start-offsets.ts';
 import { ConcurrentOffsets } from './concurrent-offsets.ts';
 import { isOfLaterOwner } from './stored-start.ts';
 
+/** The options and services that one round of start offset lookups needs. */
 export interface Lookup
   extends Pick<
     ResolvedOptions,
