@@ -1,7 +1,7 @@
 import { consumerGroupHeartbeat, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
-import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
+import { groupByTopic, nameOf, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import { GroupError } from './group-errors.ts';
 import {
   areSameTopics,
@@ -37,6 +37,8 @@ export class ConsumerMember implements GroupMember {
   #target: Assignment = { topicPartitions: [] };
   /** Whether a heartbeat failed whose response may have carried an assignment. If so, the member joins again to get its full assignment. */
   #mayHaveMissed = false;
+  /** Whether the last join left out a topic of the assignment, because its ID is unknown. */
+  #isPartlyApplied = false;
   /**
    * Whether the coordinator has rejected this member's epoch with FENCED_MEMBER_EPOCH. The coordinator then keeps the member's partitions
    * and rejects its requests until the member leaves or its session expires. So the member leaves the group before it joins again.
@@ -63,7 +65,7 @@ export class ConsumerMember implements GroupMember {
   }
 
   get mustRejoin(): boolean {
-    return !areSameTopics(this.#subscribed, this.#allowedTopics);
+    return this.#isPartlyApplied || !areSameTopics(this.#subscribed, this.#allowedTopics);
   }
 
   async join(owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
@@ -91,7 +93,7 @@ export class ConsumerMember implements GroupMember {
       this.#range = 'unsupported';
       return this.join(owned);
     }
-    const named = await this.#named(this.#target);
+    const named = await this.#named(this.#target, owned);
     this.#state = nextState(this.#state, 'stable');
     return named;
   }
@@ -192,20 +194,39 @@ export class ConsumerMember implements GroupMember {
     }));
   }
 
-  /** Translates an assignment's topic IDs into names. Refreshes metadata first if an ID is unknown, as a new topic's may be. */
-  async #named({ topicPartitions }: Assignment): Promise<readonly TopicPartition[]> {
-    if (topicPartitions.some(({ topicId }) => this.#deps.cluster.topicNameOf(topicId) === undefined))
-      await this.#deps.cluster.refresh();
-    const named = topicPartitions.map(({ topicId, partitions }) => {
-      const topic = this.#deps.cluster.topicNameOf(topicId);
-      if (topic === undefined)
-        throw new SendonceError(`The assignment contains topic ID ${topicId}, which is not in the metadata yet.`, {
-          code: 'TOPIC_UNKNOWN',
-          retriable: true,
-        });
-      return { topic, partitions };
+  /**
+   * Translates an assignment's topic IDs into names. Refreshes metadata first if an ID is unknown, as a new topic's may be.
+   *
+   * An unknown ID may also be a deleted topic's, and the coordinator sends no newer assignment until this member has released what the
+   * present one revokes. So if it revokes any of `owned`, its known part is returned. The rest follows with the join after the release.
+   */
+  async #named({ topicPartitions }: Assignment, owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
+    const { cluster, subscription } = this.#deps;
+    const unknownId = (): string | undefined =>
+      topicPartitions.find(({ topicId }) => cluster.topicNameOf(topicId) === undefined)?.topicId;
+    if (unknownId() !== undefined) await cluster.refresh();
+    const subscribed = new Set(subscription.topics);
+    const known = topicPartitions.flatMap(({ topicId, partitions }) => {
+      const topic = cluster.topicNameOf(topicId);
+      return topic !== undefined && subscribed.has(topic) ? [{ topic, partitions }] : [];
     });
-    const subscribed = new Set(this.#deps.subscription.topics);
-    return sanitizedPartitions(named.filter(({ topic }) => subscribed.has(topic)));
+    const named = sanitizedPartitions(known);
+    const topicId = unknownId();
+    this.#isPartlyApplied = topicId !== undefined;
+    if (topicId === undefined || this.#revokesAny(named, owned)) return named;
+    throw new SendonceError(`The assignment contains topic ID ${topicId}, which is not in the metadata yet.`, {
+      code: 'TOPIC_UNKNOWN',
+      retriable: true,
+    });
+  }
+
+  /** Whether the known part of an assignment proves a revocation. It cannot while a metadata error hides an owned topic's ID. */
+  #revokesAny(known: readonly TopicPartition[], owned: readonly TopicPartition[]): boolean {
+    const { cluster } = this.#deps;
+    const kept = new Set(known.map(nameOf));
+    const others = owned.filter((partition) => !kept.has(nameOf(partition)));
+    const isCertain = ({ topic }: TopicPartition): boolean =>
+      cluster.topicIdOf(topic) !== undefined || cluster.isMissing(topic) || !cluster.isSubscribed(topic);
+    return others.length > 0 && others.every(isCertain);
   }
 }

@@ -441,3 +441,45 @@ test.each<['classic' | 'consumer', TopicIds]>([
     });
   },
 );
+
+test.each(['deleted', 'recreated'])(
+  'H5: a member gives up a partition at once although another topic of its assignment was just %s',
+  async (change) => {
+    const group = new SimulatedGroup(2, { autoCreateTopics: false });
+    await group.play(async () => {
+      group.cluster.createTopic('refunds', {});
+      const inner = group.cluster.transport();
+      let isArmed = false;
+      const transport = changedTransport(inner, {
+        async request(brokerId, api, ...rest) {
+          const response = await inner.request(brokerId, api, ...rest);
+          if (isArmed && api.name === 'ConsumerGroupHeartbeat' && Object(response.body).assignment !== null) {
+            // The assignment that revokes a partition is on its way, and still has the ID of the old topic.
+            isArmed = false;
+            group.cluster.deleteTopic('refunds');
+            if (change === 'recreated') group.cluster.createTopic('refunds', {});
+            await group.pause(1_000);
+          }
+          return response;
+        },
+      });
+      const handled: string[] = [];
+      const options = { groupProtocol: 'consumer', metadataMaxAgeMs: 500 } as const;
+      const handle = ({ topic, value }: ConsumerMessage) => void handled.push(`${topic} ${value}`);
+      await group.consume({ ...options, transport, topics: ['payments', 'refunds'], handle });
+      await group.pause(settleMs);
+      isArmed = true;
+      group.events.length = 0;
+      await group.consume({ ...options, handle });
+      await group.pause(settleMs);
+      expect(isArmed).toBe(false);
+      expect(group.eventsOf('partitions-assigned').flatMap(({ partitions }) => partitions)).toContainEqual(
+        expect.objectContaining({ topic: 'payments' }),
+      );
+      for (const partition of [0, 1]) await group.send([String(partition)], partition);
+      if (change === 'recreated') await group.send(['0'], 0, { topic: 'refunds' });
+      await group.pause(settleMs);
+      expect(handled.sort()).toEqual(['payments 0', 'payments 1', ...(change === 'recreated' ? ['refunds 0'] : [])]);
+    });
+  },
+);
