@@ -21,6 +21,7 @@ test.each([
   ['b19a2fe1', false],
   ['8577f06d', true],
   ['4fa77225', true],
+  ['b5440984', true],
 ])(
   'with holdKeys, each event has one outcome and each key stays in order beside members of %s',
   async (commit, holdsKeys) => {

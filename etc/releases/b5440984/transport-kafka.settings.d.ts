@@ -1,30 +1,19 @@
-import { CompressionCodec } from './kafka-protocol.record-batch.js';
 import { ConnectionOptions } from 'node:tls';
-import type { ProtocolTransport } from './kafka-protocol.transport.js';
 import { Runtime } from './kafka-protocol.common.js';
 import { Socket } from 'node:net';
-export declare interface BrokerAddress {
+declare interface BrokerAddress {
     readonly host: string;
     readonly port: number;
 }
-export declare interface ConnectionOpener {
+declare interface ConnectionOpener {
     open(address: BrokerAddress, signal: AbortSignal, onProgress?: () => void): Promise<OpenConnection>;
 }
-export declare function createKafkaTransport(options: KafkaTransportOptions): ProtocolTransport;
-export declare interface KafkajsCodec {
-    compress(encoder: {
-        readonly buffer: Buffer;
-    }): Promise<Uint8Array>;
-    decompress(bytes: Buffer): Promise<Uint8Array>;
+export declare interface KafkaSettingsSources {
+    readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+    readonly file?: string | URL | undefined;
+    readonly overrides?: Partial<KafkaTransportOptions> | undefined;
 }
-export declare type KafkajsCodecs = {
-    readonly [id in CompressionCodec['id']]?: () => KafkajsCodec;
-};
-export declare function kafkajsCodecs(options?: KafkajsCodecsOptions): Promise<KafkajsCodecs>;
-export declare interface KafkajsCodecsOptions {
-    readonly maxDecompressedBytes?: number | undefined;
-}
-export declare interface KafkaTransportOptions {
+declare interface KafkaTransportOptions {
     readonly brokers: string | readonly string[] | (() => string | readonly string[] | Promise<string | readonly string[]>);
     readonly clientId?: string | undefined;
     readonly ssl?: boolean | string | ConnectionOptions | TlsProvider | undefined;
@@ -32,6 +21,7 @@ export declare interface KafkaTransportOptions {
     readonly unencryptedCredentialsTo?: readonly string[] | undefined;
     readonly socketFactory?: SocketFactory | undefined;
     readonly connectionTimeoutMs?: number | undefined;
+    readonly connectionMaxIdleMs?: number | undefined;
     readonly authenticationTimeoutMs?: number | undefined;
     readonly reauthenticationThresholdMs?: number | undefined;
     readonly requestTimeoutMs?: number | undefined;
@@ -49,18 +39,19 @@ export declare interface KafkaTransportOptions {
     readonly logCreator?: unknown | undefined;
 }
 declare type Log = (message: string, extra?: object) => void;
-export declare interface OAuthBearerToken {
+declare interface OAuthBearerToken {
     readonly value: string;
     readonly extensions?: Readonly<Record<string, string>> | undefined;
 }
-export declare interface OpenConnection {
+declare interface OpenConnection {
     readonly socket: Socket;
     readonly tcpSocket?: Socket | undefined;
     onData(listener: (chunk: Buffer) => void): void;
     readonly readInto?: ((nextSpace: () => Buffer | null) => void) | undefined;
     readonly sessionLifetimeMs: number;
 }
-export declare type RequestEvent = 
+export declare function readKafkaSettings(sources?: KafkaSettingsSources): KafkaTransportOptions;
+declare type RequestEvent = 
 (SentRequest & {
     readonly kind: 'completed';
     readonly responseBytes: number;
@@ -73,7 +64,7 @@ export declare type RequestEvent =
     readonly address: string;
     readonly queueSize: number;
 };
-export declare type SaslOptions = {
+declare type SaslOptions = {
     readonly mechanism: 'plain' | 'scram-sha-256' | 'scram-sha-512';
     readonly username: string;
     readonly password: string;
@@ -87,7 +78,7 @@ export declare type SaslOptions = {
     readonly secretAccessKey: string;
     readonly sessionToken?: string | undefined;
 };
-export declare interface SaslPlugIn {
+declare interface SaslPlugIn {
     readonly mechanism: string;
     readonly authenticationProvider: (connection: SaslPlugInConnection) => {
         authenticate(): Promise<void>;
@@ -115,7 +106,7 @@ declare interface SaslPlugInLogger {
     readonly namespace: (name: string) => SaslPlugInLogger;
     readonly setLogLevel: (level: number) => void;
 }
-export declare interface SentRequest {
+declare interface SentRequest {
     readonly address: string;
     readonly apiKey: number;
     readonly apiName: string;
@@ -124,11 +115,11 @@ export declare interface SentRequest {
     readonly queuedMs: number;
     readonly durationMs: number;
 }
-export declare type SocketFactory = (address: {
+declare type SocketFactory = (address: {
     readonly host: string;
     readonly port: number;
     readonly ssl: ConnectionOptions;
     readonly onConnect: () => void;
 }) => Socket;
-export declare type TlsProvider = () => true | ConnectionOptions | Promise<true | ConnectionOptions>;
+declare type TlsProvider = () => true | ConnectionOptions | Promise<true | ConnectionOptions>;
 export { }

@@ -67,6 +67,7 @@ declare interface LegacyKeysQuery {
     readonly namespace: string;
     readonly retentionMs: number;
     readonly scopedKey: string | null;
+    readonly isUnscoped?: boolean;
     readonly decide: boolean;
     readonly signal: AbortSignal;
 }

@@ -2,14 +2,40 @@ import { AnyLogger } from './kafka-protocol.common.js';
 import type { Api } from './kafka-protocol.js';
 import type { BrokerMetadata } from './kafka-protocol.transport.js';
 import type { CompressionCodec } from './kafka-protocol.record-batch.js';
+import { FieldPath } from './kafka-protocol.common.js';
 import type { Fields } from './kafka-protocol.js';
 import type { Given } from './kafka-protocol.js';
+import * as kafka from './kafka-protocol.js';
+import { ProbeResult } from './kafka-protocol.common.js';
+import { Probing } from './kafka-protocol.common.js';
 import { ProtocolRequestOptions } from './kafka-protocol.transport.js';
 import { ProtocolResponse } from './kafka-protocol.transport.js';
 import { ProtocolTransport } from './kafka-protocol.transport.js';
 import { RunningItems } from './kafka-protocol.common.js';
 import { Runtime } from './kafka-protocol.common.js';
 import type { ValueOf } from './kafka-protocol.js';
+import type { VersionRange } from './kafka-protocol.js';
+export declare class Admin {
+    #private;
+    constructor(send: Send);
+    static at(transport: ProtocolTransport, brokerId?: number | null, options?: {
+        timeoutMs: number;
+        connection: string;
+    }): Admin;
+    metadata(names: readonly string[] | null, options?: Options): Promise<BodyOf<typeof kafka.metadata>>;
+    createTopics(wanted: readonly NewTopic[]): Promise<BodyOf<typeof kafka.createTopics>['topics']>;
+    describeConfigs(type: 'topic' | 'broker', names: readonly string[], configurationKeys: readonly string[]): Promise<BodyOf<typeof kafka.describeConfigs>['results']>;
+    listGroups(): Promise<BodyOf<typeof kafka.listGroups>>;
+    describeClassicGroup(groupId: string, options?: Options): Promise<ClassicGroup | undefined>;
+    describeConsumerGroup(groupId: string, options?: Options): Promise<DescribedGroup | undefined>;
+    fetchOffsets(groupId: string, of: readonly TopicPartition[] | 'all', { isStable, maxVersion }: {
+        isStable?: boolean | undefined;
+        maxVersion?: number | undefined;
+    }): Promise<FetchedOffsets | FetchedOffsets['groups'][number]>;
+    listOffsets(led: readonly TopicPartition[], timestamp: bigint, isCommitted: boolean, timeoutMs?: number): Promise<(ListedOffset & {
+        name: string;
+    })[]>;
+}
 declare interface AttemptInfo {
     readonly messages: readonly ConsumerMessage[];
     readonly isBatch: boolean;
@@ -53,7 +79,11 @@ declare interface BlockedSource {
     readonly since: string;
     readonly reason: string;
 }
+declare type BodyOf<A extends {
+    readonly response: Fields;
+}> = ValueOf<A['response']>;
 declare type CallStage = 'awaitingSlot' | 'holdingSlot' | 'dedup' | 'handler' | 'amongSuspects' | 'suspect' | 'awaitingUptime' | 'admitted';
+declare type ClassicGroup = BodyOf<typeof kafka.describeGroups>['groups'][number];
 declare interface CloseOptions {
     readonly timeoutMs?: number | undefined;
 }
@@ -268,6 +298,7 @@ declare interface ConsumerMessage<Value = Buffer | null> {
     readonly value: Value;
     readonly headers: MessageHeaders;
 }
+export declare const consumerOptionNames: readonly string[];
 declare interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transaction extends OffsetTransaction = never, Value = Buffer | null, Action extends FailureAction = Verdict> {
     readonly transport: ProtocolTransport;
     readonly groupId: string;
@@ -316,6 +347,7 @@ declare interface ConsumerWatch {
 }
 export declare class Coordinator {
     #private;
+    readonly admin: Admin;
     constructor(transport: ProtocolTransport, groupId: string, runtime: Runtime, timeoutMs?: number, connection?: string);
     request<Q extends Fields, R extends Fields>(api: Api<Q, R>, body: Given<ValueOf<Q>>, options?: Partial<WatchedOptions>): Promise<ProtocolResponse<R>>;
     heartbeatTimeoutMs(sessionTimeoutMs: number): number;
@@ -400,6 +432,7 @@ declare interface Dependencies {
     readonly budget: MemoryBudget;
     readonly onChange: () => void;
 }
+declare type DescribedGroup = BodyOf<typeof kafka.consumerGroupDescribe>['groups'][number];
 export declare interface Driver extends MemberListener {
     readonly protocols: readonly string[];
     resetPositionOf(topic: string): 'earliest' | 'latest';
@@ -451,6 +484,7 @@ export declare interface FetchedBatch {
     readonly leaderEpoch: number;
     readonly isSkipped: boolean;
 }
+declare type FetchedOffsets = BodyOf<typeof kafka.offsetFetch>;
 declare class FetchingState {
     #private;
     constructor(buffer: BatchBuffer, runtime: Runtime);
@@ -554,10 +588,15 @@ declare interface Incident {
     readonly at: string;
     readonly reason: string;
 }
+export declare function indexesByTopic(all: readonly TopicPartition[]): {
+    name: string;
+    partitionIndexes: number[];
+}[];
 declare type InTransaction<Transaction> = [Transaction] extends [never] ? unknown : {
     readonly tx: Transaction;
 };
 export declare function isOutage(thrown: unknown): boolean;
+export declare function isStandardSchema(schema: unknown): schema is ValueSchema<unknown>;
 export declare interface JoinedGeneration {
     readonly memberId: string;
     readonly generationId: number;
@@ -611,10 +650,16 @@ declare class LeaderEpochs {
     before(offset: number): number;
     agreesUntil(end: Position): Position;
 }
+declare type ListedOffset = BodyOf<typeof kafka.listOffsets>['topics'][number]['partitions'][number];
 declare interface LogPosition extends TopicPartition {
     readonly offset: bigint;
     readonly topicId: string | undefined;
 }
+declare interface LongNumber {
+    readonly path: FieldPath;
+    readonly digits: string;
+}
+export declare function longNumbersIn(text: string): LongNumber[];
 export declare function markAsOutage(error: object, leastWaitMs: number): void;
 export declare function matchingTopics(transport: ProtocolTransport, patterns: readonly RegExp[]): Promise<string[]>;
 declare interface MemberListener {
@@ -684,11 +729,18 @@ declare interface MovedRecord {
     readonly value: Buffer | null;
     readonly headers: readonly (readonly [name: string, value: Buffer | string | null])[];
 }
+declare type NewTopic = Given<{
+    name: string;
+    partitions: number;
+    replicationFactor: number;
+    config: Record<string, unknown>;
+}>;
 declare interface OffsetTransaction {
     readonly signal: AbortSignal;
     send(record: MovedRecord): Promise<unknown>;
     consumed(group: GroupMetadata, messages: readonly ConsumedMessage[]): void;
 }
+declare type Options = Parameters<Send>[2];
 declare interface Owner {
     readonly isActive: boolean;
     readonly handling: {
@@ -827,6 +879,7 @@ declare interface ReadPosition extends TopicPartition {
     readonly checkpoint?: DedupCheckpoint | undefined;
     readonly concurrent?: ConcurrentDedupCheckpoint | undefined;
 }
+export declare function reasonsOf(thrown: unknown, redact?: Redactor): Promise<string[]>;
 export declare interface RecordFormat {
     readonly rules: {
         readonly tombstones: 'skip' | 'handle' | undefined;
@@ -867,6 +920,10 @@ declare type SchemaResult<Value> = {
 declare interface SeekTarget extends TopicPartition {
     readonly to: bigint | StartPosition;
 }
+declare type Send = <Q extends Fields, R extends Fields>(api: Api<Q, R>, body: Given<ValueOf<Q>>, options?: {
+    readonly versions?: VersionRange;
+    readonly connection?: string;
+}) => Promise<ProtocolResponse<R>>;
 declare interface SharedDedupCall {
     readonly hasFailed: boolean;
     finish(at: ReadPosition | null): Promise<DedupOutcome>;
@@ -887,6 +944,7 @@ export declare function startDriven(options: Omit<ConsumerOptions, 'topics'>, to
 export declare function startHosted(options: object, runHandler: RunHandler, start?: StartOptions): Promise<Consumer>;
 declare interface StartOptions {
     readonly startsDuringOutage?: boolean;
+    readonly connectBriefly?: (transport: ProtocolTransport) => Promise<void>;
 }
 declare type StartPosition = 'earliest' | 'latest' | Date;
 declare interface StoredState {
@@ -940,4 +998,5 @@ declare interface WatchedOptions extends ProtocolRequestOptions {
     readonly checkAfterMs?: number | undefined;
     readonly fallbackId?: number | undefined;
 }
+export declare function withExactNumbers(text: string, numbers: readonly LongNumber[]): Probing<ProbeResult>;
 export { }

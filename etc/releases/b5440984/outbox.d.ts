@@ -1,3 +1,4 @@
+import { ErrorCode } from './kafka-protocol.common.js';
 import type { IdempotencyKeyReader } from './producer-core.js';
 import { OutboxClient } from './postgres.js';
 import type { Producer } from './producer-core.js';
@@ -6,6 +7,7 @@ import type { ProducerRecord } from './producer-core.js';
 import type { RecordHeaders } from './producer-core.js';
 import type { RecordMetadata } from './producer-core.js';
 import { Runtime } from './kafka-protocol.common.js';
+import { WarningCode } from './kafka-protocol.common.js';
 export declare interface AddOptions {
     readonly message?: object | readonly (object | null)[] | null | undefined;
 }
@@ -19,6 +21,7 @@ export declare function createOutbox(options: OutboxOptions): Outbox;
 export declare function deriveIdempotencyKey(record: ProducerRecord, options?: {
     readonly message?: object | null | undefined;
 }): string | null;
+export { ErrorCode }
 export declare interface FailedRow {
     readonly id: string;
     readonly topic: string;
@@ -52,6 +55,7 @@ export declare interface OutboxOptions {
     readonly table?: string | undefined;
     readonly maxRecordBytes?: number | undefined;
     readonly idempotencyKey?: IdempotencyKeyReader | undefined;
+    readonly generatedKeys?: 'random' | 'time-ordered' | undefined;
     readonly hooks?: OutboxHooks | undefined;
 }
 export declare interface OutboxPGlite {
@@ -125,4 +129,5 @@ export declare type RowSelector = {
 } | {
     readonly topic: string;
 };
+export { WarningCode }
 export { }

@@ -1,7 +1,9 @@
+import type { AnyWarningCode } from './kafka-protocol.common.js';
 declare interface Announcement {
     readonly entry: string;
     readonly atMs: number;
 }
+export declare type AnyRedisClient = RedisClient | Ioredis4Client | NodeRedisClient;
 declare interface ClaimRequest {
     readonly key: Buffer;
     readonly fingerprint: Buffer | null;
@@ -15,6 +17,10 @@ declare interface DoneAnswer {
 declare interface HeldAnswer {
     readonly state: 'held';
     readonly remainingMs: number;
+}
+export declare interface Ioredis4Client {
+    readonly status: string;
+    getBuffer(key: string): Promise<unknown>;
 }
 declare interface Lease {
     readonly key: Buffer;
@@ -55,6 +61,7 @@ declare interface LegacyKeysQuery {
     readonly namespace: string;
     readonly retentionMs: number;
     readonly scopedKey: string | null;
+    readonly isUnscoped?: boolean;
     readonly decide: boolean;
     readonly signal: AbortSignal;
 }
@@ -62,6 +69,11 @@ declare interface MessageSource {
     readonly topic: string | null;
     readonly partition: number | null;
     readonly offset: bigint | null;
+}
+export declare interface NodeRedisClient {
+    readonly isOpen: boolean;
+    sendCommand(command: string[]): Promise<unknown>;
+    select(database: number): unknown;
 }
 export declare type RedisArgument = string | number | Buffer;
 export declare interface RedisClient extends RedisNode {
@@ -76,9 +88,10 @@ export declare interface RedisClient extends RedisNode {
 export declare interface RedisNode {
     call(command: string, ...args: RedisArgument[]): Promise<unknown>;
 }
+export declare function redisStore(options: RedisStoreOptions<AnyRedisClient>): LeaseStore;
 export declare function redisStore(options: RedisStoreOptions): LeaseStore;
-export declare interface RedisStoreOptions {
-    readonly client: RedisClient;
+export declare interface RedisStoreOptions<Redis extends AnyRedisClient = RedisClient> {
+    readonly client: Redis;
     readonly prefix?: string | undefined;
     readonly allowEviction?: boolean | undefined;
     readonly unprefixedKeys?: boolean | 'auto' | undefined;
@@ -90,5 +103,5 @@ declare interface StoredRecord {
     readonly note: string | null;
     readonly result: string | null;
 }
-declare type StoreWarner = (code: string, message: string) => void;
+declare type StoreWarner = (code: AnyWarningCode, message: string) => void;
 export { }

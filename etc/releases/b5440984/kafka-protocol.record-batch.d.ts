@@ -1,3 +1,4 @@
+declare type AnyErrorCode = ErrorCode | OtherCode;
 export declare type AppendOutcome = 'appended' | 'grow' | 'full';
 export declare const batchHeaderBytes = 61;
 export declare const batchLengthOverheadBytes = 12;
@@ -46,6 +47,7 @@ export declare function decodeRecordBatches(bytes: Uint8Array, options?: DecodeO
 export declare function decodeRecords(batch: Buffer, header: RecordBatchHeader, options?: DecodeOptions): DecodedRecord[];
 export declare function decompressSnappy(bytes: Uint8Array, maxBytes: number, decompressBlock: (block: Buffer) => Uint8Array): Uint8Array;
 export declare function encodedRecordSize(key: RecordBytes, value: RecordBytes, headers: RecordHeaders | undefined, offsetDelta?: number, timestampDelta?: number): number;
+declare type ErrorCode = 'ABORTED' | 'AUTHENTICATION_FAILED' | 'AUTHORIZATION' | 'BATCH_MISSING' | 'BUFFER_FULL' | 'CALL_HTTP' | 'CALL_MISUSED' | 'CALL_RESULT' | 'CALL_TIMEOUT' | 'CALL_WAITING' | 'CLIENT_CLOSED' | 'CLOSED' | 'CLUSTER_CHANGED' | 'CLUSTER_MISMATCH' | 'COMMIT' | 'COMMIT_UNKNOWN' | 'COMPRESSION_FAILED' | 'CONFIG' | 'CONFLICT' | 'CONNECTION_FAILED' | 'CONNECTION_LOST' | 'CONNECTION_REFUSED' | 'CONNECT_TIMEOUT' | 'CONSUMER_CLOSED' | 'CONSUMER_REBALANCED' | 'COORDINATOR_MOVED' | 'COORDINATOR_UNREACHABLE' | 'CRC_MISMATCH' | 'CREDENTIALS_WITHHELD' | 'DECODER_UNAVAILABLE' | 'DECOMPRESSED_TOO_LARGE' | 'DECOMPRESSION_FAILED' | 'DELIVERY' | 'DELIVERY_TIMEOUT' | 'DUPLICATE_REQUEST' | 'ENCODER_UNAVAILABLE' | 'FETCH' | 'GROUP' | 'GROUP_ID_NOT_FOUND' | 'GROUP_TOO_LARGE' | 'HANDLER_CRASHED' | 'HANDLER_SILENT' | 'HELD_KEYS_FULL' | 'INTERNAL' | 'INVALID_COUNT' | 'INVALID_LENGTH' | 'INVALID_RECORD' | 'INVALID_TOPIC' | 'INVALID_VALUE' | 'INVALID_VERDICT' | 'IN_PROGRESS' | 'ISOLATION_LEVEL' | 'LEASE_LOST' | 'MALFORMED_METADATA' | 'MALFORMED_REPLY' | 'MESSAGES_REMOVED' | 'MESSAGE_FAILED' | 'METADATA_FAILED' | 'METADATA_TIMEOUT' | 'MISSING_KEY' | 'NESTED_TRANSACTION' | 'NOT_ASSIGNED' | 'NOT_CONSUMED' | 'NOT_IDLE' | 'NOT_PARKED' | 'NOT_RETURNED' | 'NOT_STARTED' | 'NO_ASSIGNMENT' | 'NO_BROKER' | 'NO_BROKER_REACHABLE' | 'NO_COORDINATOR' | 'NO_LEADER' | 'NO_PRODUCER' | 'NO_PRODUCER_ID' | 'NO_TRANSACTION' | 'OFFSETS_UNKNOWN' | 'OPEN_TRANSACTION' | 'OTHER_GROUP' | 'OTHER_TOPIC' | 'OUTBOX_DATABASE' | 'OUTBOX_FLUSH_TIMEOUT' | 'OUTBOX_NOT_MIGRATED' | 'OUTBOX_NO_TRANSACTION' | 'OUTBOX_RELAY_CLOSED' | 'OUTBOX_ROW_FAILED' | 'OVERTAKEN' | 'PARTITION_BLOCKED' | 'PARTITION_REVOKED' | 'POOL_BUSY' | 'POSTGRES_UNAVAILABLE' | 'PRODUCER_CLOSED' | 'PRODUCER_FENCED' | 'PROTOCOL' | 'RECORD_TOO_LARGE' | 'REFUSED' | 'REQUEST_TIMEOUT' | 'RESULT' | 'SEND_BATCH' | 'SHARED_NAMESPACE' | 'SHARING_INTERRUPTED' | 'SKIPPED' | 'SKIP_REFUSED' | 'STANDSTILL' | 'STORE_BEHIND' | 'STORE_CHANGED' | 'STORE_FULL' | 'STORE_SETUP' | 'STORE_UNAVAILABLE' | 'TOPIC_NOT_CREATED' | 'TOPIC_UNKNOWN' | 'TOPIC_UNREADABLE' | 'TRAILING_BYTES' | 'TRANSACTIONS_OVERLAP' | 'TRANSACTIONS_UNSUPPORTED' | 'TRANSACTION_ABORTED' | 'TRANSACTION_CLOSED' | 'TRANSACTION_ENDED' | 'TRANSACTION_MISUSED' | 'TRANSACTION_OPEN' | 'TRANSACTION_TIMEOUT' | 'TRANSPORT' | 'TRANSPORT_CLOSED' | 'TRUNCATED' | 'UI_REFUSED' | 'UNCERTAIN' | 'UNKNOWN_BROKER' | 'UNKNOWN_CODEC' | 'UNKNOWN_EVENT_TYPE' | 'UNKNOWN_PARTITION' | 'UNKNOWN_TOPIC' | 'UNPROCESSABLE' | 'UNREADABLE' | 'UNSAFE_HANDLER' | 'UNSUPPORTED_BROKER' | 'UNSUPPORTED_MAGIC' | 'UNUSABLE_KEY';
 export declare const headerAt: {
     readonly baseOffset: 0;
     readonly batchLength: 8;
@@ -63,11 +65,15 @@ export declare const headerAt: {
 };
 export declare type HeaderPairs = readonly (readonly [name: string, value: RecordBytes])[];
 export declare function headerPairs(headers: RecordHeaders | undefined): HeaderPairs;
+declare type InOurBuild<Ours, Otherwise> = typeof globalThis extends {
+    sendonceListedCodesOnly: true;
+} ? Ours : Otherwise;
 export declare function isSequenceAfter(sequence: number, other: number): boolean;
 export declare function lastSequence(baseSequence: number, recordCount: number): number;
 export declare function loadAvailableCodecs(): Promise<CompressionCodec[]>;
 export declare function loadCodec(name: CodecName, importPackage?: () => Promise<unknown>): Promise<CompressionCodec>;
 export declare function markTransactional(batch: Buffer): void;
+declare type OtherCode = InOurBuild<never, string>;
 export declare function placeBatch(batch: Buffer, baseOffset: bigint, partitionLeaderEpoch: number, at?: number): void;
 declare interface RawBatch {
     readonly header: RecordBatchHeader;
@@ -133,12 +139,12 @@ export declare class RecordReader<T> {
 export declare function selectRecords(whole: Buffer, indexes: readonly number[], codecs: readonly CompressionCodec[]): Buffer;
 declare class SendonceError extends Error {
     readonly name: string;
-    readonly code: string;
+    readonly code: AnyErrorCode;
     readonly retriable: boolean;
     constructor(message: string, { code, retriable, ...options }: SendonceErrorOptions);
 }
 declare interface SendonceErrorOptions extends ErrorOptions {
-    readonly code: string;
+    readonly code: AnyErrorCode;
     readonly retriable?: boolean | undefined;
 }
 export declare function sequenceAfter(sequence: number, count: number): number;

@@ -5,6 +5,7 @@ declare type AnyLogger = {
     log(message: string): void;
     warn(message: string): void;
 } | ((entry: LogEntry) => void);
+declare type AnyWarningCode = WarningCode | OtherCode;
 export declare function arrayOf<T>(what: string, readItem: FieldReader<T>, { min }?: {
     readonly min?: number | undefined;
 }): FieldReader<T[]>;
@@ -30,6 +31,9 @@ export declare type FieldReaders<T> = {
 };
 export declare const flag: FieldReader<boolean>;
 export declare function flagFromText(given: unknown): unknown;
+declare type InOurBuild<Ours, Otherwise> = typeof globalThis extends {
+    sendonceListedCodesOnly: true;
+} ? Ours : Otherwise;
 export declare function isPlainObject(given: unknown): given is Record<string, unknown>;
 export declare function limit(byDefault: number, { min }?: NumberBounds): FieldReader<number>;
 export declare function listFromText(text: string): string[];
@@ -41,7 +45,7 @@ declare interface LogEntry extends LogFields {
     readonly message: string;
 }
 declare interface LogFields {
-    readonly code?: string | undefined;
+    readonly code?: AnyWarningCode | undefined;
     readonly clientId?: string | undefined;
     readonly groupId?: string | undefined;
     readonly namespace?: string | undefined;
@@ -68,6 +72,7 @@ declare interface NumberBounds {
 export declare function numberFromText(given: unknown): unknown;
 export declare function oneOf<const T extends string>(choices: readonly T[], byDefault: T): FieldReader<T>;
 export declare function optional<T>(read: FieldReader<T>): FieldReader<T | undefined>;
+declare type OtherCode = InOurBuild<never, string>;
 export declare function readOptions<T>(what: string, given: unknown, readers: FieldReaders<T>): T;
 export declare type Resolved<T> = {
     readonly [K in keyof T]-?: Exclude<T[K], undefined>;
@@ -85,6 +90,7 @@ export declare const text: FieldReader<string>;
 declare type TimerHandle = unknown;
 export declare function tlsFromText<T extends object>(given: T): T;
 export declare function unquoted(text: string): string;
+declare type WarningCode = 'SENDONCE_BATCH_REPEATED' | 'SENDONCE_CALLS_NOT_RECORDED' | 'SENDONCE_CALL_NOT_JSON' | 'SENDONCE_CALL_OVERLAP' | 'SENDONCE_CALL_UNSETTLED' | 'SENDONCE_CLAIMS_FORGOTTEN' | 'SENDONCE_CLUSTER_CHANGED' | 'SENDONCE_CLUSTER_MISMATCH' | 'SENDONCE_CONSUMER_FROZEN' | 'SENDONCE_CONSUMER_TROUBLE' | 'SENDONCE_CRASH_SEARCH' | 'SENDONCE_DATA_LOSS_SUSPECTED' | 'SENDONCE_DEAD_LETTERS_MATCHED' | 'SENDONCE_DRAIN_TIMEOUT' | 'SENDONCE_ESCAPED_WRITE' | 'SENDONCE_EVENT_IN_ROLLBACK' | 'SENDONCE_FAILED_AFTER_DONE' | 'SENDONCE_FATAL' | 'SENDONCE_HANDLER_ABANDONED' | 'SENDONCE_IDLE_TRANSACTION' | 'SENDONCE_IGNORED_OPTION' | 'SENDONCE_INTERNAL_ERROR' | 'SENDONCE_JOINED_POOL_DIFFERS' | 'SENDONCE_KEYS_LOST' | 'SENDONCE_KEY_RESCHEDULED' | 'SENDONCE_KEY_SHARED' | 'SENDONCE_LATE_LOCK' | 'SENDONCE_LATE_WORK' | 'SENDONCE_LEAVE_FAILED' | 'SENDONCE_LEGACY_KEYS' | 'SENDONCE_LOCK_RELEASED' | 'SENDONCE_LOG_TRUNCATED' | 'SENDONCE_MESSAGES_MISSED' | 'SENDONCE_MESSAGE_NOT_NAMED' | 'SENDONCE_METADATA_LIMIT' | 'SENDONCE_MIGRATION_PENDING' | 'SENDONCE_MISSING_TOPIC' | 'SENDONCE_NAMESPACE_UNCHECKED' | 'SENDONCE_NO_MATCHING_TOPIC' | 'SENDONCE_NUMBER_ROUNDED' | 'SENDONCE_OTEL_API_COPIES' | 'SENDONCE_OUTAGE' | 'SENDONCE_OUTBOX_BACKLOG' | 'SENDONCE_OUTBOX_BLOCKED' | 'SENDONCE_OUTBOX_DATABASE' | 'SENDONCE_OUTBOX_ROW_FAILED' | 'SENDONCE_PADDED_ID' | 'SENDONCE_PARTITIONS_LOST' | 'SENDONCE_PARTITION_BLOCKED' | 'SENDONCE_POSITION_KEY' | 'SENDONCE_PRODUCER_CHURN' | 'SENDONCE_PUT_ASIDE' | 'SENDONCE_REDIS_STALE_CONNECTION' | 'SENDONCE_REPLAY_FOR_ALL' | 'SENDONCE_REPLAY_RISK' | 'SENDONCE_REPLAY_WAITING' | 'SENDONCE_RESOLUTIONS_NOT_KEPT' | 'SENDONCE_RETRIES_UNPROTECTED' | 'SENDONCE_SHARED_NAMESPACE' | 'SENDONCE_SHARED_SETTING' | 'SENDONCE_SHARING_STOPPED' | 'SENDONCE_STORE_BEHIND' | 'SENDONCE_STRAY_CHARACTER' | 'SENDONCE_THROTTLED' | 'SENDONCE_TLS_SOCKET' | 'SENDONCE_TOPIC_DIFFERS' | 'SENDONCE_TOPIC_MISSING' | 'SENDONCE_TOPIC_NOT_TOLD' | 'SENDONCE_TOPIC_RECREATED' | 'SENDONCE_TOPIC_SETTINGS_UNKNOWN' | 'SENDONCE_TRANSACTIONS_OVERLAP' | 'SENDONCE_UNKNOWN_OPTION' | 'SENDONCE_UNREAD_RETRY_TOPIC' | 'SENDONCE_UNSUPPORTED_TRACER' | 'SENDONCE_UNUSED_TABLES' | 'SENDONCE_VALUE_VARIES' | 'SENDONCE_WAITING_FOR_BROKERS' | 'SENDONCE_WAITING_MESSAGE_DELETED' | 'SENDONCE_WAITS_FOR_ITSELF' | 'SENDONCE_WAITS_FOR_LOCK' | 'SENDONCE_WAIT_EXPIRED' | 'SENDONCE_WEAK_GUARANTEES';
 export declare function wholeNumber(byDefault: number | undefined, { min, max }?: NumberBounds): FieldReader<number>;
 export declare function withDefault<T>(byDefault: T, read: FieldReader<T>): FieldReader<T>;
 export declare function withMethods<T>(...methods: readonly (keyof T & string)[]): FieldReader<T>;

@@ -1,11 +1,14 @@
+import { AnyWarningCode } from './kafka-protocol.common.js';
 import { DedupConfigError } from './postgres.js';
 import { DedupError } from './postgres.js';
 import { DedupErrorOptions } from './postgres.js';
+import { ErrorCode } from './kafka-protocol.common.js';
 import { InProgressError } from './postgres.js';
 import { LeaseLostError } from './postgres.js';
 import { LoggedError } from './kafka-protocol.common.js';
 import { StoreSetupError } from './postgres.js';
 import { StoreUnavailableError } from './postgres.js';
+import { WarningCode } from './kafka-protocol.common.js';
 export declare interface Announcement {
     readonly entry: string;
     readonly atMs: number;
@@ -133,7 +136,7 @@ export declare interface DeduplicatorOptions<S extends DedupStore, M extends Con
 export declare interface DedupLogEntry {
     readonly level: 'warn';
     readonly message: string;
-    readonly code: string;
+    readonly code: AnyWarningCode;
     readonly namespace?: string | undefined;
     readonly topic?: string | undefined;
     readonly partition?: number | undefined;
@@ -208,6 +211,7 @@ export declare interface EachMessagePayload<M> extends TopicPartition {
     heartbeat?(): Promise<void>;
     pause?(): () => void;
 }
+export { ErrorCode }
 export declare interface Failed {
     readonly status: 'failed';
     readonly key: Buffer | null;
@@ -316,6 +320,7 @@ export declare interface LegacyKeysQuery {
     readonly namespace: string;
     readonly retentionMs: number;
     readonly scopedKey: string | null;
+    readonly isUnscoped?: boolean;
     readonly decide: boolean;
     readonly signal: AbortSignal;
 }
@@ -441,7 +446,7 @@ export declare interface StoreOperationEvent {
 }
 export { StoreSetupError }
 export { StoreUnavailableError }
-export declare type StoreWarner = (code: string, message: string) => void;
+export declare type StoreWarner = (code: AnyWarningCode, message: string) => void;
 export declare interface TopicPartition {
     readonly topic: string;
     readonly partition: number;
@@ -495,4 +500,5 @@ export declare interface TransactionStore<Client> {
 }
 export declare type Uncommittable = Conflict | InProgress | Failed;
 export declare type Verdict = 'throw' | 'commit';
+export { WarningCode }
 export { }

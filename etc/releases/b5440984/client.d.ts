@@ -1,5 +1,6 @@
 import type { AddOptions } from './outbox.js';
 import { AnyLogger } from './kafka-protocol.common.js';
+import type { AnyRedisClient } from './consumer-dedup.redis.js';
 import type { BatchMarks } from './consumer.js';
 import type { ClientOf } from './consumer-dedup.postgres.js';
 import { ConfigError } from './kafka-protocol.common.js';
@@ -10,6 +11,7 @@ import { ConsumerMessage } from './consumer.js';
 import type { ConsumerOptions } from './consumer.js';
 import type { DedupHooks } from './consumer-dedup.js';
 import type { DeduplicatorOptions } from './consumer-dedup.js';
+import { ErrorCode } from './kafka-protocol.common.js';
 import type { FailureAction } from './consumer.js';
 import { joined } from './postgres.js';
 import { KafkaTransportOptions } from './transport-kafka.js';
@@ -49,6 +51,7 @@ import { transactionPool } from './consumer-dedup.postgres.js';
 import { typeormManager } from './consumer-dedup.postgres.js';
 import { UnprocessableError } from './consumer.js';
 import type { ValueSchema } from './consumer.js';
+import { WarningCode } from './kafka-protocol.common.js';
 import { withPrisma } from './consumer-dedup.postgres.js';
 export declare interface AnyTopicDefinition<Name extends string = string, Event = unknown> extends ValueSchema<Event> {
     readonly name: Name;
@@ -108,7 +111,7 @@ export declare interface ClientHealth {
         readonly groupId: string;
     })[];
 }
-export declare interface ClientOptions<Database extends Postgres | DataSource | undefined = Postgres | undefined, Redis extends RedisClient | undefined = RedisClient | undefined> {
+export declare interface ClientOptions<Database extends Postgres | DataSource | undefined = Postgres | undefined, Redis extends AnyRedisClient | undefined = RedisClient | undefined> {
     readonly kafka?: (Partial<KafkaTransportOptions> & {
         readonly propertiesFile?: string | undefined;
     }) | TransportSource | undefined;
@@ -116,6 +119,7 @@ export declare interface ClientOptions<Database extends Postgres | DataSource | 
     readonly redis?: Redis;
     readonly schema?: string | undefined;
     readonly migrate?: boolean | undefined;
+    readonly generatedKeys?: 'random' | 'time-ordered' | undefined;
     readonly maxTransactionMs?: number | undefined;
     readonly failOnOverlap?: boolean | undefined;
     readonly rerunHandlers?: boolean | undefined;
@@ -158,7 +162,7 @@ export declare interface ConsumeOptions<Value = Buffer | null, Sql = SqlClient, 
 }
 export { Consumer }
 export { ConsumerMessage }
-export declare function createClient<Database extends Postgres | DataSource | undefined = undefined, Redis extends RedisClient | undefined = undefined>(options?: ClientOptions<Database, Redis>): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>>;
+export declare function createClient<Database extends Postgres | DataSource | undefined = undefined, Redis extends AnyRedisClient | undefined = undefined>(options?: ClientOptions<Database, Redis> & ReadableRedis<Redis>): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>>;
 export declare function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'call'> | null;
 export declare interface DatabaseHealth {
     readonly isAvailable: boolean;
@@ -178,6 +182,7 @@ export declare interface DefineTopicOptions<Events extends EventSchemas, TypeOpt
     readonly dedup?: TopicDedup | undefined;
     readonly tombstones?: Tombstones | undefined;
 }
+export { ErrorCode }
 export declare type EventFields<Fields> = Fields extends {
     readonly type: unknown;
 } ? Omit<Fields, 'type'> : Fields;
@@ -205,7 +210,9 @@ export declare type EventsWith<Events extends EventSchemas, TypeOption> = {
 export declare type EventUnion<Events extends EventSchemas> = {
     [Type in keyof Events & string]: Tagged<Type, FieldsOf<Events[Type], 'output'>>;
 }[keyof Events & string];
-export declare type FetchJson = <T = unknown>(url: string | URL, init?: FetchJsonInit) => Promise<T>;
+export declare type FetchJson = <T = unknown>(url: string | URL, init?: FetchJsonInit | (FetchJsonInit & {
+    readonly schema?: ValueSchema<T> | undefined;
+})) => Promise<T>;
 export declare interface FetchJsonError extends Error {
     readonly code: 'CALL_HTTP';
     readonly status: number | undefined;
@@ -216,6 +223,7 @@ export declare interface FetchJsonError extends Error {
 }
 export declare interface FetchJsonInit extends Omit<RequestInit, 'body'> {
     readonly body?: unknown;
+    readonly maxResponseBytes?: number | undefined;
 }
 export declare type FieldsOf<Schema extends EventSchema, Side extends 'input' | 'output'> = NonNullable<Schema['~standard']['types']> extends Readonly<Record<Side, infer Fields>> ? unknown extends Fields ? object : Fields : object;
 export declare type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres', Lease = LeaseContext> = CommonContext<Sql, Store, Lease> & {
@@ -256,6 +264,9 @@ export declare interface PublishOptions {
     readonly transaction?: OutboxClient | undefined;
     readonly message?: AddOptions['message'];
 }
+declare type ReadableRedis<Redis> = {
+    readonly redis?: AnyRedisClient extends Redis ? any : unknown;
+};
 export declare type Recorded<T> = unknown extends T ? T : T extends {
     toJSON(): infer Json;
 } ? Json : T extends (...args: never[]) => unknown ? undefined : T extends string | number | boolean ? T : T extends object ? {
@@ -314,5 +325,6 @@ export declare type TypeSource = {
     readonly jsonPointer: string;
 } | false;
 export { UnprocessableError }
+export { WarningCode }
 export { withPrisma }
 export { }

@@ -1,3 +1,4 @@
+import type { CallState } from './postgres.js';
 import { Setup } from './postgres.js';
 export declare function callKeyOf(namespace: string, key: Buffer, name: string): string;
 export declare function callKeyReader(groupId: string): (message: ConsumedMessage, at: TopicPartition, name: string) => string;
@@ -13,6 +14,7 @@ export declare interface CallSummary {
     readonly outcome: 'succeeded' | 'unknown' | 'failed';
     readonly atMs: number;
     readonly result: string | null;
+    readonly failedResponse?: CallState['failedResponse'];
 }
 declare interface CheckpointResult {
     readonly isStored: boolean;
@@ -39,7 +41,14 @@ declare interface ConsumedMessage {
     readonly headers?: MessageHeaders | null | undefined;
     readonly timestamp?: unknown;
 }
+declare interface CopyOptions {
+    readonly socket?: object;
+    readonly database?: string | null;
+    readonly onClose?: () => void;
+}
 declare type HeaderValue = Uint8Array | string | null | undefined;
+export declare function isNodeRedis(client: unknown): client is NodeRedis;
+export declare function isRedisReady(client: unknown): boolean;
 export declare function keyTablesSetup(table: string): Setup;
 declare interface LogPosition {
     readonly topic: string;
@@ -52,13 +61,53 @@ declare interface NextOffset extends StoredOffset {
     readonly processedFrom: bigint | null;
     readonly expectedOffset?: bigint | undefined;
 }
+export declare interface NodeRedis extends Sender {
+    readonly isOpen: boolean;
+    readonly isReady?: boolean;
+    readonly options?: {
+        readonly legacyMode?: boolean;
+        readonly socket?: {
+            readonly host?: string;
+            readonly port?: number;
+            readonly path?: string;
+        };
+    };
+    readonly v4?: Sender;
+    duplicate(overrides: object): NodeRedis;
+    connect(): Promise<unknown>;
+    disconnect(): Promise<unknown>;
+    on(event: string | symbol, listener: (error: unknown) => void): unknown;
+    off(event: string | symbol, listener: () => void): unknown;
+}
 declare interface OffsetCheckpoint {
     store(): Promise<void>;
     interrupt(): void;
 }
+export declare function openNodeRedisCopy(client: NodeRedis, { socket, database, onClose }: CopyOptions): Spare;
 declare type OriginalTopic = string | {
     readonly header: string;
 };
+declare type RedisArgument = string | number | Buffer;
+declare interface RedisClient extends RedisNode {
+    callBuffer(command: string, ...args: RedisArgument[]): Promise<unknown>;
+    readonly isCluster: boolean;
+    readonly options?: {
+        readonly enableAutoPipelining?: boolean | undefined;
+        readonly keyPrefix?: string | undefined;
+    };
+    nodes?(role: 'master'): readonly RedisNode[];
+}
+export declare function redisClientProblem(client: unknown): string | null;
+declare interface RedisNode {
+    call(command: string, ...args: RedisArgument[]): Promise<unknown>;
+}
+declare interface Sender {
+    sendCommand(command: readonly (string | Buffer)[], options: object): Promise<unknown>;
+}
+declare interface Spare {
+    readonly commands: RedisClient;
+    close(): void;
+}
 export declare function storedKeysOf(topic: string, key: Uint8Array | LogPosition): Buffer[];
 declare interface StoredOffset {
     readonly topic: string;

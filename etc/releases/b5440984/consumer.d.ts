@@ -1,9 +1,12 @@
+import { AnyErrorCode } from './kafka-protocol.common.js';
 import { AnyLogger } from './kafka-protocol.common.js';
 import type { BrokerMetadata } from './kafka-protocol.transport.js';
 import type { CompressionCodec } from './kafka-protocol.record-batch.js';
+import { ErrorCode } from './kafka-protocol.common.js';
 import type { ProtocolTransport } from './kafka-protocol.transport.js';
 import { Runtime } from './kafka-protocol.common.js';
 import { SendonceError } from './kafka-protocol.common.js';
+import { WarningCode } from './kafka-protocol.common.js';
 export declare interface AttemptInfo {
     readonly messages: readonly ConsumerMessage[];
     readonly isBatch: boolean;
@@ -298,6 +301,7 @@ export declare interface EffectOffset extends TopicPartition {
     readonly nextOffset: bigint;
     readonly reader: string | null;
 }
+export { ErrorCode }
 export declare interface Failure {
     readonly message: ConsumerMessage;
     readonly error: unknown;
@@ -518,7 +522,7 @@ export declare class UnprocessableError extends SendonceError {
     constructor(message: string, { code, ...options }?: UnprocessableErrorOptions);
 }
 export declare interface UnprocessableErrorOptions extends ErrorOptions {
-    readonly code?: string | undefined;
+    readonly code?: AnyErrorCode | undefined;
 }
 export declare interface ValueSchema<Value> {
     readonly '~standard': {
@@ -539,4 +543,5 @@ export declare interface WaitingKey {
     readonly code: string;
     readonly messages: number;
 }
+export { WarningCode }
 export { }

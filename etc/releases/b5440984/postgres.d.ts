@@ -1,3 +1,4 @@
+import { AnyErrorCode } from './kafka-protocol.common.js';
 import type { EventEmitter } from 'node:events';
 import { SendonceError } from './kafka-protocol.common.js';
 export declare interface Activity {
@@ -5,44 +6,26 @@ export declare interface Activity {
     readonly statementMs: number;
     readonly processId: number | null;
 }
+declare interface AnyAttempt {
+    readonly version: string;
+    readonly id: number;
+    readonly isRunning: boolean;
+    readonly outer: AnyAttempt | null;
+    readonly session: object | null;
+    readonly owner: object | null;
+}
+declare interface AnyScope {
+    readonly attempt: AnyAttempt | null;
+    readonly side: 'inside' | 'outside' | 'own' | 'listener';
+}
 export declare class ArrayParameter {
     #private;
     readonly values: readonly Element[];
     constructor(type: keyof typeof oids, values: readonly Element[]);
     binary(): Buffer | string;
 }
-export declare class Attempt {
-    #private;
-    static isAlwaysNeeded: boolean;
-    static readonly noScope: Scope;
-    readonly id: number;
-    readonly client: unknown;
-    readonly session: HandlerSession | null;
-    claim: Claim | null;
-    onPoolUse: ((pool: object) => Error | null) | null;
-    hasEscaped: boolean;
-    constructor(client?: unknown, claim?: Claim | null);
-    static current(): Attempt | null;
-    static scope(): Scope;
-    static within<T>(scope: Scope, work: () => T): T;
-    static own<T>(work: () => T): T;
-    static joinable({ attempt, side }?: Scope): Attempt | null;
-    static joinableClient(): unknown;
-    static withCallbackMark<T>(work: () => T): T;
-    static get expectsTransaction(): boolean;
-    static observed(): Attempt | null;
-    static find(matches: (attempt: Attempt) => unknown): Attempt | null;
-    static currentClaim(): Claim | null;
-    static claimOf(client: object): Claim | null;
-    static isInCallOf(session: HandlerSession): boolean;
-    get owner(): AttemptOwner | null;
-    get isRunning(): boolean;
-    get hasFailed(): boolean;
-    setOwner(owner: AttemptOwner): void;
-    report(finding: Finding): void;
-    run<T>(work: () => T | Promise<T>): Promise<T>;
-    runCall<T>(work: () => T): Promise<Awaited<T>>;
-}
+export declare const Attempt: typeof LocalAttempt;
+export declare type Attempt = LocalAttempt;
 export declare interface AttemptOwner {
     report(finding: Finding): void;
 }
@@ -85,6 +68,10 @@ export declare interface CallState {
     readonly isOnlyUnclear?: true | undefined;
     readonly hadOtherPayload?: true | undefined;
     readonly whyResultLost?: string | undefined;
+    readonly failedResponse?: {
+        readonly status: number;
+        readonly excerpt: string;
+    } | undefined;
     readonly failures: readonly {
         readonly step: number;
         readonly error: unknown;
@@ -98,7 +85,7 @@ export declare interface Claim {
     callKey(name: string): string;
     readonly callRecords: CallRecords | null;
 }
-export declare function clientForEvents<Client>(client: Client, topic: string | null): Client;
+export declare function clientForEvents<Client>(client: Client, topic: string | null, keys?: unknown[]): Client;
 declare class ClientLink {
     #private;
     client: object;
@@ -113,7 +100,7 @@ export declare type ClientOf<Pool extends PostgresPool> = Pool['connect'] extend
     (callback: never): unknown;
 } ? Client : never;
 declare interface ClientUse extends SessionUse {
-    clientFor(sender: Sender): unknown;
+    clientFor(connection: LogicalConnection): unknown;
 }
 export declare function columnNames(table: string): string;
 export declare function columnsOf<T>(rows: readonly T[]): (type: keyof typeof oids, read: (row: T) => Element) => ArrayParameter;
@@ -159,7 +146,7 @@ export declare class DedupError extends SendonceError {
     readonly name: string;
 }
 export declare interface DedupErrorOptions extends ErrorOptions {
-    readonly code: string;
+    readonly code: AnyErrorCode;
     readonly retriable?: boolean | undefined;
 }
 declare type DestinationCheck = (host: {
@@ -208,15 +195,14 @@ declare class HandlerSession implements RunnerSession {
     get failure(): unknown;
     get retryCause(): unknown;
     get busy(): boolean;
-    run<Result>(sender: Sender, text: TextRequest<Result>): Promise<Result>;
-    runOpaque<Result>(sender: Sender, sql: string, send: () => Promise<Result>): Promise<Result>;
-    placeEvent(publisher: Sender, topic: string | null): Sender;
-    defer<Item>(sender: Sender, writerFor: (host: SessionHost) => Writer<Item> | Promise<Writer<Item>>, items: readonly Item[], bytes: number): Promise<void>;
-    runOwn<Result>(sender: Sender, work: (host: SessionHost) => Promise<Result>): Promise<Result>;
+    run<Result>(connection: LogicalConnection, text: TextRequest<Result>): Promise<Result>;
+    runOpaque<Result>(connection: LogicalConnection, sql: string, send: () => Promise<Result>): Promise<Result>;
+    placeEvent(publisher: LogicalConnection, topic: string | null, keys?: unknown[]): LogicalConnection;
+    defer<Item>(connection: LogicalConnection, writerFor: (host: SessionHost) => Writer<Item> | Promise<Writer<Item>>, items: readonly Item[], bytes: number): Promise<void>;
+    runOwn<Result>(connection: LogicalConnection, work: (host: SessionHost) => Promise<Result>): Promise<Result>;
     pause(until: Promise<void>): Promise<void>;
     close(timeoutMs: number): Promise<void>;
-    reportKeptLock(): void;
-    reportEvents(): void;
+    reportAfterSuccess(): void;
     throwIfFailed(): void;
     fail(error: unknown): unknown;
     report(kind: Finding['kind'], what: string): void;
@@ -240,12 +226,63 @@ export declare function joined<Database extends PostgresPool | {
     createQueryRunner(): unknown;
 } | {
     $connect(): unknown;
+} | {
+    getQueryInterface(): unknown;
+} | {
+    queryBuilder(): unknown;
+} | {
+    readonly $pool: unknown;
 }>(database: Database): Database;
 export declare class LeaseLostError extends DedupError {
     readonly name = "LeaseLostError";
     constructor(message: string, options?: ErrorOptions);
 }
+declare class LocalAttempt implements AnyAttempt {
+    #private;
+    static isAlwaysNeeded: boolean;
+    static readonly noScope: Scope;
+    readonly version: string;
+    readonly id: number;
+    readonly client: unknown;
+    readonly session: HandlerSession | null;
+    claim: Claim | null;
+    onPoolUse: ((pool: object) => Error | null) | null;
+    hasEscaped: boolean;
+    readonly outer: AnyAttempt | null;
+    constructor(client?: unknown, claim?: Claim | null);
+    static current(): Attempt | null;
+    static scope(): Scope;
+    static within<T>(scope: Scope, work: () => T): T;
+    static own<T>(work: () => T): T;
+    static joinable({ attempt, side }?: Scope): Attempt | null;
+    static joinableClient(): unknown;
+    static withCallbackMark<T>(work: () => T): T;
+    static get expectsTransaction(): boolean;
+    static observed(): Attempt | null;
+    static find(matches: (attempt: Attempt) => unknown): Attempt | null;
+    static currentClaim(): Claim | null;
+    static claimOf(client: object): Claim | null;
+    static isInCallOf(session: HandlerSession): boolean;
+    get owner(): AttemptOwner | null;
+    get isRunning(): boolean;
+    get hasFailed(): boolean;
+    setOwner(owner: AttemptOwner): void;
+    report(finding: Finding): void;
+    run<T>(work: () => T | Promise<T>): Promise<T>;
+    runCall<T>(work: () => T): Promise<Awaited<T>>;
+}
 export declare const lockNotAvailable = "55P03";
+declare class LogicalConnection {
+    readonly parent: LogicalConnection | null;
+    checkDestination: DestinationCheck | null;
+    onLateUse: ((error: Error) => void) | null;
+    queuedBegins: number;
+    pendingRequests: number;
+    rollbacks: number;
+    hasJustEnded: boolean;
+    readonly keepsEvents: boolean;
+    constructor(parent?: LogicalConnection | null, keepsEvents?: boolean);
+}
 export declare function missingPrivilege(cause: unknown): string;
 declare interface Modes {
     readonly isolationLevel: IsolationLevel | null;
@@ -275,7 +312,8 @@ export declare interface Opening {
     readonly inAdvance?: (() => Opening) | undefined;
 }
 declare interface Origin {
-    readonly sender: Sender;
+    readonly connection: LogicalConnection;
+    readonly sender: LogicalConnection;
     readonly mark: CallbackMark | null;
     readonly parent: Origin | null;
     readonly askedAt: number;
@@ -283,6 +321,7 @@ declare interface Origin {
     readonly hasTransaction: boolean;
     readonly isOpen: boolean;
 }
+export declare function otherVersionError(name: string, { version }: AnyAttempt): DedupConfigError;
 export declare type OutboxClient = {
     query(sql: string, parameters: string[]): Promise<unknown>;
 } | {
@@ -474,9 +513,8 @@ declare interface RunOptions extends Timeouts {
 export declare const safeSearchPath = "pg_catalog, pg_temp";
 declare type SavepointAction = 'savepoint' | 'release' | 'rollback to';
 export declare function schemaOid(name: string): string;
-declare interface Scope {
+declare interface Scope extends AnyScope {
     readonly attempt: Attempt | null;
-    readonly side: 'inside' | 'outside' | 'own' | 'listener';
     readonly nested?: NestedScope;
     readonly mark?: CallbackMark;
     readonly call?: {
@@ -485,16 +523,6 @@ declare interface Scope {
     readonly prismaConnection?: () => object | null;
 }
 declare type Send = (query: unknown, values?: unknown) => Promise<unknown>;
-declare class Sender {
-    readonly parent: Sender | null;
-    checkDestination: DestinationCheck | null;
-    onLateUse: ((error: Error) => void) | null;
-    queuedBegins: number;
-    pendingRequests: number;
-    rollbacks: number;
-    hasJustEnded: boolean;
-    constructor(parent?: Sender | null);
-}
 export declare interface SessionHost {
     readonly database: object;
     readonly writes: PendingWrites;
@@ -502,13 +530,14 @@ export declare interface SessionHost {
     readonly fault: DedupError | null;
     readonly keepsSnapshot: boolean;
     mayHoldSessionLocks: boolean;
+    hasFurtherPath?: boolean;
     readonly callerMark: CallbackMark | null;
     isolationLevel(): Promise<IsolationLevel>;
     resume(): Promise<unknown> | undefined;
     hasWritten?(): Promise<boolean>;
     readonly isCallerInCall: boolean;
     before(statements: readonly ParsedStatement[]): Promise<void> | undefined;
-    noteStatement(changes: SettingChanges): void;
+    noteStatement(setting: string | null): void;
     exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]>;
     query(statement: Statement): Promise<readonly Row[]>;
     verify(): Promise<void>;
@@ -517,13 +546,10 @@ export declare interface SessionHost {
 export declare function sessionOf(client: unknown): ClientUse | undefined;
 export declare interface SessionUse {
     readonly session: HandlerSession;
-    readonly sender: Sender;
+    readonly connection: LogicalConnection;
+    readonly sender: LogicalConnection;
 }
 export declare function setTimeoutAfterIo(delayMs: number, callback: () => void): NodeJS.Timeout;
-declare interface SettingChanges {
-    readonly mayOutlast: boolean;
-    readonly mayChangeUser: boolean;
-}
 export declare interface Setup {
     readonly sql: string;
     readonly privileges: readonly (readonly [kind: string, name: string, privileges: string])[];
@@ -602,6 +628,7 @@ export declare class Transaction<Client> implements SessionHost {
     changesSettings: boolean;
     holdsPoolSlot: boolean;
     mayHoldSessionLocks: boolean;
+    hasFurtherPath?: boolean;
     reopening: Reopening | null;
     constructor(plan: Plan<Client>);
     run<T>(work: (transaction: this) => Promise<T>): Promise<T>;
@@ -624,7 +651,7 @@ export declare class Transaction<Client> implements SessionHost {
     get maxTransactionMs(): number | null;
     get database(): SqlDatabase<Client>;
     get fault(): DedupError | null;
-    noteStatement(changes: SettingChanges): void;
+    noteStatement(setting: string | null): void;
     isolationLevel(): Promise<IsolationLevel>;
     exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]>;
     verify(): Promise<void>;

@@ -1,3 +1,4 @@
+import type { AnyWarningCode } from './kafka-protocol.common.js';
 import { DedupError } from './postgres.js';
 import { InProgressError } from './postgres.js';
 declare interface Announcement {
@@ -112,6 +113,12 @@ declare interface FirstRun {
     readonly note: string | null;
     readonly result: unknown;
 }
+export declare interface HandlerStatements {
+    begin(context: AnyContext): Promise<unknown>;
+    commit(context: AnyContext): Promise<unknown>;
+    rollback(context: AnyContext): Promise<unknown>;
+    fail(context: AnyContext): Promise<unknown>;
+}
 declare interface HeldAnswer {
     readonly state: 'held';
     readonly remainingMs: number;
@@ -170,6 +177,7 @@ declare interface LegacyKeysQuery {
     readonly namespace: string;
     readonly retentionMs: number;
     readonly scopedKey: string | null;
+    readonly isUnscoped?: boolean;
     readonly decide: boolean;
     readonly signal: AbortSignal;
 }
@@ -208,8 +216,9 @@ declare interface StoredRecord {
 export declare interface StoreTraits {
     readonly kind: DedupStore['kind'];
     readonly concurrent: boolean;
+    readonly handlerStatements?: HandlerStatements | undefined;
 }
-declare type StoreWarner = (code: string, message: string) => void;
+declare type StoreWarner = (code: AnyWarningCode, message: string) => void;
 export declare function takeOverAfterCrash({ store, namespace, messages, effect, }: Pick<CrashRun, 'store' | 'namespace' | 'messages' | 'effect'>): Promise<Outcome[]>;
 declare interface TransactionContext<Client> {
     readonly client: Client;

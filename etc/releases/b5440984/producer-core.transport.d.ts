@@ -5,7 +5,9 @@ import { backoffMs } from './kafka-protocol.common.js';
 import { BrokerMetadata } from './kafka-protocol.transport.js';
 import { ClusterMetadata } from './kafka-protocol.transport.js';
 import { ConfigError } from './kafka-protocol.common.js';
+import { ConnectionSetups } from './kafka-protocol.transport.js';
 import { CoordinatorKey } from './kafka-protocol.transport.js';
+import { ErrorCode } from './kafka-protocol.common.js';
 import { HeaderPairs } from './kafka-protocol.record-batch.js';
 import { inOneLine } from './kafka-protocol.common.js';
 import { LogDetails } from './kafka-protocol.common.js';
@@ -45,6 +47,7 @@ import { TopicMetadata } from './kafka-protocol.transport.js';
 import { Transport } from './kafka-protocol.transport.js';
 import { TransportError } from './kafka-protocol.common.js';
 import { TransportErrorKind } from './kafka-protocol.common.js';
+import { WarningCode } from './kafka-protocol.common.js';
 import { writeLog } from './kafka-protocol.common.js';
 export { Acks }
 export { afterMicrotasks }
@@ -54,7 +57,9 @@ export { BrokerMetadata }
 export declare function checkRecord(record: ProducerRecord): void;
 export { ClusterMetadata }
 export { ConfigError }
+export { ConnectionSetups }
 export { CoordinatorKey }
+export { ErrorCode }
 export declare function forwarded<R extends ProducerRecord>(record: R): R;
 export declare type HandledHeaders = () => readonly HeaderPairs[];
 declare type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Array | undefined;
@@ -117,6 +122,7 @@ export { TopicMetadata }
 export { Transport }
 export { TransportError }
 export { TransportErrorKind }
+export { WarningCode }
 export declare function withFixedKey(record: ProducerRecord): ProducerRecord;
 export declare function withIdempotencyKey(record: ProducerRecord, read: IdempotencyKeyReader): ProducerRecord;
 export declare function withoutCopiedHeaders(record: ProducerRecord, handled: HandledHeaders | undefined): ProducerRecord;

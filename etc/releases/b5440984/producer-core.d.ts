@@ -1,9 +1,11 @@
 import type { Acks } from './kafka-protocol.transport.js';
+import { AnyErrorCode } from './kafka-protocol.common.js';
 import { AnyLogger } from './kafka-protocol.common.js';
 import type { BrokerMetadata } from './kafka-protocol.transport.js';
 import { CompressionCodec } from './kafka-protocol.record-batch.js';
 import { CompressionName } from './kafka-protocol.record-batch.js';
 import { ConfigError } from './kafka-protocol.common.js';
+import { ErrorCode } from './kafka-protocol.common.js';
 import { LogEntry } from './kafka-protocol.common.js';
 import { LogFields } from './kafka-protocol.common.js';
 import { LoggedError } from './kafka-protocol.common.js';
@@ -18,6 +20,7 @@ import { TimerHandle } from './kafka-protocol.common.js';
 import { Transport } from './kafka-protocol.transport.js';
 import { TransportError } from './kafka-protocol.common.js';
 import { TransportErrorKind } from './kafka-protocol.common.js';
+import { WarningCode } from './kafka-protocol.common.js';
 export { AnyLogger }
 export declare interface AttemptInfo {
     readonly batch: BatchInfo;
@@ -103,7 +106,7 @@ export declare interface CreateProducerOptions {
 export declare function createProducerPool(options: ProducerPoolOptions): ProducerPool;
 export declare function createTransactionPool(options: TransactionPoolOptions): Promise<TransactionPool>;
 declare interface DeliveryDetails extends ErrorOptions {
-    readonly code?: string | undefined;
+    readonly code?: AnyErrorCode | undefined;
     readonly retriable?: boolean | undefined;
     readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
     readonly fate?: Exclude<DeliveryStatus, 'stored'> | undefined;
@@ -129,6 +132,7 @@ export declare class DeliveryTimeoutError extends DeliveryError {
     readonly name = "DeliveryTimeoutError";
     constructor(message: string, { code, retriable, ...options }: DeliveryErrorOptions);
 }
+export { ErrorCode }
 export declare type Fate = DeliveryStatus;
 export declare function forwarded<R extends ProducerRecord>(record: R): R;
 export declare interface Guarantees {
@@ -473,7 +477,7 @@ export declare class TransactionError extends SendonceError {
     constructor(message: string, { outcome, transactionalId, ...rest }: TransactionErrorOptions);
 }
 declare interface TransactionErrorOptions extends ErrorOptions {
-    readonly code: string;
+    readonly code: AnyErrorCode;
     readonly retriable?: boolean | undefined;
     readonly outcome: TransactionOutcome;
     readonly transactionalId: string;
@@ -502,4 +506,5 @@ export declare interface TransactionPoolOptions {
 export { Transport }
 export { TransportError }
 export { TransportErrorKind }
+export { WarningCode }
 export { }

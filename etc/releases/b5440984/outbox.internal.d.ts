@@ -1,3 +1,4 @@
+import { FieldReader } from './kafka-protocol.option-reader.js';
 import { LogDetails } from './kafka-protocol.common.js';
 import { OutboxClient } from './postgres.js';
 import type { Producer } from './producer-core.js';
@@ -49,6 +50,8 @@ declare interface FailedRow {
     readonly reason: string;
     readonly since: string;
 }
+export declare type GeneratedKeys = 'random' | 'time-ordered';
+export declare function generateKey(kind: GeneratedKeys): string;
 export declare function guardCluster(outbox: Outbox, settings: GuardSettings): ClusterGuard;
 declare interface GuardSettings {
     readonly cluster: ClusterSource;
@@ -89,6 +92,7 @@ declare interface OutboxStats {
     readonly failedRows: number;
     readonly failed: readonly FailedRow[];
 }
+export declare const readGeneratedKeys: FieldReader<GeneratedKeys>;
 declare interface Registration {
     readonly clusterId: string;
     readonly state: 'confirmed' | 'asked' | 'due';

@@ -1,19 +1,30 @@
+import { CompressionCodec } from './kafka-protocol.record-batch.js';
 import { ConnectionOptions } from 'node:tls';
+import { ProtocolTransport } from './kafka-protocol.transport.js';
 import { Runtime } from './kafka-protocol.common.js';
 import { Socket } from 'node:net';
-declare interface BrokerAddress {
+export declare interface BrokerAddress {
     readonly host: string;
     readonly port: number;
 }
-declare interface ConnectionOpener {
+export declare interface ConnectionOpener {
     open(address: BrokerAddress, signal: AbortSignal, onProgress?: () => void): Promise<OpenConnection>;
 }
-export declare interface KafkaSettingsSources {
-    readonly env?: Readonly<Record<string, string | undefined>> | undefined;
-    readonly file?: string | URL | undefined;
-    readonly overrides?: Partial<KafkaTransportOptions> | undefined;
+export declare function createKafkaTransport(options: KafkaTransportOptions): ProtocolTransport;
+export declare interface KafkajsCodec {
+    compress(encoder: {
+        readonly buffer: Buffer;
+    }): Promise<Uint8Array>;
+    decompress(bytes: Buffer): Promise<Uint8Array>;
 }
-declare interface KafkaTransportOptions {
+export declare type KafkajsCodecs = {
+    readonly [id in CompressionCodec['id']]?: () => KafkajsCodec;
+};
+export declare function kafkajsCodecs(options?: KafkajsCodecsOptions): Promise<KafkajsCodecs>;
+export declare interface KafkajsCodecsOptions {
+    readonly maxDecompressedBytes?: number | undefined;
+}
+export declare interface KafkaTransportOptions {
     readonly brokers: string | readonly string[] | (() => string | readonly string[] | Promise<string | readonly string[]>);
     readonly clientId?: string | undefined;
     readonly ssl?: boolean | string | ConnectionOptions | TlsProvider | undefined;
@@ -21,6 +32,7 @@ declare interface KafkaTransportOptions {
     readonly unencryptedCredentialsTo?: readonly string[] | undefined;
     readonly socketFactory?: SocketFactory | undefined;
     readonly connectionTimeoutMs?: number | undefined;
+    readonly connectionMaxIdleMs?: number | undefined;
     readonly authenticationTimeoutMs?: number | undefined;
     readonly reauthenticationThresholdMs?: number | undefined;
     readonly requestTimeoutMs?: number | undefined;
@@ -38,19 +50,18 @@ declare interface KafkaTransportOptions {
     readonly logCreator?: unknown | undefined;
 }
 declare type Log = (message: string, extra?: object) => void;
-declare interface OAuthBearerToken {
+export declare interface OAuthBearerToken {
     readonly value: string;
     readonly extensions?: Readonly<Record<string, string>> | undefined;
 }
-declare interface OpenConnection {
+export declare interface OpenConnection {
     readonly socket: Socket;
     readonly tcpSocket?: Socket | undefined;
     onData(listener: (chunk: Buffer) => void): void;
     readonly readInto?: ((nextSpace: () => Buffer | null) => void) | undefined;
     readonly sessionLifetimeMs: number;
 }
-export declare function readKafkaSettings(sources?: KafkaSettingsSources): KafkaTransportOptions;
-declare type RequestEvent = 
+export declare type RequestEvent = 
 (SentRequest & {
     readonly kind: 'completed';
     readonly responseBytes: number;
@@ -63,7 +74,7 @@ declare type RequestEvent =
     readonly address: string;
     readonly queueSize: number;
 };
-declare type SaslOptions = {
+export declare type SaslOptions = {
     readonly mechanism: 'plain' | 'scram-sha-256' | 'scram-sha-512';
     readonly username: string;
     readonly password: string;
@@ -77,7 +88,7 @@ declare type SaslOptions = {
     readonly secretAccessKey: string;
     readonly sessionToken?: string | undefined;
 };
-declare interface SaslPlugIn {
+export declare interface SaslPlugIn {
     readonly mechanism: string;
     readonly authenticationProvider: (connection: SaslPlugInConnection) => {
         authenticate(): Promise<void>;
@@ -105,7 +116,7 @@ declare interface SaslPlugInLogger {
     readonly namespace: (name: string) => SaslPlugInLogger;
     readonly setLogLevel: (level: number) => void;
 }
-declare interface SentRequest {
+export declare interface SentRequest {
     readonly address: string;
     readonly apiKey: number;
     readonly apiName: string;
@@ -114,11 +125,11 @@ declare interface SentRequest {
     readonly queuedMs: number;
     readonly durationMs: number;
 }
-declare type SocketFactory = (address: {
+export declare type SocketFactory = (address: {
     readonly host: string;
     readonly port: number;
     readonly ssl: ConnectionOptions;
     readonly onConnect: () => void;
 }) => Socket;
-declare type TlsProvider = () => true | ConnectionOptions | Promise<true | ConnectionOptions>;
+export declare type TlsProvider = () => true | ConnectionOptions | Promise<true | ConnectionOptions>;
 export { }

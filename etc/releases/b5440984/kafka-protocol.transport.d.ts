@@ -38,6 +38,10 @@ export declare interface ClusterMetadata {
     readonly brokers: readonly BrokerMetadata[];
     readonly topics: readonly TopicMetadata[];
 }
+export declare interface ConnectionSetups {
+    noteCallerTimeout(timeoutMs: number, except?: 'produce'): void;
+    onConnectProgress(listener: () => void): void;
+}
 export declare interface CoordinatorKey {
     readonly key: string;
     readonly keyType: 0 | 1;
@@ -73,6 +77,7 @@ export declare interface NextStartAttempt {
     readonly pauseMs: number;
     readonly warning: string | null;
 }
+export declare const noCoordinatorAdvice: string;
 export declare const paddedApiVersions: Api<{
     clientSoftwareName: Field<string>;
     clientSoftwareVersion: Field<string>;
@@ -149,6 +154,7 @@ export declare interface ProduceRequest {
     readonly replicationTimeoutMs?: number | undefined;
     readonly mayBeThrottled?: boolean | undefined;
     readonly mayBeCopied?: boolean | undefined;
+    readonly callerTimeoutMs?: number | undefined;
     readonly partitions: readonly ProducePartition[];
     readonly clusterId?: string | undefined;
     readonly transaction?: ProduceTransaction | undefined;
@@ -236,6 +242,7 @@ export declare interface Transport {
     readonly limits?: readonly string[] | undefined;
     readonly clusterId?: string | undefined;
     readonly clientId?: string | undefined;
+    readonly setups?: ConnectionSetups | undefined;
     connect(signal?: AbortSignal): Promise<void>;
     close(): Promise<void>;
     metadata(topics: readonly string[], options?: MetadataOptions): Promise<ClusterMetadata>;
