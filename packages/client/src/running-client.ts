@@ -18,6 +18,7 @@ import { ensureTopics, readTopics, type Topics } from './kafka/topics.ts';
 import type { Cancel, KeyStore, Publish } from './model/context.ts';
 import type { Log } from './model/log.ts';
 import { TimeLimit } from './model/time.ts';
+import { watchSends } from './publishing/direct-sends.ts';
 import { Findings } from './publishing/findings.ts';
 import { Publisher } from './publishing/publisher.ts';
 import type { Settings } from './settings/options.ts';
@@ -63,6 +64,7 @@ export class RunningClient implements Client {
     const { settings, producer, postgres, redisProbe, relay, log } = deps;
     this.#deps = deps;
     this.producer = producer;
+    if (postgres !== null) watchSends(producer);
     this.outbox = postgres?.outbox ?? null;
     this.relay = relay;
     this.#startWaits = new StartWaits(producer);

@@ -3,7 +3,7 @@
  * Names that those packages re-export from it are public, and stay compatible.
  */
 
-export { reportEscape } from './escape/statements.ts';
+export { reportEscape, reportSend } from './escape/statements.ts';
 export { ArrayParameter, columnsOf } from './model/array-parameter.ts';
 export type { CallRecord, CallRecords, CallState, FoundCalls } from './model/call-records.ts';
 export type { Claim } from './model/claim.ts';

@@ -19,6 +19,13 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
     problem: 'wrote outside its transaction',
     advice: `The write stays after a rollback, so a retry can repeat it, or skip work and lose its events. ${join} If it is intended, wrap it in outside().`,
   },
+  'direct-send': {
+    code: 'SENDONCE_DIRECT_SEND',
+    problem: 'sent a record directly to Kafka, before the rows that it had written were committed',
+    advice:
+      'Consumers of the record may miss those rows, and a retry sends it again. Use publish, which commits the event with the rows. If the send is intended, wrap it in outside().',
+    mayBeCorrect: true,
+  },
   'after-failure': {
     code: 'SENDONCE_ESCAPED_WRITE',
     problem: 'had failed when its code committed a transaction of its own',
@@ -100,8 +107,8 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
 };
 
 /**
- * The most warnings that are logged. Each cause is logged only once, but a cause may include a table name, and an application may generate
- * any number of those.
+ * The most warnings of one kind that are logged. Each cause is logged only once, but a cause may include the name of a table or topic, and an
+ * application may generate any number of those.
  */
 const maxWarnings = 100;
 const maxProblemsShown = 5;
@@ -114,7 +121,8 @@ export class Findings {
   readonly #log: Log;
   readonly #isStrict: boolean;
   readonly #countOverlap: (() => void) | undefined;
-  readonly #warned = new Set<string>();
+  /** The causes that have been logged, by their kind. */
+  readonly #warned: Partial<Record<Finding['kind'], Set<string>>> = {};
   /** The problems found since `idle()` last rejected. The key is a finding's cause, or names the message whose two runs differed. */
   readonly #problems = new Map<string, string>();
   /** Resolves when a handler is found to be waiting for its own lock or connection. */
@@ -129,12 +137,14 @@ export class Findings {
   readonly report = ({ kind, what, site }: Finding): void => {
     if (kind === 'overlap') this.#countOverlap?.();
     const key = `${kind} ${kind === 'late' ? site() : what}`;
-    const isNew = !this.#warned.has(key) && this.#warned.size < maxWarnings;
+    this.#warned[kind] ??= new Set();
+    const warned = this.#warned[kind];
+    const isNew = !warned.has(key) && warned.size < maxWarnings;
     if (!isNew && !this.#isStrict) return;
     const { code, problem, advice, mayBeCorrect } = warnings[kind];
     const at = site();
     const message = `A handler or sendonce.transaction ${problem}: ${what}${at === null ? '' : `, at ${at}`}. ${advice}`;
-    this.#warned.add(key);
+    warned.add(key);
     if (isNew) this.#log(message, code === null ? {} : { code });
     if (this.#isStrict && !mayBeCorrect) this.#problems.set(key, message);
     if (kind === 'own-lock' || kind === 'own-connection') this.#deadlock.resolve();

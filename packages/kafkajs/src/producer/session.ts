@@ -1,3 +1,4 @@
+import { channel } from '@sendonce/kafka-protocol/common';
 import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import {
@@ -22,6 +23,9 @@ import { UnmergedCalls } from './unmerged-calls.ts';
  * dot.
  */
 const transactionSlackMs = 10_000;
+
+/** The sendonce client listens here, to warn of a send that overtakes the rows of its handler. */
+const sends = channel('sendonce:kafkajs:send');
 
 const close = async (producer: OnDemand<Pick<Producer, 'close'>>) => (await producer.take())?.close();
 
@@ -76,6 +80,7 @@ export class Session {
 
   /** Settles when all of the call's records have. Not `async`: with many callers, what a pending call holds is most of its cost. */
   send(sink: Sink, { options, recordsByTopic }: Call): Promise<RecordMetadata[]> {
+    if (sends.hasSubscribers) for (const records of recordsByTopic) sends.publish(records[0]!.topic);
     const first = recordsByTopic[0];
     if (recordsByTopic.length === 1) return this.#laneOf(first![0]!.topic).send(sink, options, first!);
     const sent = recordsByTopic.map((records) => this.#laneOf(records[0]!.topic).send(sink, options, records));

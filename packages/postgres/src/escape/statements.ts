@@ -3,9 +3,10 @@
  * repeated by a retry. This file reports such writes. It changes and refuses no statement.
  */
 import { callSite } from '../model/call-site.ts';
+import { writeIn } from '../model/written.ts';
 import { Attempt } from '../session/attempt.ts';
+import { statementsOf } from '../session/transaction-control.ts';
 import type { Interceptor } from './intercept-methods.ts';
-import { writeIn } from './written.ts';
 
 /**
  * How often we check whether a handler's query on another connection is blocked by the handler's own transaction. The value is Postgres's
@@ -26,9 +27,17 @@ export function reportEscape(what: string): void {
   attempt.report({ kind: 'escaped', what, site: callSite() });
 }
 
+/** Warns that the caller sends a record to `topic` before its handler's rows have committed, unless it has left that transaction on purpose. */
+export function reportSend(topic: unknown): void {
+  const attempt = Attempt.observed();
+  if (!attempt?.session?.hasWritten || !Attempt.expectsTransaction || typeof topic !== 'string') return;
+  // The stack is captured only if the warning is logged, which happens during `report`. Every later send would pay for it otherwise.
+  attempt.report({ kind: 'direct-send', what: `topic "${topic}"`, site: () => callSite()() });
+}
+
 function writeOf(query: unknown): string | null {
   const text = typeof query === 'string' ? query : (query as { readonly text?: unknown } | null)?.text;
-  return typeof text === 'string' ? writeIn(text) : null;
+  return typeof text === 'string' ? writeIn(statementsOf(text)) : null;
 }
 
 /** Intercepts the `query` method of a pool or of an ORM's connection, and reports a write that a handler sends outside its transaction. */

@@ -2,6 +2,7 @@
 export interface Finding {
   readonly kind:
     | 'escaped'
+    | 'direct-send'
     | 'late'
     | 'own-lock'
     | 'own-connection'

@@ -43,6 +43,8 @@ export class HandlerSession implements RunnerSession {
    * simple pattern, which errs on the side of `true`.
    */
   hasRolledBackToSavepoint = false;
+  /** Whether a statement whose text shows a write has succeeded. */
+  hasWritten = false;
   /** Whether a statement looked like SET, RESET or `set_config`. */
   changesSettings = false;
   /**

@@ -1,6 +1,7 @@
 import { misuse, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
 import { sqlState } from '../model/sql-state.ts';
+import { writeIn } from '../model/written.ts';
 import { keepLocksUntilEnd, wasRefused } from './advisory-locks.ts';
 import { ImpliedEvents } from './implied-events.ts';
 import {
@@ -32,6 +33,7 @@ export interface RunnerSession {
   /** Whether an overlap of inner transactions fails the attempt. */
   readonly failsOnOverlap?: boolean;
   changesSettings: boolean;
+  hasWritten: boolean;
   throwIfFailed(): void;
   /** Keeps the handler's work from committing, and returns the error. */
   fail(error: unknown): unknown;
@@ -128,6 +130,7 @@ export class StatementRunner {
     if (beginning !== undefined) await beginning.then(() => this.#session.throwIfFailed());
     this.#noteSettings(request);
     const result = await send();
+    this.#session.hasWritten ||= writeIn(statements) !== null;
     step?.done();
     if (usesLock) this.#afterSessionLock(request, result);
     this.#followSavepoints(statements);

@@ -1,4 +1,4 @@
-import { statementsOf } from '../session/transaction-control.ts';
+import type { Statement } from './statement.ts';
 
 /** Matches quoted names (the first group), comments and string literals. Only the names are kept for the search. */
 const namesAndNoise =
@@ -12,12 +12,12 @@ const leading = new RegExp(
 const afterWith = new RegExp(String.raw`(?<=[()]\s*)${change}`, 'iu');
 
 /**
- * Returns the command and table of the first write in SQL text, such as `INSERT INTO orders`, or `null` if there is none. The result
+ * Returns the command and table of the first write among the statements, such as `INSERT INTO orders`, or `null` if there is none. The result
  * contains no values. Only the text is examined, because asking the server would mean changing the application's statement. A write inside
  * a SQL function therefore goes unnoticed.
  */
-export function writeIn(text: string): string | null {
-  for (const { sql } of statementsOf(text)) {
+export function writeIn(statements: readonly Statement[]): string | null {
+  for (const { sql } of statements) {
     if (/^\s*select\b/i.test(sql)) continue;
     const bare = sql.replace(namesAndNoise, (_, quotedName?: string) => quotedName ?? ' ').trim();
     const found = (/^with\b/i.test(bare) ? afterWith : leading).exec(bare);

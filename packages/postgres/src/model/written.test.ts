@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { statementsOf } from '../session/transaction-control.ts';
 import { writeIn } from './written.ts';
 
 it.each([
@@ -16,5 +17,5 @@ it.each([
   ['EXPLAIN UPDATE a SET x = 1', null],
   ['BEGIN; SET LOCAL x.y = 1; CREATE TEMP TABLE t (); COMMIT', null],
 ])('the write in %j is %j', (sql, write) => {
-  expect(writeIn(sql)).toBe(write);
+  expect(writeIn(statementsOf(sql))).toBe(write);
 });

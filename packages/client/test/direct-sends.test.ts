@@ -1,0 +1,98 @@
+/** A handler that writes rows and then sends a record directly, with the client's producer or the KafkaJS alias. */
+import { Kafka } from '@sendonce/kafkajs';
+import { expect, it, onTestFinished } from 'vitest';
+import { joined, outside } from '../src/index.ts';
+import { inUtc, useDatabases } from './databases.testkit.ts';
+import { openPg, startService } from './joined.testkit.ts';
+import { openSequelize } from './joined-own-pools.testkit.ts';
+
+const newDatabase = inUtc(useDatabases());
+const code = 'SENDONCE_DIRECT_SEND';
+const invoice = { topic: 'invoices', value: 'sent' };
+const messages = [{ value: 'sent' }];
+
+async function aliasProducer(cluster, options = {}) {
+  const address = await cluster.listen();
+  onTestFinished(() => address.close());
+  const producer = new Kafka({ brokers: [...address.brokers], logCreator: () => () => {} }).producer(options);
+  await producer.connect();
+  onTestFinished(() => producer.disconnect());
+  return producer;
+}
+
+it.each([
+  ['producer.send', ({ sendonce }) => sendonce.producer.send(invoice)],
+  ['producer.sendBatch', ({ sendonce }) => sendonce.producer.sendBatch([invoice])],
+  ['producer.enqueue', ({ sendonce }) => sendonce.producer.enqueue(invoice)],
+  ['the alias’s send', ({ alias }) => alias.send({ topic: 'invoices', messages })],
+  ['the alias’s sendBatch', ({ alias }) => alias.sendBatch({ topicMessages: [{ topic: 'invoices', messages }] })],
+  [
+    'a send in the alias’s transaction',
+    async ({ alias }) => {
+      const transaction = await alias.transaction();
+      await transaction.send({ topic: 'invoices', messages });
+      await transaction.commit();
+    },
+  ],
+])('%s after a write is delivered, and causes one warning with the call site and publish', async (_, send) => {
+  const { handle, add, sendonce, kafka, said, warnings } = await startService(newDatabase, openSequelize);
+  const alias = await aliasProducer(kafka, { transactionalId: 'billing' });
+  await handle('ab', (id) => add(id, '1').then(() => send({ sendonce, alias })), { concurrency: 1 });
+  await sendonce.producer.flush();
+  expect([kafka.records('invoices').length, warnings()]).toEqual([2, [code]]);
+  expect(said(code)[0]).toMatch(/"invoices", at .*direct-sends\.test\.ts:\d+.*publish/);
+});
+
+it('each topic of a batch gets a warning of its own', async () => {
+  const { handle, add, sendonce, said } = await startService(newDatabase, openPg);
+  const records = [invoice, invoice, { ...invoice, topic: 'billing.dlq' }];
+  await handle('ab', (id) => add(id, '1').then(() => sendonce.producer.sendBatch(records)));
+  expect(said(code).map((message) => /topic "(.*?)"/.exec(message)[1])).toEqual(['invoices', 'billing.dlq']);
+});
+
+it('a write inside WITH counts as a write', async () => {
+  const { handle, db, sendonce, warnings } = await startService(newDatabase, openPg);
+  const sql = "WITH new AS (INSERT INTO legs VALUES ('a', '1') RETURNING *) TABLE new";
+  await handle('a', () => db.query(sql).then(() => sendonce.producer.send(invoice)));
+  expect(warnings()).toEqual([code]);
+});
+
+it('a send that overtakes no row of its handler, or is meant to, causes no warning', async () => {
+  const { handle, add, db, transaction, sendonce, kafka, warnings } = await startService(newDatabase, openPg);
+  const send = () => sendonce.producer.send(invoice);
+  await add('a', 'taken');
+  await handle('a', async (id, { call, publish }) => {
+    await call('announce', async () => void (await send()));
+    await db.query("SET LOCAL app.tenant = 'north'; SELECT 'update legs set', pg_sleep(0) FROM legs FOR UPDATE");
+    await transaction((tx) => add(id, 'taken', tx)).catch(send);
+    await add(id, '1');
+    await outside(send);
+    await publish(invoice);
+  });
+  await send();
+  expect([kafka.records('invoices').length, warnings()]).toEqual([5, []]);
+});
+
+it('the client’s own dead letter after a write causes no warning of a direct send', async () => {
+  const { handle, add, kafka, said } = await startService(newDatabase, openPg);
+  const fail = (id) => add(id, '1').then(() => JSON.parse(''));
+  await handle('a', fail, { attempts: 1, deadLetterTopic: 'billing.dlq' });
+  expect([kafka.records('billing.dlq').length, said(code)]).toEqual([1, []]);
+});
+
+it('with rerunHandlers, a direct send is reported, and idle() still resolves', async () => {
+  const { handle, add, sendonce, warnings } = await startService(newDatabase, openPg, joined, { rerunHandlers: true });
+  await handle('a', (id) => add(id, '1').then(() => sendonce.producer.send(invoice)));
+  expect(warnings()).toEqual([code]);
+});
+
+it('warnings about very many topics do not crowd out a warning of another kind', async () => {
+  const { sendonce, add, pool, said } = await startService(newDatabase, openPg);
+  const records = Array.from({ length: 150 }, (_, tenant) => ({ ...invoice, topic: `tenant ${tenant}` }));
+  await sendonce.transaction(async () => {
+    await add('a', '1');
+    await expect(sendonce.producer.sendBatch(records)).rejects.toThrow();
+    await add('a', '2', pool);
+  });
+  expect([said(code).length, said('SENDONCE_ESCAPED_WRITE').length]).toEqual([100, 1]);
+});
