@@ -39,6 +39,7 @@ const readers: Readonly<Record<keyof ClientOptions, FieldReader<unknown>>> = {
   generatedKeys: asGiven,
   maxTransactionMs: asGiven,
   failOnOverlap: asGiven,
+  autosave: asGiven,
   rerunHandlers: asGiven,
   waitForBrokersMs: asGiven,
 };

@@ -55,7 +55,7 @@ export const consumingGuarantees: Readonly<Record<KeyStore, string>> = {
 };
 
 export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts): Promise<RunningConsumer> {
-  const { deadLetterTopic, attempts, retryDelaysMs = [], redact, hooks = {}, ...rest } = options;
+  const { deadLetterTopic, attempts, retryDelaysMs = [], redact, autosave, hooks = {}, ...rest } = options;
   const { settings, transport, producer, publisher, log } = parts;
   const store: DedupStore | null = options.dedup?.store ?? parts.store;
   const { logger, telemetry, waitForBrokersMs } = settings;
@@ -78,7 +78,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     });
     const names = retryTopics.map(({ topic }) => topic);
     if (names.length > 0) await parts.ensureTopics(names, (admin) => topicsFor(retryTopics, options, admin));
-    const run = handlerRunner(publisher, calls, store !== null);
+    const run = handlerRunner(publisher, calls, store !== null, autosave ?? settings.autosave);
     const consumer = await startHosted(
       parts.adapt({
         ...rest,

@@ -21,10 +21,16 @@ import type { Publisher } from '../publishing/publisher.ts';
 export type HandlerRunner = RunHandler<[actions?: string[]]>;
 
 /** Creates the runner for one consumer. */
-export function handlerRunner(publisher: Publisher, group: GroupCalls, isDeduplicated: boolean): HandlerRunner {
+export function handlerRunner(
+  publisher: Publisher,
+  group: GroupCalls,
+  isDeduplicated: boolean,
+  autosave: boolean,
+): HandlerRunner {
   return (handler, given, context, host, actions) => {
     const claimed = isDeduplicated ? Attempt.current() : null;
     const attempt = claimed ?? new Attempt();
+    if (attempt.session !== null) attempt.session.autosave = autosave;
     const run = (): Promise<unknown> =>
       publisher
         .runAttempt(attempt, handledBy(host), actions ?? null, context, (own) =>

@@ -67,6 +67,11 @@ export interface ConsumeOptions<
    */
   readonly redact?: Redactor | undefined;
   /**
+   * Whether this consumer's handler can go on after it has caught an SQL error in its data. See the client's option of this name.
+   * @defaultValue the client's `autosave`
+   */
+  readonly autosave?: boolean | undefined;
+  /**
    * Options of the deduplicator. Unlike in `createDeduplicator`, `namespace` defaults to `groupId`, `onMissingKey` to `'use-position'`, and
    * with Postgres `commitOffsets` is on. A `store` such as `redisStore(…)` replaces the client's store for this consumer. With
    * `dedup: false`, each message is handled at least once, without keys or a `client`.
@@ -82,7 +87,7 @@ const policyOptions = ['deadLetterTopic', 'attempts', 'retryDelaysMs', 'redact']
 /** The consumer's options that `consume` accepts only as `undefined`. */
 const reservedOptions = ['transport', 'transactions'];
 const isOffered = (name: string): boolean => !reservedOptions.includes(name);
-const optionNames = [...consumerOptionNames.filter(isOffered), ...policyOptions];
+const optionNames = [...consumerOptionNames.filter(isOffered), ...policyOptions, 'autosave'];
 
 /** Whether the options turn deduplication off. */
 export function isPlain(given: object): boolean {
@@ -98,6 +103,7 @@ export function readConsumeOptions(given: ConsumeOptions, store: KeyStore): Cons
     ...withDefinedTopics(given),
     groupId: text(given.groupId, 'groupId'),
     deadLetterTopic: optional(text)(given.deadLetterTopic, 'deadLetterTopic'),
+    autosave: optional(flag)(given.autosave, 'autosave'),
     holdKeys: optional(flag)(given.holdKeys, 'holdKeys'),
     attempts: optional(wholeNumber(undefined, { min: 1 }))(given.attempts, 'attempts'),
     retryDelaysMs: optional(arrayOf('delays', duration(undefined, { minMs: 1 }), { min: 1 }))(

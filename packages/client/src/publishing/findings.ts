@@ -46,6 +46,13 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
       'If the event belongs to that transaction, pass { transaction }. Otherwise publish it before or after the transaction.',
     mayBeCorrect: true,
   },
+  'caught-error': {
+    code: 'SENDONCE_CAUGHT_ERROR',
+    problem: 'went on after an SQL error, whose statement autosave has undone',
+    advice:
+      'The event counts as handled. If the error is not expected, rethrow it. Further such errors are not logged.',
+    mayBeCorrect: true,
+  },
   wait: {
     code: 'SENDONCE_WAIT_EXPIRED',
     problem: 'stopped waiting for one of its inner transactions, which had become idle, and ran other code beside it',

@@ -91,6 +91,12 @@ export interface ClientOptions<
    */
   readonly failOnOverlap?: boolean | undefined;
   /**
+   * Whether a handler can go on after it has caught an SQL error in its data, such as a unique violation. Each statement outside an inner
+   * transaction then gets a savepoint, which costs a round trip. A NOT NULL violation and all other errors still fail the event.
+   * @defaultValue `false`
+   */
+  readonly autosave?: boolean | undefined;
+  /**
    * For tests: each handler's first run is rolled back, and it runs again. `idle()` rejects if the runs differ in their events or calls, or if a
    * write escaped the transaction. Handlers run one at a time.
    * @defaultValue `false`
@@ -142,6 +148,7 @@ export interface Settings {
   readonly generatedKeys: GeneratedKeys;
   readonly rerunHandlers: boolean;
   readonly failOnOverlap: boolean;
+  readonly autosave: boolean;
   readonly maxTransactionMs: number | undefined;
   /** If this is `undefined`, `consume` and `ensureTopics` resolve during an outage of Kafka, and finish in the background. */
   readonly waitForBrokersMs: number | undefined;
@@ -204,6 +211,7 @@ export function resolveOptions(
     generatedKeys: readGeneratedKeys,
     rerunHandlers: withDefault(false, flag),
     failOnOverlap: withDefault(false, flag),
+    autosave: withDefault(false, flag),
     maxTransactionMs: optional(duration(undefined, { minMs: 1 })),
     waitForBrokersMs: optional(duration()),
     logger,
@@ -217,7 +225,7 @@ export function resolveOptions(
     relay: (given, field) => (given === false ? false : partOptions<RelayOptions>('producer')(given, field)),
     store: partOptions('pool', 'db', 'client'),
   });
-  const { postgres, redis, schema, maxTransactionMs, failOnOverlap, outbox, relay, store } = settings;
+  const { postgres, redis, schema, maxTransactionMs, failOnOverlap, autosave, outbox, relay, store } = settings;
   if (settings.rerunHandlers && (postgres === undefined || redis !== undefined))
     throw new ConfigError('rerunHandlers needs a transaction to roll back. Pass postgres, and no redis.', [
       'rerunHandlers',
@@ -226,6 +234,7 @@ export function resolveOptions(
     schema,
     maxTransactionMs,
     failOnOverlap,
+    autosave,
     outbox,
     relay,
     store: redis === undefined ? store : undefined,

@@ -1,13 +1,7 @@
 /** Turns the driver's errors for sendonce's own statements into errors that say what happened and what to do. */
 import { reasonOf } from '@sendonce/kafka-protocol/common';
-import {
-  LeaseLostError,
-  networkCode,
-  StoreError,
-  StoreSetupError,
-  StoreUnavailableError,
-  transactionEnded,
-} from './errors.ts';
+import { endedEarly } from './abort-cause.ts';
+import { LeaseLostError, networkCode, StoreError, StoreSetupError, StoreUnavailableError } from './errors.ts';
 import { insufficientPrivilege, isLeaseLost, sqlState, transactionAborted, wantsRetry } from './sql-state.ts';
 
 /** Wraps a driver's error in the matching `StoreError`. An error that asks for a retry of the transaction is returned unchanged. */
@@ -16,7 +10,7 @@ export function explain(cause: unknown): unknown {
   if (isLeaseLost(cause)) return leaseLost(cause);
   const state = sqlState(cause);
   if (state === insufficientPrivilege) return new StoreSetupError(missingPrivilege(cause), { cause });
-  if (state === transactionAborted) return transactionEnded(endedEarly, cause);
+  if (state === transactionAborted) return endedEarly(cause);
   return new StoreUnavailableError(
     `the database ${state === null ? `is unreachable${networkCode(cause)}` : `rejected the request (SQLSTATE ${state})`}; nothing was committed`,
     { cause },
@@ -26,9 +20,6 @@ export function explain(cause: unknown): unknown {
 export function missingPrivilege(cause: unknown): string {
   return `the database role lacks a privilege: ${reasonOf(cause)}; grant it, or have the tables' owner run sendonce migrate --grant ROLE`;
 }
-
-export const endedEarly =
-  'the transaction ended before its function did, most likely because a statement failed and its error was caught; nothing was committed. Rethrow the error, or run that statement in an inner transaction';
 
 export function leaseLost(cause: unknown): LeaseLostError {
   return new LeaseLostError(

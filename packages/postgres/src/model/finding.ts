@@ -3,6 +3,7 @@ export interface Finding {
   readonly kind:
     | 'escaped'
     | 'direct-send'
+    | 'caught-error'
     | 'late'
     | 'own-lock'
     | 'own-connection'

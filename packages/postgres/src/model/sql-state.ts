@@ -26,6 +26,22 @@ export function sqlState(error: unknown): string | null {
   return code.startsWith('E') && !('severity' in error) ? null : code;
 }
 
+/** Describes an error of the database by its SQLSTATE and its constraint or column. Its message and detail may quote a row, and are left out. */
+export function describeSqlError(error: unknown): string {
+  // pg-native has longer names for these fields.
+  const { constraintName, columnName, constraint = constraintName, column = columnName } = Object(error);
+  const subject = constraint ? `, constraint "${constraint}"` : column ? `, column "${column}"` : '';
+  return `SQLSTATE ${sqlState(error)}${subject}`;
+}
+
+/**
+ * Whether one event's data can cause this error: a data exception, a violated constraint, or a plain RAISE EXCEPTION. A NOT NULL violation
+ * does not count, because it usually means that the code and the schema do not match, and then every event meets it.
+ */
+export function isDataError(error: unknown): boolean {
+  return /^(?:22|23(?!502)|P0001)/.test(sqlState(error) ?? '');
+}
+
 /** Whether the error means that the transaction should run again. Its causes are checked too, since libraries wrap errors. */
 export function wantsRetry(error: unknown): boolean {
   return hasState(error, (state) => retryStates.has(state)) || isStatementLost(error);

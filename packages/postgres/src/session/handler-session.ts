@@ -65,6 +65,8 @@ export class HandlerSession implements RunnerSession {
   attempt: { readonly claim: Claim | null; report(finding: Finding): void } | null = null;
   /** Whether an overlap of inner transactions (see turns.ts) fails the attempt. The sendonce client sets this for `failOnOverlap`. */
   failsOnOverlap = false;
+  /** The handler's option `autosave`, or `null` where that option does not exist, as in `sendonce.transaction`. */
+  autosave: boolean | null = null;
   readonly #host: SessionHost;
   readonly #runner: StatementRunner;
   readonly #queue: RequestQueue;
@@ -260,11 +262,11 @@ export class HandlerSession implements RunnerSession {
     this.isOver = true;
   }
 
-  /** Reports what matters only once the handler has succeeded: a lock that it has kept, and events that a rollback has dropped or spared. */
+  /** Reports what matters only once the handler has succeeded: a lock that it has kept, caught errors, and events in a rollback. */
   reportAfterSuccess(): void {
     if (this.#host.mayHoldSessionLocks && this.#runner.turns.hasAdvisoryLock)
       this.report('session-lock', 'pg_advisory_lock without an unlock');
-    this.#runner.reportEvents();
+    this.#runner.reportAfterSuccess();
   }
 
   async #awaitStatements(timeoutMs: number): Promise<void> {

@@ -1,14 +1,26 @@
+import type { AbortCause } from '../model/abort-cause.ts';
 import type { StoreError } from '../model/errors.ts';
 import type { Row, Statement, Value } from '../model/statement.ts';
 import type { CallbackMark } from './logical-connection.ts';
 import type { PendingWrites } from './pending-writes.ts';
 import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
 
+/** Gives statements a savepoint of their own (see transaction/autosave.ts). */
+export interface StatementSaver {
+  /** Sends a statement of a handler that has the option `autosave`: in a savepoint if `isSaved`, and otherwise outside any of those. */
+  run<Result>(send: () => Promise<Result>, isSaved: boolean): Promise<Result>;
+  hasUndone(error: unknown): boolean;
+  /** Called when the savepoint can no longer be released, because it is gone or the transaction is aborted. */
+  forget(): void;
+}
+
 /** What a handler's session needs of its transaction. */
 export interface SessionHost {
   /** Identifies the database: all transactions on one pool have the same object here. */
   readonly database: object;
   readonly writes: PendingWrites;
+  readonly abortCause: AbortCause;
+  readonly autosave: StatementSaver;
   readonly holdsPoolSlot: boolean;
   /** The error that says why nothing more may be sent (the connection is dead, or the transaction is over), or `null`. */
   readonly fault: StoreError | null;

@@ -1,6 +1,6 @@
 import { misuse, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
-import { sqlState } from '../model/sql-state.ts';
+import { describeSqlError, isDataError, sqlState } from '../model/sql-state.ts';
 import { writeIn } from '../model/written.ts';
 import { keepLocksUntilEnd, wasRefused } from './advisory-locks.ts';
 import { ImpliedEvents } from './implied-events.ts';
@@ -32,6 +32,7 @@ export interface RunnerSession {
   readonly hasFailed: boolean;
   /** Whether an overlap of inner transactions fails the attempt. */
   readonly failsOnOverlap?: boolean;
+  readonly autosave: boolean | null;
   changesSettings: boolean;
   hasWritten: boolean;
   throwIfFailed(): void;
@@ -58,6 +59,8 @@ export class StatementRunner {
   readonly #inner = new InnerTransactions();
   #sessionSettings: SessionSettings | null = null;
   #impliedEvents: ImpliedEvents | null = null;
+  /** Describes each distinct error that `autosave` has undone. */
+  #caughtErrors: Set<string> | null = null;
 
   constructor(host: SessionHost, session: RunnerSession) {
     this.#host = host;
@@ -81,9 +84,9 @@ export class StatementRunner {
     return this.#impliedEvents.place(publisher, origin, topic, keys);
   }
 
-  reportEvents(): void {
-    if (this.#impliedEvents === null) return;
-    for (const { kind, what } of this.#impliedEvents.findings) this.#session.report(kind, what);
+  reportAfterSuccess(): void {
+    for (const what of this.#caughtErrors ?? []) this.#session.report('caught-error', what);
+    for (const { kind, what } of this.#impliedEvents?.findings ?? []) this.#session.report(kind, what);
   }
 
   /** Lets the open transactions pass each other, because an external call is about to prove that they have only read. */
@@ -129,7 +132,10 @@ export class StatementRunner {
     const beginning = this.#host.before(statements);
     if (beginning !== undefined) await beginning.then(() => this.#session.throwIfFailed());
     this.#noteSettings(request);
-    const result = await send();
+    // A cursor, which has no `emulate`, fails only after its turn's `send` has resolved, so a savepoint could not undo its error.
+    const result = await (this.#session.autosave
+      ? this.#host.autosave.run(send, emulate !== undefined && !savepoint && this.#ownerOf(request) === null)
+      : send());
     this.#session.hasWritten ||= writeIn(statements) !== null;
     step?.done();
     if (usesLock) this.#afterSessionLock(request, result);
@@ -169,11 +175,18 @@ export class StatementRunner {
 
   /**
    * Records that a request has failed. An error from Postgres aborts the transaction that all of the handler's logical connections share,
-   * until the connection that made the request rolls back.
+   * until the connection that made the request rolls back, unless `autosave` has done so already.
    */
   noteFailure(request: Request, error: unknown): void {
     if (sqlState(error) === null) return;
-    this.#inner.noteWork(this.#ownerOf(request));
+    if (this.#host.autosave.hasUndone(error)) {
+      this.#caughtErrors = (this.#caughtErrors ?? new Set()).add(describeSqlError(error));
+      return;
+    }
+    const owner = this.#ownerOf(request);
+    this.#host.autosave.forget();
+    this.#host.abortCause.noteFailure(error, this.#session.autosave === false && owner === null && isDataError(error));
+    this.#inner.noteWork(owner);
     this.turns.noteFailure(request.connection);
   }
 
@@ -254,6 +267,7 @@ export class StatementRunner {
 
   /** `since` is the logical time from which the work of the request's transaction has been undone, if that is known. */
   async #rolledBack(request: Request, since: number | undefined, kept: readonly Request[] = []): Promise<void> {
+    this.#host.abortCause.noteRollback();
     for (const { redo } of kept) await redo!().catch((error: unknown) => this.#session.fail(error));
     this.turns.noteRollback();
     if (since === undefined || this.#impliedEvents === null) return;

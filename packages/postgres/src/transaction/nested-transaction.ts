@@ -1,6 +1,5 @@
+import { endedEarly } from '../model/abort-cause.ts';
 import { callSite } from '../model/call-site.ts';
-import { endedEarly } from '../model/classification.ts';
-import { transactionEnded } from '../model/errors.ts';
 import { sqlState, transactionAborted } from '../model/sql-state.ts';
 import { Attempt, type NestedScope } from '../session/attempt.ts';
 import { LogicalConnection } from '../session/logical-connection.ts';
@@ -28,7 +27,7 @@ export function nestedTransaction<T>(attempt: Attempt, work: (nested: NestedScop
       // it does not commit only a part of the work.
       owner.onLateUse = (error) => void session.fail(error);
       await send('COMMIT').catch((error: unknown) => {
-        throw sqlState(error) === transactionAborted ? transactionEnded(endedEarly, error) : error;
+        throw sqlState(error) === transactionAborted ? endedEarly(error) : error;
       });
     } catch (error) {
       // After a failure, statements that arrive late are refused but not reported. They are to be expected, for example from the other

@@ -20,7 +20,8 @@
  * says so. An instance serves one attempt, and transactions.ts creates another for each retry.
  */
 import { reasonOf } from '@sendonce/kafka-protocol/common';
-import { endedEarly, explain, leaseLost } from '../model/classification.ts';
+import { AbortCause, endedEarly } from '../model/abort-cause.ts';
+import { explain, leaseLost } from '../model/classification.ts';
 import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
 import { runDeferredOnBothPaths } from '../model/setting-statements.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
@@ -35,6 +36,7 @@ import { type ExplainedStatement, PendingWrites } from '../session/pending-write
 import { ReadLog } from '../session/read-log.ts';
 import type { SessionHost } from '../session/session-host.ts';
 import { type IsolationLevel, type SavepointAction, statementsOf } from '../session/transaction-control.ts';
+import { Autosave } from './autosave.ts';
 import { Beginning, beginStatements, type Opening } from './beginning.ts';
 import { decidingError } from './conflicts.ts';
 import type { Handovers } from './handovers.ts';
@@ -91,6 +93,8 @@ const runDeferred: Statement = { sql: 'SET CONSTRAINTS ALL IMMEDIATE', isFrequen
 export class Transaction<Client> implements SessionHost {
   readonly attempt: number;
   readonly writes: PendingWrites = new PendingWrites();
+  readonly abortCause: AbortCause = new AbortCause();
+  readonly autosave: Autosave = new Autosave(this);
   /** A promise that rejects when the transaction has exceeded `maxTransactionMs`, or `null` if there is no such limit. */
   expiry: Promise<never> | null = null;
   /** Whether a handler that has finished in this transaction may have changed the role or a setting. */
@@ -257,7 +261,7 @@ export class Transaction<Client> implements SessionHost {
   }
 
   #newSuspension(): Suspension {
-    if (this.#handler === null) throw this.fault ?? transactionEnded(endedEarly);
+    if (this.#handler === null) throw this.fault ?? endedEarly();
     const { session } = this.#handler;
     const { begin, tables } = this.reopening!;
     const rollBack = async (last: readonly Statement[]): Promise<readonly Row[]> => {
@@ -265,12 +269,13 @@ export class Transaction<Client> implements SessionHost {
       clearTimeout(this.#limitTimer);
       this.#connection = null;
       session.link.detach();
+      this.autosave.forget();
       const role = this.#changes === null ? [] : restoreRole(this.#role, { ...this.#changes, mayOutlast: false });
       const { results = [], error = null } =
         last.length === 0 ? {} : await connection.send([...role, ...last], this.#plan.timeouts.timeoutMs);
       await connection.rollback(this.#cleanUp);
       this.#giveUpSlot();
-      if (error !== null) throw explain(error);
+      if (error !== null) throw explain(this.abortCause.explain(error));
       return results.at(-1) ?? [];
     };
     const beginAgain = async (): Promise<void> => {
@@ -349,6 +354,7 @@ export class Transaction<Client> implements SessionHost {
       [...before, statement, ...after],
       this.#plan.timeouts.timeoutMs,
     );
+    this.abortCause.explain(response.error);
     return resultsOf(response)[before.length]!;
   }
 
@@ -357,6 +363,8 @@ export class Transaction<Client> implements SessionHost {
     const command = async (action: SavepointAction): Promise<void> => {
       await this.#command(`${action} sendonce`);
       this.writes.follow(action, 'sendonce');
+      this.autosave.forget();
+      this.abortCause.noteRollback();
     };
     await command('savepoint');
     try {
@@ -374,7 +382,7 @@ export class Transaction<Client> implements SessionHost {
 
   async #command(sql: string): Promise<void> {
     const error = this.fault ?? (await this.#requireConnection().send([{ sql }], this.#plan.timeouts.timeoutMs)).error;
-    if (error !== null) throw explain(error);
+    if (error !== null) throw explain(this.abortCause.explain(error));
   }
 
   /** Sends a statement in the request that commits. If it fails, the transaction rejects with what `explainError` returns. */
@@ -436,7 +444,7 @@ export class Transaction<Client> implements SessionHost {
       );
     }
     if (wantsRetry(error)) throw error;
-    if (isGuardRefusal(error)) throw transactionEnded(endedEarly);
+    if (isGuardRefusal(error)) throw endedEarly(this.abortCause.explain(error));
     throw (
       own[results.length - firstOwn]?.explain(error) ??
       transactionEnded(`the database refused to commit: ${reasonOf(error)}`, error)
@@ -486,7 +494,8 @@ export class Transaction<Client> implements SessionHost {
 
   async exec(sql: string, values?: readonly Value[]): Promise<readonly Row[]> {
     await this.#beginning?.before(statementsOf(sql), true);
-    return resultsOf(await this.#requireConnection().send([{ sql, values }], null)).at(-1)!;
+    const statements = [...this.autosave.takeRelease(), { sql, values }];
+    return resultsOf(await this.#requireConnection().send(statements, null)).at(-1)!;
   }
 
   async verify(): Promise<void> {

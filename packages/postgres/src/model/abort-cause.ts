@@ -1,0 +1,41 @@
+/**
+ * After an SQL error, Postgres refuses every statement and the COMMIT with "current transaction is aborted". If the application has caught
+ * the first error, that refusal is all that reaches the log and the dead letter. So each refusal gets a hint that names the first error.
+ */
+import { type StoreError, transactionEnded } from './errors.ts';
+import { describeSqlError, sqlState, transactionAborted } from './sql-state.ts';
+
+const remedy = 'Rethrow the error, or run that statement in an inner transaction';
+
+/** Remembers the error that has aborted a transaction. */
+export class AbortCause {
+  #hint: string | null = null;
+
+  /** Records that a statement has failed. `couldSave` says that the option `autosave` would have kept the transaction usable. */
+  noteFailure(error: unknown, couldSave: boolean): void {
+    if (sqlState(error) === transactionAborted) this.explain(error);
+    else
+      this.#hint ??= `an earlier statement has failed (${describeSqlError(error)}). ${remedy}${couldSave ? ', or set the option autosave' : ''}`;
+  }
+
+  noteRollback(): void {
+    this.#hint = null;
+  }
+
+  /** Adds the hint to Postgres's refusal, and to its message, which is the only part that every ORM passes on. Returns the same error. */
+  explain(error: unknown): unknown {
+    const refusal = error as { message: string; hint?: unknown };
+    if (this.#hint === null || sqlState(error) !== transactionAborted || refusal.hint) return error;
+    return Object.assign(refusal, { hint: this.#hint, message: `${refusal.message}: ${this.#hint}` });
+  }
+}
+
+/** Returns the error for a transaction that was over or aborted too early. `refusal` is the error by which Postgres has shown that. */
+export function endedEarly(refusal?: unknown): StoreError {
+  const hint: unknown = sqlState(refusal) === transactionAborted && Object(refusal).hint;
+  const why = hint
+    ? `and nothing was committed, because ${hint}`
+    : `most likely because a statement failed and its error was caught; nothing was committed. ${remedy}`;
+  // With a hint, the refusal would only repeat the message.
+  return transactionEnded(`the transaction ended before its function did, ${why}`, hint ? undefined : refusal);
+}

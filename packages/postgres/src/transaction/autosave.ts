@@ -1,0 +1,61 @@
+/**
+ * Implements the option `autosave`, with which a handler can go on after it has caught an error in its data, as it could under autocommit.
+ *
+ * Any error aborts a Postgres transaction, unless it is rolled back to a savepoint. So each statement outside an inner transaction gets one:
+ *
+ * 1. We send SAVEPOINT, and then the statement, both within the statement's turn in the session's queue.
+ * 2. After a data error, we roll back to the savepoint before the handler gets the error. Any other error leaves the transaction aborted.
+ * 3. The savepoint stays in place. Its RELEASE travels with the next SAVEPOINT, which saves a round trip, and the COMMIT needs none.
+ *
+ * The savepoint is released before the handler's code or session sets or uses another one, so session/inner-transactions.ts need not know
+ * of it. Nor could it be left in place, since each open savepoint that has written holds a lock, and Postgres's table of locks is limited.
+ */
+import { isDataError } from '../model/sql-state.ts';
+import type { Statement } from '../model/statement.ts';
+import type { SessionHost, StatementSaver } from '../session/session-host.ts';
+
+const name = 'sendonce_autosave';
+const release: Statement = { sql: `RELEASE SAVEPOINT ${name}` };
+
+export class Autosave implements StatementSaver {
+  readonly #host: Pick<SessionHost, 'exec'>;
+  /** Whether the last statement's savepoint still waits for its RELEASE. */
+  #isInPlace = false;
+  /** The latest error whose statement was rolled back. */
+  #undone: unknown = null;
+
+  constructor(host: Pick<SessionHost, 'exec'>) {
+    this.#host = host;
+  }
+
+  async run<Result>(send: () => Promise<Result>, isSaved: boolean): Promise<Result> {
+    if (isSaved) await this.#host.exec(`SAVEPOINT ${name}`);
+    else if (this.takeRelease().length > 0) await this.#host.exec(release.sql);
+    try {
+      const result = await send();
+      this.#isInPlace = isSaved;
+      return result;
+    } catch (error) {
+      if (!isSaved || !isDataError(error)) throw error;
+      await this.#host.exec(`ROLLBACK TO SAVEPOINT ${name}`);
+      this.#isInPlace = true;
+      this.#undone = error;
+      throw error;
+    }
+  }
+
+  hasUndone(error: unknown): boolean {
+    return error === this.#undone;
+  }
+
+  /** Returns the statements that must precede the next one that the session sends on the handler's behalf. */
+  takeRelease(): Statement[] {
+    const statements = this.#isInPlace ? [release] : [];
+    this.forget();
+    return statements;
+  }
+
+  forget(): void {
+    this.#isInPlace = false;
+  }
+}
