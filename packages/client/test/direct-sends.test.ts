@@ -37,7 +37,8 @@ it.each([
 ])('%s after a write is delivered, and causes one warning with the call site and publish', async (_, send) => {
   const { handle, add, sendonce, kafka, said, warnings } = await startService(newDatabase, openSequelize);
   const alias = await aliasProducer(kafka, { transactionalId: 'billing' });
-  await handle('ab', (id) => add(id, '1').then(() => send({ sendonce, alias })), { concurrency: 1 });
+  let legs = 0;
+  await handle('aa', (id) => add(id, `${++legs}`).then(() => send({ sendonce, alias })), { concurrency: 1 });
   await sendonce.producer.flush();
   expect([kafka.records('invoices').length, warnings()]).toEqual([2, [code]]);
   expect(said(code)[0]).toMatch(/"invoices", at .*direct-sends\.test\.ts:\d+.*publish/);
