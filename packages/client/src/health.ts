@@ -58,9 +58,10 @@ interface HealthFacts extends Omit<ClientHealth, 'isLive' | 'isReady' | 'reasons
   readonly refusal: string | null;
   readonly idleTransactions: string | null;
   readonly lockWait: string | null;
+  readonly lateWork: string | null;
 }
 
-export function healthOf({ refusal, idleTransactions, lockWait, ...parts }: HealthFacts): ClientHealth {
+export function healthOf({ refusal, idleTransactions, lockWait, lateWork, ...parts }: HealthFacts): ClientHealth {
   const { state, postgres, redis, producer, relay, consumers } = parts;
   if (state !== 'running')
     return { isLive: state !== 'closed', isReady: false, reasons: [`The client is ${state}.`], ...parts };
@@ -81,6 +82,7 @@ export function healthOf({ refusal, idleTransactions, lockWait, ...parts }: Heal
     ofKafka,
     ofRelay && `Outbox: ${ofRelay}`,
     ...ofConsumers,
+    lateWork,
   ];
   return {
     isLive: !consumers.some(hasCrashed),

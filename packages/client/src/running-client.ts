@@ -167,6 +167,7 @@ export class RunningClient implements Client {
       refusal: this.#deps.guard?.refusal?.message ?? null,
       idleTransactions: this.#deps.postgres?.watch.idleTransactions() ?? null,
       lockWait: this.#deps.postgres?.watch.lockWait ?? null,
+      lateWork: this.#findings.lateWork,
       postgres: this.#deps.postgres?.probe.health() ?? null,
       redis: this.#deps.redisProbe?.health() ?? null,
       producer: this.producer.health(),

@@ -76,6 +76,13 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
     problem: 'waits on another connection for its own lock',
     advice: `Postgres cannot detect this deadlock. ${join}`,
   },
+  'paused-cursor': {
+    code: 'SENDONCE_WAITS_FOR_ITSELF',
+    problem: 'has a statement that waits behind a paused cursor or stream, since both share one connection',
+    advice:
+      'If the code that reads the rows awaits that statement, both wait for ever. Read all rows first, read them in pages with LIMIT, or open the stream in outside().',
+    mayBeCorrect: true,
+  },
   'own-connection': {
     code: 'SENDONCE_WAITS_FOR_ITSELF',
     problem: "holds PGlite's only connection, and waits for it",
@@ -119,6 +126,8 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
  */
 const maxWarnings = 100;
 const maxProblemsShown = 5;
+/** For this long after late work was refused, `health()` says so. Each refusal may be a lost write, and the log has only the first. */
+const lateWorkMs = 60_000;
 
 /**
  * Warns, once for each cause, of application code that may behave differently inside a handler's transaction than outside it. With
@@ -134,6 +143,7 @@ export class Findings {
   readonly #problems = new Map<string, string>();
   /** Resolves when a handler is found to be waiting for its own lock or connection. */
   #deadlock = withResolvers<void>();
+  #lateWorkAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(log: Log, isStrict: boolean, countOverlap?: () => void) {
     this.#countOverlap = countOverlap;
@@ -143,6 +153,7 @@ export class Findings {
 
   readonly report = ({ kind, what, site }: Finding): void => {
     if (kind === 'overlap') this.#countOverlap?.();
+    if (kind === 'late') this.#lateWorkAtMs = performance.now();
     const key = `${kind} ${kind === 'late' ? site() : what}`;
     this.#warned[kind] ??= new Set();
     const warned = this.#warned[kind];
@@ -156,6 +167,12 @@ export class Findings {
     if (this.#isStrict && !mayBeCorrect) this.#problems.set(key, message);
     if (kind === 'own-lock' || kind === 'own-connection') this.#deadlock.resolve();
   };
+
+  /** The reason for `health()` while late work is being refused; otherwise `null`. */
+  get lateWork(): string | null {
+    if (performance.now() - this.#lateWorkAtMs > lateWorkMs) return null;
+    return 'In the last minute, a query or publish was refused because its handler or transaction had already returned, so writes may be lost. Await that work, or wrap it in outside(). The warning SENDONCE_LATE_WORK names the place.';
+  }
 
   /**
    * Notes how a handler's rerun differed from its first run, or `null` if it did not. A later rerun for the same message replaces the note,

@@ -7,6 +7,7 @@ export interface Finding {
     | 'late'
     | 'own-lock'
     | 'own-connection'
+    | 'paused-cursor'
     | 'overlap'
     | 'setting'
     | 'session-lock'

@@ -41,6 +41,13 @@ export function exchangeSettings(values: SettingValues): Statement {
   };
 }
 
+/** Returns a query that sets the value which the session has after the commit, and keeps the current one until then. `null` is the default. */
+export function setForSession(name: string, value: string | null): Statement {
+  const sql = `SELECT pg_catalog.set_config($1, $2, false), pg_catalog.set_config($1, current, true)
+FROM pg_catalog.current_setting($1, true) AS current`;
+  return { sql, values: [name, value] };
+}
+
 function selectCurrent(_: string, at: number): string {
   return `pg_catalog.current_setting($${at + 1}, true) AS value${at}`;
 }

@@ -3,7 +3,7 @@ import type { PostgresClient } from '../pg/pg-connection.ts';
 import { refuse } from '../pg/pool-watch.ts';
 import { Attempt } from '../session/attempt.ts';
 import { sessionOf } from '../session/session-use.ts';
-import { destinationCheck, type JoinedPool } from './destination.ts';
+import { destinationCheck, isOwnPool, type JoinedPool } from './destination.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
 
 /** The options of `pg` or TypeORM that can name a database. */
@@ -38,6 +38,7 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
     );
   }
   const { session, connection } = sessionOf(client)!;
+  connection.hasOwnPool = isOwnPool.bind(null, poolOf);
   connection.checkDestination = destinationCheck(session, poolOf);
   const query = (...args: [sql: string]): unknown => {
     if ((Attempt.joinable() ?? attempt) === attempt) return client.query(...args);

@@ -17,6 +17,7 @@
 
 import { sharedInVersion } from '../model/copies.ts';
 import { invalid } from '../model/errors.ts';
+import { joinedLibraries } from '../model/joined-libraries.ts';
 import type { PostgresPool } from '../pg/pg-database.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
 import { observePool } from '../pg/pool-watch.ts';
@@ -54,13 +55,15 @@ export function joined<
   else if (has('createQueryRunner')) joinTypeorm(database);
   else if (has('getQueryInterface')) joinSequelize(database);
   else if (has('queryBuilder') && has('raw')) joinKnex(database);
-  else if (has('txIf') && '$pool' in database) return joinPgPromise(database) ? database : joinedPool(database);
-  else if (has('connect') && has('query') && !has('escapeLiteral')) return joinedPool(database);
+  else if (has('txIf') && '$pool' in database) {
+    if (!joinPgPromise(database)) return joinedPool(database);
+  } else if (has('connect') && has('query') && !has('escapeLiteral')) return joinedPool(database);
   else
     invalid(
       'joined',
       "takes pg's Pool, a TypeORM DataSource, a PrismaClient, a Sequelize or Knex instance, or a pg-promise database. Give Drizzle or Kysely a joined pool",
     );
+  joinedLibraries.exist = true;
   return database;
 }
 

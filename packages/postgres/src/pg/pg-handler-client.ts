@@ -3,6 +3,7 @@ import type { Send } from '../session/client-link.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import { LogicalConnection } from '../session/logical-connection.ts';
 import { connectKey, sessionKey } from '../session/session-use.ts';
+import { watchCursor } from './cursor-watch.ts';
 
 interface QueryConfig {
   readonly text?: unknown;
@@ -108,30 +109,35 @@ function submit(
   given: Submittable,
   callback: unknown,
 ): Submittable {
-  const sql = given.text ?? given.cursor?.text;
-  bindListeners(given);
+  const text = given.text ?? given.cursor?.text;
+  const sql = typeof text === 'string' ? text : '';
+  const cursor = (given.cursor ?? given) as Cursor;
+  bindListeners(given, cursor.state === undefined ? null : watchCursor(session, cursor, sql));
   const submitted = session
-    .runOpaque(connection, typeof sql === 'string' ? sql : '', () => toServer(given, callback))
+    .runOpaque(connection, sql, () => toServer(given, callback))
     .catch((error: unknown) => {
       if (typeof callback === 'function') process.nextTick(callback, error);
       else process.nextTick(() => given.handleError(error));
     });
-  closeAfter(submitted, (given.cursor ?? given) as Cursor);
+  closeAfter(submitted, cursor);
   return given;
 }
 
 /**
  * Makes a query object's listeners and callbacks run in the async context of the calling handler. `pg` calls them from its socket's
- * context, where sendonce could not attribute a write on another connection to the handler, and so could not warn of it.
+ * context, where sendonce could not attribute a write on another connection to the handler, and so could not warn of it. `onMessage` is called
+ * before each of them.
  */
-function bindListeners(query: Submittable): void {
+function bindListeners(query: Submittable, onMessage: (() => void) | null): void {
   const attempt = Attempt.joinable();
-  if (attempt === null) return;
-  const scope: Scope = { attempt, side: 'listener' };
+  const scope: Scope | null = attempt && { attempt, side: 'listener' };
   for (const name of messageHandlers) {
     const handle: unknown = Reflect.get(query, name);
     if (typeof handle !== 'function') continue;
-    Reflect.set(query, name, (...args: unknown[]) => Attempt.within(scope, () => handle.apply(query, args)));
+    Reflect.set(query, name, (...args: unknown[]) => {
+      onMessage?.();
+      return Attempt.within(scope ?? Attempt.scope(), () => handle.apply(query, args));
+    });
   }
 }
 

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { withResolvers } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, withResolvers } from '@sendonce/kafka-protocol/common';
 import type { Claim } from '../model/claim.ts';
 import { misuse, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
@@ -52,7 +52,7 @@ export class HandlerSession implements RunnerSession {
    * after it validates events, to detect a rollback in between.
    */
   rollbacks = 0;
-  /** Whether {@link close} has finished. `closed` becomes true earlier, while `close` still waits for statements that were not awaited. */
+  /** Whether the handler has ended, and left no statement to wait for. `closed` becomes true earlier, while `close` still waits for one. */
   isOver = false;
   /** Whether the session closed with a failure, so that the handler's work does not commit. */
   isRefused = false;
@@ -136,6 +136,11 @@ export class HandlerSession implements RunnerSession {
   /** Whether the database may be working on a statement of the handler. */
   get busy(): boolean {
     return this.#queue.isTaken;
+  }
+
+  /** Whether a request waits for the connection. */
+  get hasWaiting(): boolean {
+    return this.#queue.hasWaiting;
   }
 
   /** Queues a request of the handler. Transaction control in its text, such as BEGIN or COMMIT, is turned into savepoints. */
@@ -246,6 +251,14 @@ export class HandlerSession implements RunnerSession {
     });
     void earlier.then(() => until).then(() => this.#queue.leave(null));
     return earlier.then(() => this.throwIfFailed());
+  }
+
+  /** Waits for one iteration of the event loop, in which a library can send a statement that the handler has started without awaiting it. */
+  async admitUnawaited(): Promise<void> {
+    // A `sendonce.transaction` that starts meanwhile must commit by itself. As an inner transaction, it would be left open.
+    this.isOver = !this.busy;
+    await new Promise<void>((resolve) => platformRuntime.endOfTurn(resolve));
+    this.isOver = false;
   }
 
   /** Refuses further statements, and waits for those that the handler did not await. Never rejects. */

@@ -21,6 +21,8 @@ export class LogicalConnection {
   readonly parent: LogicalConnection | null;
   /** For a connection of a pool or ORM that was passed to `joined`, the check to run before its queries; otherwise `null`. */
   checkDestination: DestinationCheck | null = null;
+  /** For such a connection, tells whether it stands in for one of another pool than that of `database`; otherwise `null`. */
+  hasOwnPool: ((database: object) => boolean) | null = null;
   /**
    * Set once a nested `sendonce.transaction` that this connection began has finished running its function; otherwise `null`. Later
    * statements of that transaction are refused, and this callback gets the error of each.

@@ -54,6 +54,10 @@ export class RequestQueue {
     return this.#isTaken;
   }
 
+  get hasWaiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /**
    * Stops making requests wait for inner transactions. Called when the handler has ended or failed, after which an open inner transaction
    * may never end.

@@ -1,7 +1,7 @@
 import type { AbortCause } from '../model/abort-cause.ts';
 import type { StoreError } from '../model/errors.ts';
 import type { Row, Statement, Value } from '../model/statement.ts';
-import type { CallbackMark } from './logical-connection.ts';
+import type { CallbackMark, Request } from './logical-connection.ts';
 import type { PendingWrites } from './pending-writes.ts';
 import type { IsolationLevel, ParsedStatement } from './transaction-control.ts';
 
@@ -48,6 +48,8 @@ export interface SessionHost {
   before(statements: readonly ParsedStatement[]): Promise<void> | undefined;
   /** Called before each statement of the handler, which may change the role. `setting` is its text if it looks like a SET. */
   noteStatement(setting: string | null): void;
+  /** Called before a request that may change a setting (see transaction/lent-settings.ts). Call the result once the request has succeeded. */
+  beforeSettings(request: Request): Promise<() => void>;
   /**
    * Runs SQL on the handler's behalf, such as the SAVEPOINT for its BEGIN. Like the handler's own statements, it has no timeout. Resolves
    * to the rows of the last statement.

@@ -131,11 +131,12 @@ export class StatementRunner {
     if (statements.some(({ sql }) => namesWatchedTable(sql))) await this.writePending();
     const beginning = this.#host.before(statements);
     if (beginning !== undefined) await beginning.then(() => this.#session.throwIfFailed());
-    this.#noteSettings(request);
+    const afterSettings = this.#noteSettings(request) ? await this.#host.beforeSettings(request) : null;
     // A cursor, which has no `emulate`, fails only after its turn's `send` has resolved, so a savepoint could not undo its error.
     const result = await (this.#session.autosave
       ? this.#host.autosave.run(send, emulate !== undefined && !savepoint && this.#ownerOf(request) === null)
       : send());
+    afterSettings?.();
     this.#session.hasWritten ||= writeIn(statements) !== null;
     step?.done();
     if (usesLock) this.#afterSessionLock(request, result);
@@ -311,7 +312,8 @@ export class StatementRunner {
     done?.(rows);
   }
 
-  #noteSettings(request: Request): void {
+  /** Returns whether the request may change a setting. */
+  #noteSettings(request: Request): boolean {
     let hasSetting = false;
     for (const { sql } of request.statements!) {
       const isSetting = (ordinary.test(sql) ? setConfig : anySetting).test(sql);
@@ -326,6 +328,7 @@ export class StatementRunner {
     }
     const replaced = this.#sessionSettings?.record(request, hasSetting ? request.footprint.settings : []);
     if (replaced) this.#session.report('setting', replaced);
+    return hasSetting;
   }
 
   async #beforeSessionLock({ footprint }: Request, log: ReadLog | null): Promise<void> {

@@ -23,6 +23,7 @@ import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { AbortCause, endedEarly } from '../model/abort-cause.ts';
 import { explain, leaseLost } from '../model/classification.ts';
 import { misuse, StoreError, StoreUnavailableError, transactionEnded } from '../model/errors.ts';
+import { joinedLibraries } from '../model/joined-libraries.ts';
 import { runDeferredOnBothPaths } from '../model/setting-statements.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from '../model/sql-state.ts';
 import { commit, type Row, resultsOf, type Statement, type Value } from '../model/statement.ts';
@@ -31,7 +32,7 @@ import { Attempt } from '../session/attempt.ts';
 import { closeGuard, endedByHandler, isGuardRefusal, touchGuard } from '../session/commit-guard.ts';
 import type { Connection, PoolSlots, SlotWaiter, SqlDatabase, Successor } from '../session/connection.ts';
 import { HandlerSession } from '../session/handler-session.ts';
-import type { CallbackMark } from '../session/logical-connection.ts';
+import type { CallbackMark, Request } from '../session/logical-connection.ts';
 import { type ExplainedStatement, PendingWrites } from '../session/pending-writes.ts';
 import { ReadLog } from '../session/read-log.ts';
 import type { SessionHost } from '../session/session-host.ts';
@@ -40,6 +41,7 @@ import { Autosave } from './autosave.ts';
 import { Beginning, beginStatements, type Opening } from './beginning.ts';
 import { decidingError } from './conflicts.ts';
 import type { Handovers } from './handovers.ts';
+import { LentSettings } from './lent-settings.ts';
 import { aroundOwn, changesAfter, restoreRole, type SettingChanges } from './roles.ts';
 import { type Reopening, Suspension, selectLocks } from './suspension.ts';
 
@@ -114,6 +116,8 @@ export class Transaction<Client> implements SessionHost {
   #handler: { readonly session: HandlerSession; readonly client: Client } | null = null;
   /** The role changes that the application's statements may have made so far, or `null` if it has sent no statement yet. */
   #changes: SettingChanges | null = null;
+  /** The settings that joined libraries have made, or `null` if no statement has looked like a setting. */
+  #lentSettings: LentSettings | null = null;
   /** Why the transaction ended before its COMMIT, or `null` if it has not. */
   #endCause: StoreError | null = null;
   #retryCause: unknown = null;
@@ -323,6 +327,7 @@ export class Transaction<Client> implements SessionHost {
   async endHandler(isShared = false): Promise<void> {
     if (this.#suspension !== null) await this.#suspension.resume();
     const session = this.#handler?.session;
+    if (joinedLibraries.exist) await session?.admitUnawaited();
     const failure = await this.#closeSession();
     if (failure !== null) throw failure;
     session?.reportAfterSuccess();
@@ -416,7 +421,7 @@ export class Transaction<Client> implements SessionHost {
     if (this.fault !== null) throw this.fault;
     const guarding = this.#beginning!.beforeOwn();
     if (guarding !== undefined) await guarding;
-    const own = this.#commitStatements.concat(this.writes.take(true));
+    const own = this.#commitStatements.concat(this.writes.take(true), this.#lentSettings?.restoring ?? []);
     const changes = own.length > 0 || this.#changes?.mayOutlast ? this.#changes : null;
     const statements = changes === null ? [] : [runDeferred].concat(restoreRole(this.#role, changes));
     // This takes the place of `runDeferred`, since a second run in one request would give the outbox's rows their IDs early.
@@ -424,14 +429,15 @@ export class Transaction<Client> implements SessionHost {
     if (this.mayHoldSessionLocks) statements.push(keepLocksUntilEnd, releaseSessionLocks);
     const firstOwn = statements.length;
     const committed = statements.push(...own, closeGuard, commit);
-    const next = connection.mayBeKept ? this.#chooseSuccessor() : null;
+    const isSpoiled = this.#lentSettings?.spoilsConnection === true;
+    const next = connection.mayBeKept && !isSpoiled ? this.#chooseSuccessor() : null;
     if (next !== null) statements.push(...next.statements());
     const { results, error } = await connection.send(statements, this.#plan.timeouts.timeoutMs);
     if (results.length >= committed) {
       // Our COMMIT has succeeded, so any error comes from the statements that were to begin the next transaction. We only roll those back:
       // the next transaction then begins by itself, and reports its own errors.
       if (error !== null) await connection.rollback();
-      else if (next === null) connection.release(false);
+      else if (next === null) connection.release(isSpoiled);
       else next.offer(connection, results.slice(committed));
       return;
     }
@@ -483,6 +489,11 @@ export class Transaction<Client> implements SessionHost {
 
   noteStatement(setting: string | null): void {
     this.#changes = changesAfter(this.#changes, setting);
+  }
+
+  beforeSettings(request: Request): Promise<() => void> {
+    this.#lentSettings ??= new LentSettings(this);
+    return this.#lentSettings.read(request);
   }
 
   async isolationLevel(): Promise<IsolationLevel> {

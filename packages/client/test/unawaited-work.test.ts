@@ -1,0 +1,129 @@
+/** Work that a handler starts without awaiting it, and statements that it awaits while a cursor is open. */
+import { AsyncLocalStorage } from 'node:async_hooks';
+import Cursor from 'pg-cursor';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { outside } from '../src/index.ts';
+import { inUtc, useDatabases } from './databases.testkit.ts';
+import { openPg, startService, until } from './joined.testkit.ts';
+import { openTypeorm } from './joined-orms.testkit.ts';
+import { openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
+
+const newDatabase = inUtc(useDatabases());
+const ignore = () => {};
+const once = { attempts: 1, deadLetterTopic: 'billing.dlq' };
+
+describe.each([
+  ['pg', openPg],
+  ['Sequelize', openSequelize],
+  ['pg-promise', openPgPromise],
+  ['Knex', openKnex],
+  ['TypeORM', openTypeorm],
+])('with %s', (name, open) => {
+  it.each([
+    ['a write', ({ add }, id) => add(id, '1')],
+    ['a read and then a write', ({ add, has }, id) => has(id, '1').then(() => add(id, '1'))],
+    ['a transaction', ({ add, transaction }, id) => transaction((tx) => add(id, '1', tx))],
+  ])('an event whose handler does not await %s has its row or its dead letter', async (shape, work) => {
+    const service = await startService(newDatabase, open);
+    const { handle, legs, kafka } = service;
+    // Sequelize reads the database's types before its first statement.
+    await service.has('a', '1');
+    const started = [];
+    await handle('abcdef', (id) => void started.push(work(service, id).catch(ignore)), once);
+    await Promise.all(started);
+    const [rows, dead] = [await legs(), kafka.records('billing.dlq').map(({ key }) => `${key}1`)];
+    expect([...rows, ...dead].sort()).toEqual(['a1', 'b1', 'c1', 'd1', 'e1', 'f1']);
+    // TypeORM's `save` reads before it writes.
+    if (shape === 'a write' && name !== 'TypeORM') expect(dead).toEqual([]);
+  });
+});
+
+it('a sendonce.transaction that starts directly after its handler has returned commits by itself', async () => {
+  const { sendonce, handle, add, legs, kafka } = await startService(newDatabase, openSequelize);
+  const late = Promise.withResolvers();
+  await handle('a', (id) => void setImmediate(() => late.resolve(sendonce.transaction(() => add(id, '1')))), once);
+  await late.promise;
+  expect([await legs(), kafka.records('billing.dlq')]).toEqual([['a1'], []]);
+});
+
+it('health() has a reason until no late write has been refused for a minute, and stays ready', async () => {
+  const { sendonce, handle, add } = await startService(newDatabase, openSequelize);
+  let write: () => Promise<unknown>;
+  await handle('a', (id) => {
+    const context = AsyncLocalStorage.snapshot();
+    write = () => context(() => add(id, '1').catch(ignore));
+  });
+  expect(sendonce.health().reasons).toEqual([]);
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => vi.useRealTimers());
+  for (const _ of [1, 2]) {
+    await write();
+    vi.advanceTimersByTime(59_000);
+    expect(sendonce.health()).toMatchObject({ isReady: true, reasons: [expect.stringMatching(/refused.*Await/)] });
+  }
+  vi.advanceTimersByTime(2_000);
+  expect(sendonce.health().reasons).toEqual([]);
+});
+
+describe('a cursor', () => {
+  const code = 'SENDONCE_WAITS_FOR_ITSELF';
+
+  async function setUp(open) {
+    const service = await startService(newDatabase, open);
+    await service.pool.query('CREATE TABLE prices AS SELECT id, 0 AS raised FROM generate_series(1, 300) id');
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    onTestFinished(() => vi.useRealTimers());
+    return service;
+  }
+
+  it('whose loop updates the rows of a Knex stream is reported, with the remedy', async () => {
+    const { sendonce, pool, db, said, warnings } = await setUp(openKnex);
+    const endTransactions = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE query ~ '^select .*prices'";
+    const updating = sendonce.transaction(async () => {
+      for await (const { id } of db('prices').stream()) await db('prices').where({ id }).increment('raised');
+    });
+    onTestFinished(() => Promise.allSettled([updating, pool.query(endTransactions)]));
+    await until(() => {
+      vi.advanceTimersByTime(1_000);
+      expect(warnings()).toEqual([code]);
+    });
+    expect(said(code)[0]).toMatch(/paused cursor or stream.*prices.*first/);
+  });
+
+  it('whose stream is opened in outside(), as the warning advises, lets its loop update every row', async () => {
+    const { sendonce, pool, db, warnings } = await setUp(openKnex);
+    await sendonce.transaction(async () => {
+      const rows = await outside(() => db('prices').stream());
+      for await (const { id } of rows) await db('prices').where({ id }).increment('raised');
+    });
+    expect([(await pool.query('SELECT FROM prices WHERE raised = 1')).rowCount, warnings()]).toEqual([300, []]);
+  });
+
+  it('that pauses while nothing waits, or that keeps reading while a statement waits, is not reported', async () => {
+    const { sendonce, add, legs, warnings } = await setUp(openPg);
+    await sendonce.transaction(async ({ client }) => {
+      const cursor = client.query(new Cursor('TABLE prices'));
+      await cursor.read(100);
+      vi.advanceTimersByTime(9_000);
+      const waiting = add('a', '1');
+      while ((await cursor.read(100)).length > 0) vi.advanceTimersByTime(3_000);
+      await waiting;
+    });
+    expect([await legs(), warnings()]).toEqual([['a1'], []]);
+  });
+
+  it('whose query is slow is not reported', async () => {
+    const { sendonce, pool, add, warnings } = await setUp(openPg);
+    const holder = await pool.connect();
+    await holder.query('SELECT pg_advisory_lock(1)');
+    await sendonce.transaction(async ({ client }) => {
+      const reading = client.query(new Cursor('SELECT pg_advisory_xact_lock(1)')).read(2);
+      const waiting = add('a', '1');
+      await until(async () => expect((await holder.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount).toBe(1));
+      vi.advanceTimersByTime(9_000);
+      holder.release(true);
+      await Promise.all([reading, waiting]);
+    });
+    expect(warnings()).toEqual([]);
+  });
+});

@@ -1,0 +1,26 @@
+/**
+ * An open cursor or stream occupies the handler's only connection, so the handler's other statements wait until it is closed. If the loop
+ * that reads the rows awaits such a statement, both wait for ever, and Postgres sees no deadlock. This file reports that wait. It ends
+ * nothing, because the reader may instead be slow code that runs beside the statement.
+ */
+import { footprintOf } from '../session/footprint.ts';
+import type { HandlerSession } from '../session/handler-session.ts';
+
+const checkEveryMs = 1_000;
+/** The wait is reported when this many checks in a row have found it, with no new message from the server in between. */
+const checksUntilReport = 5;
+
+/** Watches a `pg-cursor` cursor until it is closed. Returns the function to call for each of the server's messages to it. */
+export function watchCursor(session: HandlerSession, cursor: { readonly state?: unknown }, sql: string): () => void {
+  let checks = 0;
+  const timer = setInterval(() => {
+    // The state is `idle` only while Postgres waits to be asked for more rows, so a slow query is not reported.
+    checks = cursor.state === 'idle' && session.hasWaiting ? checks + 1 : 0;
+    if (checks === checksUntilReport)
+      session.report('paused-cursor', `it reads ${footprintOf([sql], []).names[0] ?? 'a query'}`);
+    if (session.closed || cursor.state === 'done' || cursor.state === 'error') clearInterval(timer);
+  }, checkEveryMs).unref();
+  return () => {
+    checks = 0;
+  };
+}
