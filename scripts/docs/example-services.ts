@@ -81,6 +81,23 @@ export async function finish(sendonce: Client, pool?: pg.Pool): Promise<void> {
   await pool?.end();
 }
 
+/** Sends three orders, of which the table of invoices refuses the second. */
+export async function ordersWithOneRefused(): Promise<void> {
+  await sql('CREATE TABLE invoices (id text PRIMARY KEY, total int CHECK (total > 0))');
+  await topics('orders', 'invoices');
+  await produce('orders', ...[10, -20, 30].map((total) => ({ value: JSON.stringify({ id: `order${total}`, total }) })));
+}
+
+/** Asserts that each valid order of {@link ordersWithOneRefused} has one invoice and one event. */
+export async function expectInvoicesWithoutRefused(): Promise<void> {
+  const valid = [10, 30].map((total) => ({ id: `order${total}`, total }));
+  assert.deepEqual(await sql('TABLE invoices ORDER BY id'), valid);
+  assert.deepEqual(
+    (await values('invoices')).sort(),
+    valid.map((order) => JSON.stringify(order)),
+  );
+}
+
 /** Places an order, closes the client, and asserts that its consumer has written the invoice. */
 export async function invoiceOneOrder(sendonce: Client): Promise<void> {
   await sendonce.publish({ topic: 'orders', value: { type: 'placed', id: 'order-1', total: 20 } });

@@ -62,6 +62,7 @@ async function newServices() {
     PGPORT: port,
     PGUSER: username,
     PGDATABASE: database,
+    DATABASE_URL: Object.assign(new URL(postgres.url), { pathname: database }).href,
     REDIS_URL: redis.url,
   };
 }
