@@ -5,7 +5,7 @@ import { callback, duration, fail, optional, readOptions } from '@sendonce/kafka
 import { type Attempt, type CallRecords, type Claim, type FoundCalls, sqlState } from '@sendonce/postgres';
 import { watched } from '../publishing/watched.ts';
 import { afterEnd, isLostResultOf, LostResultError, misused, waiting } from './errors.ts';
-import type { ResponseNotes } from './fetch-json.ts';
+import { failureOfCall, type ResponseNotes } from './fetch-json.ts';
 import type { GroupCalls } from './group-calls.ts';
 import { CallHistory, type Outcome } from './history.ts';
 import { errorsIn, retriableIn, retryAfterMsOf } from './provider-errors.ts';
@@ -339,14 +339,22 @@ export class AttemptCalls {
     const history = this.#history!;
     if (leftRunning.isRunning(idempotencyKey))
       this.#group.reportOverlap(name, idempotencyKey, this.#claim?.eventKey, this.#host);
-    const notes: ResponseNotes = { keepsExcerpts: this.#records !== null, lastFailed: null, odd: null };
+    const notes: ResponseNotes = {
+      keepsExcerpts: this.#records !== null,
+      lastFailed: null,
+      odd: null,
+      hasOnlyRead: true,
+      mismatches: null,
+    };
     let returned: unknown;
     try {
       const listener = this.#listenerFor(call, idempotencyKey);
       returned = await this.#attempt.runCall(() =>
         send({ name, timeoutMs, work }, idempotencyKey, abandoned, settings.runtime, listener, notes),
       );
-    } catch (error) {
+    } catch (thrown) {
+      // A call with `recover` has said what replaces an unusable result, even if it has only read.
+      const error = call.recover === undefined ? failureOfCall(thrown, notes) : thrown;
       if (notes.keepsExcerpts && notes.lastFailed !== null)
         history.noteFailedResponse(name, await excerptOf(notes.lastFailed, settings.redact));
       if (isLostResultOf(name, error)) throw error;

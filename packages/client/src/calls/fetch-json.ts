@@ -28,6 +28,18 @@ export interface ResponseNotes {
   lastFailed: FailedResponse | null;
   /** Describes a body that was returned without a schema, and is hardly the provider's result. */
   odd: `${OddBody} from ${string}` | null;
+  /** Whether every request so far was a GET. */
+  hasOnlyRead: boolean;
+  /** For each `CALL_RESULT` error of a response that missed its schema, the ordinary failure that can replace it. */
+  mismatches: Map<unknown, Error> | null;
+}
+
+/**
+ * Returns the error that a call fails with after its function has thrown `thrown`. A call that has only read is safe to repeat, so a missed
+ * schema is an ordinary failure. `fetchJson` cannot decide that when it throws, since the function may send another request afterwards.
+ */
+export function failureOfCall(thrown: unknown, { hasOnlyRead, mismatches }: ResponseNotes): unknown {
+  return hasOnlyRead ? (mismatches?.get(thrown) ?? thrown) : thrown;
 }
 
 interface Received {
@@ -68,6 +80,7 @@ export function fetchJsonFor(
     const { origin } = new URL(request.url);
     const weight = request.method === 'GET' ? 0 : 1;
     unrefused += weight;
+    if (weight > 0) notes.hasOnlyRead = false;
     const signal = init.signal ? AbortSignal.any([controller.signal, init.signal]) : controller.signal;
     const { response, text, verdict } = await exchange(request, init, signal).catch((error: unknown) => {
       controller.signal.throwIfAborted();
@@ -81,18 +94,24 @@ export function fetchJsonFor(
 
     const { status } = response;
     const masked = withoutSecretsOf(request, idempotencyKey, text.slice(0, maxFailedBytes));
-    let error: Error;
-    if (verdict?.kind === 'lost') {
-      const where = text !== '' && notes.keepsExcerpts ? `. ${seeExcerpt}` : '';
-      error = new LostResultError(name, `${origin} responded with status ${status} and ${verdict.what}${where}`);
-    } else {
-      const failure =
-        verdict === null
-          ? failureOfResponse(origin, response, masked, runtime.wallClockMs())
-          : failureOfBody(origin, status, masked, verdict.what);
+    const explained = (failure: HttpFailure): Error => {
       const where = text === '' ? '' : ` ${notes.keepsExcerpts ? seeExcerpt : seeBody}.`;
       const advice = failure.kind === 'unprocessable' ? formAdviceFor(request, init) : '';
-      error = errorOf({ ...failure, message: failure.message + advice + where }, weight);
+      return errorOf({ ...failure, message: failure.message + advice + where }, weight);
+    };
+    let error: Error;
+    if (verdict === null) {
+      error = explained(failureOfResponse(origin, response, masked, runtime.wallClockMs()));
+    } else if (verdict.kind === 'unknown') {
+      error = explained(failureOfBody(origin, status, masked, `${verdict.what} instead of JSON`));
+    } else {
+      const where = text !== '' && notes.keepsExcerpts ? `. ${seeExcerpt}` : '';
+      error = new LostResultError(name, `${origin} responded with status ${status} and ${verdict.what}${where}`);
+    }
+    if (verdict?.kind === 'mismatch') {
+      // This failure is not a refusal, since the function may also have sent requests without `fetchJson`.
+      notes.mismatches ??= new Map();
+      notes.mismatches.set(error, explained(failureOfBody(origin, status, masked, verdict.what)));
     }
     notes.lastFailed = { status, text: masked, error };
     throw error;

@@ -58,10 +58,10 @@ export function refusalByFetch(name: string, error: unknown, mayBeRedirected: bo
   return failureOfRequest(name, `fetch refuses ${what}`, true);
 }
 
-/** Returns the failure of a request with a schema whose successful response is not JSON. */
+/** Returns the failure of a request with a schema whose successful response is not the JSON that it needs. */
 export function failureOfBody(origin: string, status: number, text: string, what: string): HttpFailure {
   return {
-    message: `${origin} responded with status ${status} and ${what} instead of JSON.`,
+    message: `${origin} responded with status ${status} and ${what}.`,
     kind: 'ordinary',
     isRefusal: false,
     status,

@@ -11,6 +11,8 @@ export type Verdict =
   | { readonly kind: 'result'; readonly value: unknown; readonly odd: OddBody | null }
   /** The provider has acted, and a second request would get the same unusable body. */
   | { readonly kind: 'lost'; readonly what: string }
+  /** The body is JSON that the schema rejects. That is a lost result, unless the call has only read. */
+  | { readonly kind: 'mismatch'; readonly what: string }
   /** The body may come from a gateway, so nobody knows whether the provider has acted. */
   | { readonly kind: 'unknown'; readonly what: string };
 
@@ -58,7 +60,7 @@ export async function checkedVerdict(text: string, headers: Headers, schema: Val
   } catch {
     what = 'JSON for which the schema threw an error';
   }
-  return json === undefined ? { kind: 'unknown', what: 'an empty body' } : { kind: 'lost', what };
+  return json === undefined ? { kind: 'unknown', what: 'an empty body' } : { kind: 'mismatch', what };
 }
 
 /** Names the fields that a schema has rejected. The issues' messages are left out, since those of Valibot and ArkType quote the values. */

@@ -30,7 +30,10 @@ export type FetchJson = <T = unknown>(
   init?:
     | FetchJsonInit
     | (FetchJsonInit & {
-        /** A Standard Schema, as for `decode`, whose output is the result. JSON that does not match fails the event with `CALL_RESULT`. */
+        /**
+         * A Standard Schema, as for `decode`, whose output is the result. JSON that does not match fails the event with `CALL_RESULT`. A
+         * call without `recover` that has sent only GET requests fails with `CALL_HTTP` instead, and is retried.
+         */
         readonly schema?: ValueSchema<T> | undefined;
       }),
 ) => Promise<T>;

@@ -4,6 +4,7 @@ import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { inspect } from 'node:util';
 import { gzipSync } from 'node:zlib';
+import { memoryStore } from '@sendonce/consumer-dedup';
 import { callSummaries } from '@sendonce/consumer-dedup/internal';
 import { type } from 'arktype';
 import * as v from 'valibot';
@@ -337,8 +338,93 @@ describe('in a handler', () => {
     ['recovers from', () => 'found', ['found'], []],
   ])('%s JSON that does not match, without a second request', async (_, recover, results, calls) => {
     const { url, requests } = await provider(reply(200, '{"id":1}'));
-    expect(await run(({ fetchJson }) => fetchJson(url, { schema }), {}, { recover })).toMatchObject({ results, calls });
+    const post = ({ fetchJson }) => fetchJson(url, { schema, body: {} });
+    expect(await run(post, {}, { recover })).toMatchObject({ results, calls });
     expect(requests).toHaveLength(1);
+  });
+
+  describe('a response that misses its schema', () => {
+    const [miss, match] = [reply(200, '{"id":["PRIVATE"]}'), reply(200, '{"id":"a"}')];
+
+    it.each([
+      ['one GET', (get) => get()],
+      ['a lower-case get', (get) => get({ method: 'get' })],
+      ['a GET after another', (get, other) => other().then(() => get())],
+      ['a GET whose schema throws', (get) => get({ schema: z.any().transform(({ id }) => ({ id: id.trim() })) })],
+    ])('is requested again if the call made only %s', async (_, work) => {
+      const [{ url, requests }, other] = [await provider(miss, match), await provider(match)];
+      const lookUp = ({ fetchJson }) =>
+        work(
+          (init) => fetchJson(url, { schema, ...init }),
+          () => fetchJson(other.url),
+        );
+      const warnings = ['SENDONCE_CONSUMER_TROUBLE'];
+      expect(await run(lookUp)).toMatchObject({ results: [{ id: 'a' }], calls: [], warnings });
+      expect(requests).toHaveLength(2);
+    });
+
+    it('is requested again if the call’s function throws the first of two misses', async () => {
+      const { url } = await provider(miss, miss, match);
+      const lookUp = ({ fetchJson }) =>
+        fetchJson(url, { schema }).catch((first) => fetchJson(url, { schema }).catch(() => Promise.reject(first)));
+      expect((await run(lookUp)).results).toEqual([{ id: 'a' }]);
+    });
+
+    it('is requested again after a GET if the keys are not in Postgres', async () => {
+      const { url } = await provider(miss, match);
+      const { results } = await run(({ fetchJson }) => fetchJson(url, { schema }), { dedup: { store: memoryStore() } });
+      expect(results).toEqual([{ id: 'a' }]);
+    });
+
+    it.each([
+      ['a POST before the GET', (get, other) => other({ method: 'post' }).then(get)],
+      ['a body, which implies POST', (get, other) => other({ body: {} }).then(get)],
+      ['a HEAD', (get, other) => other({ method: 'HEAD' }).then(get)],
+      ['a DELETE beside the GET', (get, other) => Promise.all([get(), other({ method: 'DELETE' })])],
+      ['a POST after the miss', (get, other) => get().finally(() => other({ body: {} }))],
+    ])('is not requested again if the call also sent %s', async (_, work) => {
+      const [{ url, requests }, other] = [await provider(miss, match), await provider(match)];
+      const { results, told } = await run(({ fetchJson }) =>
+        work(
+          () => fetchJson(url, { schema }),
+          (init) => fetchJson(other.url, init),
+        ),
+      );
+      expect([results, requests.length]).toEqual([[], 1]);
+      expect(told).toContain('CALL_RESULT');
+    });
+
+    it('uses an attempt for each GET, and the dead letter names the field without its value', async () => {
+      const { url, requests } = await provider(miss);
+      const { calls, told } = await run(({ fetchJson }) => fetchJson(url, { schema }));
+      expect(requests).toHaveLength(2);
+      expect(calls).toMatchObject([{ failedResponse: { status: 200, excerpt: '{"id":["PRIVATE"]}' } }]);
+      expect(told).toContain(
+        `${url} responded with status 200 and JSON that does not match the schema at id. "sendonce`,
+      );
+      expect(told).not.toMatch(/PRIVATE|CALL_RESULT|"recover"/);
+    });
+
+    it('lets a handler catch a GET’s error and commit, which reports the call as unsettled', async () => {
+      const { url } = await provider(miss);
+      const caught = [];
+      const handle = (_, { call }) =>
+        call('rate', ({ fetchJson }) => fetchJson(url, { schema })).catch((error) => void caught.push(error));
+      expect((await run(null, { handle })).warnings).toEqual(['SENDONCE_CALL_UNSETTLED']);
+      expect(caught).toMatchObject([{ code: 'CALL_HTTP', status: 200, body: { id: ['PRIVATE'] }, retriable: false }]);
+    });
+
+    it('runs the call’s recover option instead of a second GET', async () => {
+      const { url, requests } = await provider(miss, match);
+      const { results } = await run(({ fetchJson }) => fetchJson(url, { schema }), {}, { recover: () => 'found' });
+      expect([results, requests.length]).toEqual([['found'], 1]);
+    });
+
+    it('has the code CALL_RESULT inside the call’s function, also after a GET', async () => {
+      const { url } = await provider(miss);
+      const { results } = await run(({ fetchJson }) => fetchJson(url, { schema }).catch(({ code }) => code));
+      expect(results).toEqual(['CALL_RESULT']);
+    });
   });
 
   it.each([
