@@ -1,4 +1,5 @@
 import type { PGlite } from '@electric-sql/pglite';
+import type { ValueSchema } from '@sendonce/consumer';
 import type { Pool, PoolClient } from 'pg';
 import { expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
@@ -61,6 +62,48 @@ it('fetchJson keeps its type parameter through a generic wrapper', () => {
   const resultOf = (timed: <A extends unknown[], R>(work: (...args: A) => R) => (...args: A) => R, real: FetchJson) =>
     timed(real)<{ id: string }>('url', { body: {} });
   expectTypeOf(resultOf).returns.resolves.toEqualTypeOf<{ id: string }>();
+});
+
+it('an interface can extend the options that Parameters takes from FetchJson', () => {
+  interface Options extends NonNullable<Parameters<FetchJson>[1]> {
+    retries?: number;
+  }
+  interface Endpoint extends NonNullable<Parameters<FetchJson>[1]> {
+    schema: string;
+  }
+  const checked: Options = { schema: z.string(), retries: 1 };
+  const resultsOf = async (fetchJson: FetchJson, endpoint: Endpoint) => ({
+    stated: [await fetchJson<string>('url', checked), await fetchJson<string>('url', endpoint)],
+    untyped: await fetchJson('url', checked),
+  });
+  expectTypeOf(resultsOf).returns.resolves.toEqualTypeOf<{ stated: string[]; untyped: unknown }>();
+});
+
+it('a generic function can pass fetchJson a schema, its own parameters, or settings with an unrelated schema field', () => {
+  const resultsOf = <T>(real: FetchJson, schema: ValueSchema<T>, all: Parameters<FetchJson>): Promise<T>[] => {
+    const endpoint = { method: 'PUT', schema: 'charge' };
+    return [real('url', { schema }), real<T>(...all), real<T>('url', { ...endpoint, body: {} })];
+  };
+  expectTypeOf(resultsOf).toBeFunction();
+});
+
+it('fetchJson checks a schema that is written in its options, also without a result type', () => {
+  const resultsOf = (fetchJson: FetchJson) => [
+    fetchJson('url', { schema: z.unknown() }),
+    fetchJson('url', { schema: { '~standard': { version: 1, validate: (value) => ({ value }) } } }),
+    // @ts-expect-error A function is no Standard Schema.
+    fetchJson('url', { schema: JSON.parse }),
+  ];
+  expectTypeOf(resultsOf).toBeFunction();
+});
+
+it('a fake fetchJson can return the output of the schema that it is given', () => {
+  const fake: FetchJson = async (_, init) => {
+    const result = init && 'schema' in init ? await init.schema?.['~standard'].validate({}) : undefined;
+    if (result === undefined || result.issues !== undefined) throw new Error('The fake has no result.');
+    return result.value;
+  };
+  expectTypeOf(fake).toBeFunction();
 });
 
 it('a fake fetchJson that knows no schema compiles', () => {

@@ -21,21 +21,26 @@ export interface HttpCallContext extends CallContext {
 
 /**
  * Sends an HTTP request with the call's `Idempotency-Key` and signal, and resolves to the parsed body: `undefined` if it is empty, and text
- * if it is not JSON. `T` is checked only if you pass a `schema`.
+ * if it is not JSON. `T` is checked only if you pass a `schema`. Leave `Erased` out.
  * @throws {FetchJsonError} if no response arrives, if its status is not in the 200s, or if it is not the JSON that a `schema` needs.
  */
-export type FetchJson = <T = unknown>(
+export type FetchJson = <T = unknown, Erased = never>(
   url: string | URL,
-  // The plain options stand alone too, so that `Parameters<FetchJson>` fits every `T`. Overloads would lose `T` in a generic wrapper.
-  init?:
-    | FetchJsonInit
-    | (FetchJsonInit & {
-        /**
-         * A Standard Schema, as for `decode`, whose output is the result. JSON that does not match fails the event with `CALL_RESULT`. A
-         * call without `recover` that has sent only GET requests fails with `CALL_HTTP` instead, and is retried.
-         */
-        readonly schema?: ValueSchema<T> | undefined;
-      }),
+  // A call takes the union, whose plain options admit settings with an unrelated `schema` field. But an interface cannot extend a union,
+  // so `Parameters<FetchJson>` gets one object type, which fits every `T`. `Erased` tells the two uses apart: a call leaves it `never`, and
+  // `Parameters` makes it `unknown`. Overloads would lose `T` in a generic wrapper.
+  init?: unknown extends Erased
+    ? // biome-ignore lint/suspicious/noExplicitAny: Options that are typed without a result must fit every call.
+      FetchJsonInit & { readonly schema?: any }
+    :
+        | FetchJsonInit
+        | (FetchJsonInit & {
+            /**
+             * A Standard Schema, as for `decode`, whose output is the result. JSON that does not match fails the event with `CALL_RESULT`.
+             * A call without `recover` that has sent only GET requests fails with `CALL_HTTP` instead, and is retried.
+             */
+            readonly schema?: ValueSchema<T> | undefined;
+          }),
 ) => Promise<T>;
 
 /** The options of `fetch`. With a `body`, the method defaults to POST. Redirects are followed only with `redirect: 'follow'`. */
