@@ -1,5 +1,6 @@
 /** `fetchJson` against a real HTTP server. */
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { inspect } from 'node:util';
@@ -299,6 +300,28 @@ describe('with a schema', () => {
     const error = await failureOf(fetcher()((await provider(reply(200, '{"id":"PRIVATE"}'))).url, { schema }));
     expect(error).toMatchObject({ code: 'CALL_RESULT', message: expect.stringContaining(problem) });
     expect(inspect(error)).not.toContain('PRIVATE');
+  });
+});
+
+describe.each([
+  ['calls.md', /`(z\.[^`]+)` gets\s\[all its digits\]/],
+  ['typed-values.md', /amount: (z\..+), \/\//],
+])('the schema that %s advises for a long number', (file, pattern) => {
+  async function idIn(body) {
+    const manual = readFileSync(new URL(`../../../../docs/reference/${file}`, import.meta.url), 'utf8');
+    const id = new Function('z', `return ${pattern.exec(manual)[1]}`)(z);
+    return (await fetcher()((await provider(reply(200, body))).url, { schema: z.object({ id }) })).id;
+  }
+
+  it.each(['42', '9007199254740993', '-9223372036854775807', '0.12345678901234567891'])(
+    'returns every digit of %s',
+    async (digits) => {
+      expect([await idIn(`{"id":${digits}}`), await idIn(`{"id":"${digits}"}`)]).toEqual([digits, digits]);
+    },
+  );
+
+  it.each(['{}', '{"id":null}', '{"id":false}', '{"id":{}}'])('rejects %s, which has no ID', async (body) => {
+    await expect(idIn(body)).rejects.toThrow('does not match the schema at id');
   });
 });
 
