@@ -167,6 +167,32 @@ describe('with autosave', () => {
     expect(locks).toHaveLength(1);
   });
 
+  it.each([
+    ['SET TRANSACTION ISOLATION LEVEL SERIALIZABLE'],
+    ['/* mine */ savepoint mine; SELECT 1', 'SELECT 2', 'rollback to mine'],
+    ['DECLARE legs CURSOR FOR TABLE legs', 'FETCH legs', 'CLOSE legs'],
+    ['LOCK TABLE legs', 'SET CONSTRAINTS ALL DEFERRED'],
+  ])('a handler can still start with %s', async (...statements) => {
+    const { handle, add, addTwice, db, legs } = await setUp();
+    const handler = async (id) => {
+      for (const sql of statements) await db.query(sql);
+      await addTwice().catch(() => add(id, '1'));
+    };
+    await handle('b', handler, autosave);
+    expect(await legs()).toEqual(['asecret', 'b1']);
+  });
+
+  it('a handler streams rows between its statements', async () => {
+    const { handle, add, addTwice, db, legs } = await setUp(openKnex);
+    const handler = async (id) => {
+      await add(id, '1');
+      const rows = await db('legs').stream().toArray();
+      await addTwice().catch(() => add(id, `${rows.length}`));
+    };
+    await handle('b', handler, autosave);
+    expect(await legs()).toEqual(['asecret', 'b1', 'b2']);
+  });
+
   it('a caught error undoes nothing of parallel statements and transactions', async () => {
     const { handle, add, addTwice, transaction, legs } = await setUp();
     const work = (id) => [add(id, '1'), addTwice(), transaction((tx) => add(id, '2', tx)), addTwice(), add(id, '3')];

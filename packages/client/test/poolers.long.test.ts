@@ -4,8 +4,9 @@ import { startPgpool, startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Pool } from 'pg';
 import { describe, expect, it, onTestFinished } from 'vitest';
-import type { SqlClient } from '../src/index.ts';
+import { joined, type SqlClient } from '../src/index.ts';
 import { start } from './databases.testkit.ts';
+import { newKnex } from './joined-own-pools.testkit.ts';
 import { cursors, expectLikePg, statements } from './like-pg.testkit.ts';
 
 function poolAt(connectionString: string, config = {}): Pool {
@@ -42,6 +43,30 @@ async function startInvoicing(pool: Pool) {
   });
   return { sendonce, deadLetters: () => kafka.records('dead').map(({ value }) => String(value)) };
 }
+
+it.each(['PgBouncer', 'Pgpool-II'])(
+  'behind %s, autosave works, and a library’s setting ends with its handler',
+  async (pooler) => {
+    const { server, invoices } = await newServer();
+    const pool = await (pooler === 'PgBouncer' ? poolAt(await server.startPgBouncer()) : behindPgpool(server.url));
+    const db = joined(newKnex(pool.options.connectionString));
+    const kafka = createMemoryCluster({ topics: { orders: { partitions: 1 } } });
+    const { sendonce } = await start(pool, { kafka, autosave: true });
+    const tenants = new Set();
+    await sendonce.consume({
+      groupId: 'g',
+      topics: ['orders'],
+      async handle({ value }, { client }) {
+        tenants.add((await client.query("SELECT current_setting('app.tenant', true) AS name")).rows[0].name || null);
+        await db.raw("SET app.tenant = 'north'");
+        await insert(client, 0).catch(() => insert(client, value));
+      },
+    });
+    await sendonce.publish([1, 2, 3].map((value) => ({ topic: 'orders', value })));
+    await sendonce.idle();
+    expect([await invoices(), [...tenants]]).toEqual([[0, 2, 3], [null]]);
+  },
+);
 
 describe.each(['read committed', 'repeatable read'])('at %s, statements behave as with plain pg', (level) => {
   it('behind PgBouncer', async () => {
