@@ -15,6 +15,7 @@
 import { invalid } from '../model/errors.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
 import { Attempt, type Scope } from '../session/attempt.ts';
+import { runMarked } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
 import { connectionForPrisma } from './prisma.ts';
@@ -87,7 +88,7 @@ function markCallbacks(prisma: object): void {
   if ($transaction === undefined || patched.has(prototype)) return;
   patched.add(prototype);
   prototype.$transaction = function (...args) {
-    return Attempt.withCallbackMark(() => $transaction.apply(this, args));
+    return runMarked($transaction, this, args);
   };
 }
 

@@ -4,8 +4,9 @@
  */
 import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
+import { markingCallback } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
-import { isLent, type LibraryPool, lentConnection, markingCallback } from './lent-connection.ts';
+import { isLent, type LibraryPool, lentConnection } from './lent-connection.ts';
 
 interface Parsers {
   getTypeParser(...args: unknown[]): unknown;

@@ -69,11 +69,3 @@ function queryWith(send: Method, types: unknown, given: string | Query, ...rest:
     (error: unknown) => process.nextTick(callback, error),
   );
 }
-
-/** Wraps a library's `transaction` method, so that sendonce can tell the queries of its callback, if it gets one, from concurrent ones. */
-export function markingCallback(transaction: Method): Method {
-  return function (this: unknown, ...args) {
-    const begin = (): unknown => transaction.apply(this, args);
-    return args.some((each) => typeof each === 'function') ? Attempt.withCallbackMark(begin) : begin();
-  };
-}

@@ -4,8 +4,9 @@
  */
 import { invalid } from '../model/errors.ts';
 import { Attempt } from '../session/attempt.ts';
+import { markingCallback } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
-import { isLent, type LibraryPool, lentConnection, markingCallback } from './lent-connection.ts';
+import { isLent, type LibraryPool, lentConnection } from './lent-connection.ts';
 
 interface Config {
   readonly username?: unknown;
@@ -59,9 +60,7 @@ export function joinSequelize(given: object): void {
     if (giveBack !== undefined)
       manager[name] = (connection) => (isLent(connection) ? Promise.resolve() : giveBack.call(manager, connection));
   }
-  const transaction = markingCallback(sequelize.transaction).bind(sequelize);
-  // The types are loaded before the callback is marked, because the first statement under a mark must be its BEGIN.
-  sequelize.transaction = (...args) => loadTypes()?.then(() => transaction(...args)) ?? transaction(...args);
+  sequelize.transaction = markingCallback(sequelize.transaction).bind(sequelize);
 }
 
 function poolOf(manager: ConnectionManager): LibraryPool {

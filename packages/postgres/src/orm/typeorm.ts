@@ -2,7 +2,7 @@ import { observedQuery } from '../escape/statements.ts';
 import { sharedInVersion } from '../model/copies.ts';
 import { invalid } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
-import { Attempt } from '../session/attempt.ts';
+import { markingCallback } from './callback-marks.ts';
 import type { JoinedPool } from './destination.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
 import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
@@ -100,9 +100,7 @@ function markCallbacks(manager: object): void {
   const { transaction } = prototype;
   if (transaction === undefined || patchedClasses.has(prototype)) return;
   patchedClasses.add(prototype);
-  prototype.transaction = function (...args) {
-    return Attempt.withCallbackMark(() => transaction.apply(this, args));
-  };
+  prototype.transaction = markingCallback(transaction);
 }
 
 /**

@@ -81,7 +81,7 @@ export interface Origin {
 export interface CallbackMark {
   readonly id: number;
   readonly parent: CallbackMark | null;
-  /** Whether a request has been made in the marked context. Only the first such request can be the BEGIN of the callback's transaction. */
+  /** Whether the callback or its transaction has started. Other statements leave the mark unused, since a hook may send them before BEGIN. */
   isUsed: boolean;
   /** The callback's transaction, once it has begun. */
   origin?: Origin;
@@ -105,7 +105,7 @@ export class Request {
   readonly values: unknown;
   readonly madeAt: number;
   /**
-   * Whether this is the first request in the async context that `mark` identifies. If it is a BEGIN, that context is the callback of the
+   * Whether `mark` was still unused when this request was made. If the request is a BEGIN, the marked context is then the callback of the
    * transaction that it begins.
    */
   readonly opensMark: boolean;
@@ -144,7 +144,8 @@ export class Request {
     this.isAmbiguous = whole?.isAmbiguous ?? connection.queuedBegins > 0;
     this.origin = whole?.origin ?? null;
     this.isBeforeCall = whole?.isBeforeCall ?? false;
-    if (mark !== null) mark.isUsed = true;
+    if (mark?.isUsed === false && statements?.some(({ control, savepoint }) => control?.kind === 'begin' || savepoint))
+      mark.isUsed = true;
   }
 
   /** Returns a copy of this request that has these statements instead of its own. */
