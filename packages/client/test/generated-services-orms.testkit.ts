@@ -18,6 +18,33 @@ async function savepointInSql(tx, work) {
   await tx.query('RELEASE step');
 }
 
+function ofDrizzle(on, sendonce) {
+  const begin = (work, options) => on.transaction((tx) => work(ofDrizzle(tx, sendonce)), options);
+  return {
+    async query(text, values = []) {
+      const chunks = text.split(/\$(\d)/).map((part, at) => (at % 2 ? sql`${values[part - 1]}` : sql.raw(part)));
+      return (await on.execute(sql.join(chunks))).rows;
+    },
+    transaction: (isolationLevel, work) => begin(work, isolationLevel && { isolationLevel }),
+    savepoint: (work) => begin(work),
+    publish: (event) => sendonce.publish(event, { transaction: on }),
+  };
+}
+
+const kyselyOn = (pool) => new Kysely({ dialect: new PostgresDialect({ pool }) });
+
+function ofKysely(on, sendonce) {
+  return {
+    query: async (text, values) => (await on.executeQuery(CompiledQuery.raw(text, values))).rows,
+    transaction: (level, work) =>
+      (level ? on.transaction().setIsolationLevel(level) : on.transaction()).execute((tx) =>
+        work(ofKysely(tx, sendonce)),
+      ),
+    savepoint: (work) => savepointInSql(ofKysely(on, sendonce), work),
+    publish: (event) => sendonce.publish(event, { transaction: on }),
+  };
+}
+
 /** The libraries that only long tests need are loaded only when they are used. */
 const ownPools = () => import('./joined-own-pools.testkit.ts');
 
@@ -26,8 +53,11 @@ const ownPools = () => import('./joined-own-pools.testkit.ts');
  * with `sendonce` that such code is part of them.
  */
 export const kinds = {
-  Drizzle: 'bare pool',
-  Kysely: 'bare pool',
+  'Drizzle on a joined pool': 'bare pool',
+  'Kysely on a joined pool': 'bare pool',
+  Drizzle: 'callback',
+  Kysely: 'callback',
+  MikroORM: 'callback',
   TypeORM: 'callback',
   Prisma: 'callback',
   Sequelize: 'callback',
@@ -37,17 +67,28 @@ export const kinds = {
 };
 
 export const orms = {
-  Drizzle({ db, sendonce }) {
-    const of = (on) => ({
-      async query(text, values = []) {
-        const chunks = text.split(/\$(\d)/).map((part, at) => (at % 2 ? sql`${values[part - 1]}` : sql.raw(part)));
-        return (await on.execute(sql.join(chunks))).rows;
-      },
-      transaction: (isolationLevel, work) => on.transaction((tx) => work(of(tx)), isolationLevel && { isolationLevel }),
-      savepoint: (work) => on.transaction((tx) => work(of(tx))),
-      publish: (event) => sendonce.publish(event, { transaction: on }),
+  'Drizzle on a joined pool': ({ db, sendonce }) => ofDrizzle(drizzle({ client: db }), sendonce),
+  'Kysely on a joined pool': ({ db, sendonce }) => ofKysely(kyselyOn(db), sendonce),
+  Drizzle: ({ pool, sendonce, joined }) => ofDrizzle(joined(drizzle({ client: pool })), sendonce),
+  Kysely: ({ db, sendonce, joined }) => ofKysely(joined(kyselyOn(db)), sendonce),
+  async MikroORM({ db, sendonce, joined }) {
+    const { MikroORM } = await import('@mikro-orm/postgresql');
+    const options = {
+      dbName: 'services',
+      ensureDatabase: false,
+      entities: [],
+      discovery: { warnWhenNoEntities: false },
+    };
+    const { em: root } = joined(new MikroORM({ ...options, driverOptions: new PostgresDialect({ pool: db }) }));
+    // Such a fork is in no transaction, even if it is made in the callback of one.
+    const fork = () => root.fork({ disableContextResolution: true });
+    const of = (em = null) => ({
+      query: (text, values) => (em ?? fork()).execute(text.replace(/\$\d/g, '?'), values),
+      transaction: (isolationLevel, work) => fork().transactional((tx) => work(of(tx)), { isolationLevel }),
+      savepoint: (work) => em.transactional((tx) => work(of(tx))),
+      publish: (event) => sendonce.publish(event, { transaction: em }),
     });
-    return of(drizzle({ client: db }));
+    return of();
   },
   async TypeORM({ url, sendonce, joined }) {
     const source = joined(await new DataSource({ type: 'postgres', url }).initialize());
@@ -68,19 +109,6 @@ export const orms = {
         return work({ query, publish, savepoint: (inner) => transaction(null, inner) });
       });
     return { query, transaction };
-  },
-  Kysely({ db, sendonce }) {
-    function of(on) {
-      const query = async (text, values) => (await on.executeQuery(CompiledQuery.raw(text, values))).rows;
-      return {
-        query,
-        transaction: (level, work) =>
-          (level ? on.transaction().setIsolationLevel(level) : on.transaction()).execute((tx) => work(of(tx))),
-        savepoint: (work) => savepointInSql(of(on), work),
-        publish: (event) => sendonce.publish(event, { transaction: on }),
-      };
-    }
-    return of(new Kysely({ dialect: new PostgresDialect({ pool: db }) }));
   },
   Prisma({ pool, sendonce, joined, PrismaClient }) {
     const of = (on) => ({

@@ -5,6 +5,7 @@ import { itRunsServiceCode } from './generated-services-suite.testkit.ts';
 
 const newDatabase = useDatabases();
 
-describe.each(['Drizzle', 'TypeORM', 'sendonce.transaction'])('D3: with %s, a handler', (orm) =>
-  itRunsServiceCode(newDatabase, orm),
+describe.each(['Drizzle', 'Drizzle on a joined pool', 'TypeORM', 'sendonce.transaction'])(
+  'D3: with %s, a handler',
+  (orm) => itRunsServiceCode(newDatabase, orm),
 );

@@ -27,6 +27,8 @@ const own = await loadCopy();
 const { billing, order, start } = await import('../src/testkit/service.testkit.ts');
 const { useDatabases } = await import('./databases.testkit.ts');
 const { itJoins, openPg, startService, until } = await import('./joined.testkit.ts');
+const { itMarksCallbacks } = await import('./joined-callbacks.testkit.ts');
+const { openDrizzle, openKysely } = await import('./joined-orms.testkit.ts');
 
 const newDatabase = useDatabases();
 const rollBack = (sendonce, work) =>
@@ -40,6 +42,13 @@ async function openTypeorm(url) {
 
 describe('another copy of the same version', () => {
   itJoins(newDatabase, (database, wrap) => openPg(database, wrap === own.joined ? first.joined : wrap));
+
+  describe.each([
+    ['Drizzle', openDrizzle],
+    ['Kysely', openKysely],
+  ])('with %s, which both copies join', (_, open) =>
+    itMarksCallbacks(newDatabase, (database) => open(database, (each) => own.joined(first.joined(each)))),
+  );
 
   it('joins with a pool of its own, publishes in the transaction, and can leave it', async () => {
     const { sendonce, connect, add, legs, kafka, warnings } = await startService(newDatabase, openPg);

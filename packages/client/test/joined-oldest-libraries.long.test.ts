@@ -7,9 +7,10 @@ import { inUtc, useDatabases } from './databases.testkit.ts';
 import { orms } from './generated-services-orms.testkit.ts';
 import { itRunsServiceCode, usePrisma } from './generated-services-suite.testkit.ts';
 import { itJoins, openPg } from './joined.testkit.ts';
-import { openDrizzle, openKysely, openTypeorm, usingPrisma } from './joined-orms.testkit.ts';
+import { openTypeorm, usingPrisma } from './joined-orms.testkit.ts';
 import { newPgPromise } from './joined-own-pools.testkit.ts';
 import { describeOwnPools } from './joined-own-pools-suite.testkit.ts';
+import { describeQueryBuilders } from './joined-query-builders-suite.testkit.ts';
 
 const { requireOldest, oldest } = await vi.hoisted(async () => {
   const requireOldest = await (await import('@sendonce/test-services/oldest-libraries')).oldestLibraries();
@@ -30,6 +31,7 @@ vi.mock('typeorm', () => oldest('typeorm'));
 const newDatabase = inUtc(useDatabases());
 
 describeOwnPools(newDatabase);
+describeQueryBuilders(newDatabase);
 
 it('refuses pg-promise with a promise library', async () => {
   const { url } = await newDatabase();
@@ -39,8 +41,6 @@ it('refuses pg-promise with a promise library', async () => {
 
 describe.each([
   ['pg', openPg],
-  ['Drizzle', openDrizzle],
-  ['Kysely', openKysely],
   ['TypeORM', openTypeorm],
 ])('%s', (_, open) => itJoins(newDatabase, open));
 
@@ -70,4 +70,7 @@ describe('Prisma', () => {
   });
 });
 
-describe.each(Object.keys(orms))('D3: with %s, a handler', (orm) => itRunsServiceCode(newDatabase, orm, requireOldest));
+// The workspace's MikroORM is also the oldest supported one.
+describe.each(Object.keys(orms).filter((orm) => orm !== 'MikroORM'))('D3: with %s, a handler', (orm) =>
+  itRunsServiceCode(newDatabase, orm, requireOldest),
+);

@@ -12,13 +12,13 @@ import { joined, outside, typeormManager, withPrisma } from '../src/index.ts';
 import { order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
 import { barrier, itJoins, legsTable, startService } from './joined.testkit.ts';
-import { create, openDrizzle, openKysely, openTypeorm, typeormLeg, usingPrisma } from './joined-orms.testkit.ts';
+import { itMarksCallbacks } from './joined-callbacks.testkit.ts';
+import { create, openTypeorm, typeormLeg, usingPrisma } from './joined-orms.testkit.ts';
+import { describeQueryBuilders } from './joined-query-builders-suite.testkit.ts';
 
 const newDatabase = useDatabases();
 
-describe('Drizzle', () => itJoins(newDatabase, openDrizzle));
-
-describe('Kysely', () => itJoins(newDatabase, openKysely));
+describeQueryBuilders(newDatabase);
 
 describe('Knex on a joined pool', () => {
   itJoins(newDatabase, ({ pool }, wrap) => {
@@ -35,8 +35,8 @@ describe('MikroORM', () => {
   const Leg = defineEntity({ name: 'Legs', properties: { run: p.text().primary(), leg: p.text().primary() } });
   const ormOn = (pool, dbName, entity = Leg) =>
     new MikroORM({ dbName, entities: [entity], driverOptions: new PostgresDialect({ pool }) });
-  function open({ pool, name }, wrap) {
-    const { em: root } = ormOn(wrap(pool), name);
+  const open = ({ pool, name }, wrap) => using(wrap(ormOn(wrap(pool), name)));
+  function using({ em: root }) {
     return {
       root,
       add: (run, leg, em = root.fork()) => em.persist(em.create(Leg, { run, leg })).flush(),
@@ -45,6 +45,40 @@ describe('MikroORM', () => {
     };
   }
   itJoins(newDatabase, open);
+  itMarksCallbacks(newDatabase, open);
+
+  describe('on a joined pool alone', () =>
+    itJoins(newDatabase, ({ pool, name }, wrap) => using(ormOn(wrap(pool), name))));
+
+  describe('from init(), joined twice and reconnected, with a subscriber that sends SQL before BEGIN', () =>
+    itMarksCallbacks(newDatabase, async ({ pool, name }) => {
+      // Reconnecting ends the dialect's pool, which the test still needs.
+      const lasting = { connect: () => joined(pool).connect(), end: async () => {} };
+      const subscribers = [{ beforeTransactionStart: () => joined(pool).query('SELECT 1') }];
+      const driverOptions = new PostgresDialect({ pool: lasting });
+      const orm = joined(joined(await MikroORM.init({ dbName: name, entities: [Leg], subscribers, driverOptions })));
+      await orm.reconnect();
+      return using(orm);
+    }));
+
+  it('refuses to write through its own pool in a transaction, or to read from a replica’s', async () => {
+    const { sendonce, pool, name, url, legs } = await startService(newDatabase, open);
+    const own = joined(new MikroORM({ clientUrl: url, entities: [Leg] }));
+    onTestFinished(() => own.close());
+    const driverOptions = new PostgresDialect({ pool: joined(pool) });
+    const replicas = [{ driverOptions: () => new PostgresDialect({ pool }) }];
+    const replicated = joined(new MikroORM({ dbName: name, entities: [Leg], driverOptions, replicas }));
+    const remedy = 'new MikroORM({ driverOptions: new PostgresDialect({ pool: joined(pool) }) })';
+    await expect(sendonce.transaction(() => using(own).add('a', '1'))).rejects.toThrow(remedy);
+    await expect(sendonce.transaction(() => using(replicated).has('a', '1'))).rejects.toThrow(remedy);
+    await using(own).add('b', '1');
+    expect(await legs()).toEqual(['b1']);
+  });
+
+  it('refuses version 6, whose connections use Knex', () => {
+    const orm = { discoverEntity() {}, driver: { getConnection: () => ({ getKnex() {} }) } };
+    expect(() => joined(orm)).toThrow('needs MikroORM 7');
+  });
 
   it('forgets the entities of a failed attempt in a request context', async () => {
     const { handle, add, root, legs } = await startService(newDatabase, open);
@@ -72,7 +106,7 @@ describe('MikroORM', () => {
     onTestFinished(() => own.close());
     const expected = await read(own);
     const { sendonce } = await start({ postgres: pool });
-    expect(await sendonce.transaction(() => read(ormOn(joined(pool), name, Term)))).toBe(expected);
+    expect(await sendonce.transaction(() => read(joined(ormOn(joined(pool), name, Term))))).toBe(expected);
     expect(expected).toContain('"day":"2026-01-02"');
   });
 });

@@ -7,18 +7,25 @@ import { DataSource, EntitySchema } from 'typeorm';
 import { onTestFinished } from 'vitest';
 
 const legs = pgTable('legs', { run: text(), leg: text() });
-export function openDrizzle({ pool }, wrap) {
-  const db = drizzle({ client: wrap(pool) });
+export const openDrizzle = ({ pool }, wrap) => usingDrizzle(wrap(drizzle({ client: pool })));
+export const openDrizzleOnJoinedPool = ({ pool }, wrap) => usingDrizzle(drizzle({ client: wrap(pool) }));
+
+export function usingDrizzle(db) {
   return {
+    db,
     add: (run, leg, on = db) => on.insert(legs).values({ run, leg }),
     has: (run, leg) => db.$count(legs, and(eq(legs.run, run), eq(legs.leg, leg))),
     transaction: (work) => db.transaction(work),
   };
 }
 
-export function openKysely({ pool }, wrap) {
-  const db = new Kysely({ dialect: new PostgresDialect({ pool: wrap(pool) }) });
+export const newKysely = (pool, hooks = {}) => new Kysely({ dialect: new PostgresDialect({ pool, ...hooks }) });
+export const openKysely = ({ pool }, wrap) => usingKysely(wrap(newKysely(wrap(pool))));
+export const openKyselyOnJoinedPool = ({ pool }, wrap) => usingKysely(newKysely(wrap(pool)));
+
+export function usingKysely(db) {
   return {
+    db,
     add: (run, leg, on = db) => on.insertInto('legs').values({ run, leg }).execute(),
     has: (run, leg) =>
       db

@@ -48,7 +48,7 @@ const conflicts = {
 
 const withoutStamps = ({ effects, isSerial }) => [effects.filter((each) => !each.startsWith('stamp')), isSerial];
 
-describe.each(process.env.ORMS?.split(',') ?? ['Drizzle', 'TypeORM'])('with %s, a handler', (orm) => {
+describe.each(process.env.ORMS?.split(',') ?? ['Drizzle on a joined pool', 'TypeORM'])('with %s, a handler', (orm) => {
   const prismaClient = usePrisma(orm);
 
   it(`is never worse off than on ${commits.join(' or ')}`, async () => {

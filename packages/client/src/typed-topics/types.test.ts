@@ -1,11 +1,13 @@
 import type { PGlite } from '@electric-sql/pglite';
+import type { MikroORM } from '@mikro-orm/postgresql';
 import { memoryStore } from '@sendonce/consumer-dedup';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { drizzle } from 'drizzle-orm/node-postgres';
+import type { Kysely } from 'kysely';
 import type { Pool } from 'pg';
 import { expect, expectTypeOf, it } from 'vitest';
 import { z } from 'zod';
-import { type Client, type ConsumerMessage, createClient, defineTopic, transactionPool } from '../index.ts';
+import { type Client, type ConsumerMessage, createClient, defineTopic, joined, transactionPool } from '../index.ts';
 
 const placed = z.object({ id: z.string(), total: z.number() });
 const orders = defineTopic('orders', { events: { placed, cancelled: z.object({ id: z.string() }) } });
@@ -70,4 +72,10 @@ it('a service that is typed Client takes the client of a pool and of PGlite', ()
   type Parameter = Parameters<typeof service>[0];
   expectTypeOf<Awaited<ReturnType<typeof createClient<Pool>>>>().toExtend<Parameter>();
   expectTypeOf<Awaited<ReturnType<typeof createClient<PGlite>>>>().toExtend<Parameter>();
+});
+
+it('joined returns the type of the Drizzle, Kysely or MikroORM object that it gets', () => {
+  type Objects = [ReturnType<typeof drizzle<{ orders: object }>>, Kysely<{ orders: { id: string } }>, MikroORM];
+  const join = (...[db, kysely, orm]: Objects) => [joined(db), joined(kysely), joined(orm)] as const;
+  expectTypeOf(join).returns.toEqualTypeOf<Readonly<Objects>>();
 });

@@ -50,10 +50,10 @@ class HandlerPool {
  * const db = drizzle({ client: transactionPool(client) });
  * const db = new Kysely<Tables>({ dialect: new PostgresDialect({ pool: transactionPool(client) }) });
  * ```
- * @deprecated Use `joined(pool)` from `sendonce`, once at start-up.
+ * @deprecated Pass your library's object to `joined` from `sendonce`, once at start-up.
  */
 export function transactionPool<Client extends PostgresClient>(client: Client): TransactionPool<Client>;
-/** @deprecated Use `joined(pool)` from `sendonce`, once at start-up. */
+/** @deprecated Pass your library's object to `joined` from `sendonce`, once at start-up. */
 export function transactionPool(client: HandlerClient): CompatiblePool;
 export function transactionPool(client: HandlerClient): object {
   const connection = connect(client);

@@ -1,7 +1,7 @@
 import { invalid, misuse } from '../model/errors.ts';
 import type { PostgresClient } from '../pg/pg-connection.ts';
 import { refuse } from '../pg/pool-watch.ts';
-import { Attempt } from '../session/attempt.ts';
+import { Attempt, type Scope } from '../session/attempt.ts';
 import { sessionOf } from '../session/session-use.ts';
 import { destinationCheck, isOwnPool, type JoinedPool } from './destination.ts';
 import { connect, type HandlerClient } from './handler-pools.ts';
@@ -11,6 +11,11 @@ export interface Address {
   readonly database?: unknown;
   readonly connectionString?: unknown;
   readonly url?: unknown;
+}
+
+/** The async context of code that asks a library for a connection, and must learn whether that came from {@link joinedConnection}. */
+export interface CheckoutScope extends Scope {
+  readonly checkout?: { isJoined: boolean };
 }
 
 /** Returns the name of the database in connection options, or `null` if they do not name one. */
@@ -40,6 +45,8 @@ export function joinedConnection(database: string | null, poolOf: () => JoinedPo
   const { session, connection } = sessionOf(client)!;
   connection.hasOwnPool = isOwnPool.bind(null, poolOf);
   connection.checkDestination = destinationCheck(session, poolOf);
+  const { checkout }: CheckoutScope = Attempt.scope();
+  if (checkout !== undefined) checkout.isJoined = true;
   const query = (...args: [sql: string]): unknown => {
     if ((Attempt.joinable() ?? attempt) === attempt) return client.query(...args);
     const what = 'your code used a connection or query runner that another handler or transaction has opened';

@@ -11,7 +11,7 @@
  *    the code runs in `outside()`, the library gets a connection from its own pool as usual.
  * 3. Otherwise the library gets a client that shares the attempt's connection. Its statements pass through sendonce's wrapper around that
  *    connection, the session, which orders them among those of the other such clients (`session/turns.ts`), and turns BEGIN and COMMIT
- *    into savepoints (`session/inner-transactions.ts`).
+ *    into savepoints (`session/inner-transactions.ts`). The library's `transaction` method marks its callback (`callback-marks.ts`).
  * 4. Before the first query, `destination.ts` checks that the library's pool and the attempt's connection reach the same database.
  */
 
@@ -19,24 +19,27 @@ import { sharedInVersion } from '../model/copies.ts';
 import { invalid } from '../model/errors.ts';
 import { joinedLibraries } from '../model/joined-libraries.ts';
 import type { PostgresPool } from '../pg/pg-database.ts';
-import { poolBehind, poolView } from '../pg/pool-view.ts';
-import { observePool } from '../pg/pool-watch.ts';
 import { Attempt } from '../session/attempt.ts';
-import type { JoinedPool } from './destination.ts';
-import { type Address, databaseOf, joinedConnection } from './joined-connection.ts';
-import { joinPrisma, refusePrismaAdapter } from './joined-prisma.ts';
+import { joinDrizzle } from './drizzle.ts';
+import { isPool, joinedPool } from './joined-pool.ts';
+import { joinPrisma } from './joined-prisma.ts';
 import { joinKnex } from './knex.ts';
+import { joinKysely } from './kysely.ts';
+import { joinMikroOrm } from './mikro-orm.ts';
 import { joinPgPromise } from './pg-promise.ts';
 import { joinSequelize } from './sequelize.ts';
 import { joinTypeorm } from './typeorm.ts';
 
 /**
- * Makes a `pg` pool, a TypeORM `DataSource`, a `PrismaClient`, a Sequelize or Knex instance, or a pg-promise database work in the transaction
- * of the running handler or `sendonce.transaction`, where its own transactions become savepoints. Elsewhere it works as before. A pool is not
- * changed: only the pool that this function returns joins. The others are changed in place, so that their models and repositories join too.
+ * Makes your library's object work in the transaction of the running handler or `sendonce.transaction`, where its own transactions become
+ * savepoints. Elsewhere it works as before. It takes a Drizzle or pg-promise database, a TypeORM `DataSource`, a `PrismaClient`, or an
+ * instance of Sequelize, Knex, Kysely or MikroORM. The object is changed in place, so that its models and repositories join too.
+ *
+ * It also takes a `pg` pool, which is not changed: only the pool that this function returns joins. Kysely and MikroORM need such a pool too.
  *
  * ```ts
- * const db = drizzle({ client: joined(pool) });
+ * const db = joined(drizzle({ client: pool }));
+ * const kysely = joined(new Kysely<Tables>({ dialect: new PostgresDialect({ pool: joined(pool) }) }));
  * ```
  * @throws {ConfigError} for any other object.
  */
@@ -47,7 +50,10 @@ export function joined<
     | { $connect(): unknown }
     | { getQueryInterface(): unknown }
     | { queryBuilder(): unknown }
-    | { readonly $pool: unknown },
+    | { readonly $pool: unknown }
+    | { readonly selectDistinctOn: unknown }
+    | { readonly selectFrom: unknown }
+    | { readonly discoverEntity: unknown },
 >(database: Database): Database {
   if (firstJoined !== joined) return firstJoined(database);
   const has = (method: string): boolean => typeof (database as Record<string, unknown> | null)?.[method] === 'function';
@@ -57,11 +63,14 @@ export function joined<
   else if (has('queryBuilder') && has('raw')) joinKnex(database);
   else if (has('txIf') && '$pool' in database) {
     if (!joinPgPromise(database)) return joinedPool(database);
-  } else if (has('connect') && has('query') && !has('escapeLiteral')) return joinedPool(database);
+  } else if (has('selectDistinctOn')) joinDrizzle(database);
+  else if (has('selectFrom') && has('getExecutor')) joinKysely(database);
+  else if (has('discoverEntity')) joinMikroOrm(database);
+  else if (isPool(database)) return joinedPool(database);
   else
     invalid(
       'joined',
-      "takes pg's Pool, a TypeORM DataSource, a PrismaClient, a Sequelize or Knex instance, or a pg-promise database. Give Drizzle or Kysely a joined pool",
+      "takes pg's Pool, a Drizzle or pg-promise database, a TypeORM DataSource, a PrismaClient, or an instance of Sequelize, Knex, Kysely or MikroORM",
     );
   joinedLibraries.exist = true;
   return database;
@@ -69,14 +78,6 @@ export function joined<
 
 /** Every copy joins through the first copy's adapters, which know what they have already patched (see `model/copies.ts`). */
 const firstJoined = sharedInVersion('joined', joined);
-
-function joinedPool<Pool extends object>(pool: Pool): Pool {
-  const database = databaseOf((pool as { readonly options?: Address }).options);
-  const behind = poolBehind(pool) as Pool & JoinedPool;
-  const poolOf = (): JoinedPool => behind;
-  observePool(behind);
-  return poolView(pool, () => joinedConnection(database, poolOf), refusePrismaAdapter);
-}
 
 /**
  * Runs `work` outside the transaction of the running handler or `sendonce.transaction`, without a warning. What it writes stays after a
