@@ -15,7 +15,7 @@ export const broadPatterns: readonly string[] = [
   'packages/kafka-protocol/src/messages/round-trip',
   'packages/otel/src/producer/balance',
   // These repeat their cases for each library, store, role, format, recording or step of a crash.
-  'packages/client/test/{service-code,team-database,like-pg,joined-copies,shared-database,shared-transactions}',
+  'packages/client/test/{service-code,team-database,like-pg,joined-copies,joined-settings,shared-database,shared-transactions}',
   'packages/client/src/scenarios/{call-reruns,lost-results,rerun-handlers,implied-events,foreign-records}',
   'packages/consumer/src/{operations/topics/replay-dead-letters,scenarios/moves-in-transactions,scenarios/crashing-messages}',
   'packages/consumer-dedup/test/{crash-matrix,conformance-pglite,inner-transactions,node-redis,orm,stored-formats}',

@@ -43,7 +43,7 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
     code: 'SENDONCE_EVENT_IN_ROLLBACK',
     problem: 'rolled back an inner transaction, but not an event that its function may have published or cancelled',
     advice:
-      'If the event belongs to that transaction, pass { transaction }. Otherwise publish it before or after the transaction.',
+      'A joined pool does not show which code is in a transaction. Join your library’s object too, as in joined(drizzle({ client: pool })), joined(kysely) or joined(orm). If the transaction has no callback, pass { transaction }, or publish before or after it.',
     mayBeCorrect: true,
   },
   'caught-error': {
@@ -110,7 +110,13 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
     problem:
       "runs a joined object's statements on a connection of the client's pool, which may give them another meaning",
     advice:
-      "Give both pools the same role, search_path, timezone and options, as in new Pool({ options: '-c timezone=UTC' }). For a tenant, use one pool, and SET LOCAL search_path or ROLE in a transaction.",
+      "Both pools need the same settings. If the client's pool has options already, append to them. For a tenant, use one pool, and SET LOCAL search_path or ROLE in a transaction.",
+  },
+  'lost-timeout': {
+    code: 'SENDONCE_JOINED_POOL_DIFFERS',
+    problem: "runs a joined object's statements on a connection of the client's pool, where its timeout does not apply",
+    advice: 'Until then, they can run or wait for longer in a handler than elsewhere.',
+    mayBeCorrect: true,
   },
   'unknown-destination': {
     code: null,

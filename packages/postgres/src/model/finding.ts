@@ -12,6 +12,7 @@ export interface Finding {
     | 'setting'
     | 'session-lock'
     | 'destination'
+    | 'lost-timeout'
     | 'unknown-destination'
     | 'after-failure'
     | 'dropped-event'

@@ -1,11 +1,10 @@
 /**
- * Checks that a pool that was passed to `joined` has the same destination (server, database, role and `search_path`) as the handler's
- * connection.
+ * Checks that a pool that was passed to `joined` has the same destination (server, database and settings) as the handler's connection.
  *
  * Inside a handler, a joined pool's statements run on the handler's connection. If the pool was meant for another database, they would
  * silently go to the wrong one. Comparing the two pools' options cannot detect that: a pooler gives the same database another address, and
  * a role can have its own `search_path`. So before the first statement, both connections are asked where they are, once for each pair of
- * pools. Another server or database fails the handler, and another role, `search_path` or `options` causes a warning.
+ * pools. Another server or database fails the handler, and other settings cause a warning (see `pool-settings.ts`).
  *
  * Behind a full pooler, the joined pool gets no connection until a handler has ended, so a handler that waits for its response waits for
  * itself. If both pools have the same address, the handler therefore does not wait, since only a warning can follow. Otherwise it waits for
@@ -19,12 +18,15 @@ import type { PgDatabase } from '../pg/pg-database.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
 import type { DestinationCheck } from '../session/logical-connection.ts';
+import { settingsColumns, settingsDifference } from './pool-settings.ts';
 
 /** The part of `pg`'s pool that the destination check uses. */
 export interface JoinedPool {
   readonly options?: { readonly options?: unknown };
   /** Set if a library may send settings of its own on each new connection, as Sequelize does with its time zone. */
   readonly setsUpSessions?: true;
+  /** Whether the library is known to have a hook that runs at each checkout, also in a handler. */
+  readonly hasCheckoutHook?: boolean;
   query(sql: string): Promise<{ readonly rows: readonly Row[] }>;
 }
 
@@ -37,21 +39,16 @@ const retryMs = 60_000;
 interface Difference {
   /** Whether the pool reaches another server or database, which fails the handler. Other differences cause a warning. */
   readonly isOtherDatabase?: true;
+  readonly isOnlyTimeouts?: boolean;
   readonly text: string;
 }
 
 const unknown: Difference = { text: 'a pool could not be asked what it reaches' };
 
-/**
- * Identifies a connection's destination. All columns are text, so that the application's type parsers do not change them. One time zone has
- * many names, so `offsets` identifies it by its offsets on 1 January and 1 July.
- */
+/** Identifies a connection's destination. All columns are text, so that the application's type parsers do not change them. */
 const selectDestination = `${onPrimary} SELECT pg_catalog.concat(oid, ' ', datname) AS database,
   CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN pg_catalog.date_part('epoch', pg_catalog.pg_postmaster_start_time())::numeric(20, 3)::text END AS server,
-  pg_catalog.array_to_string(pg_catalog.current_schemas(false), ', ') AS search_path, current_user::text AS role,
-  pg_catalog.current_setting('TimeZone') AS timezone,
-  ARRAY(SELECT pg_catalog.date_part('timezone', pg_catalog.date_trunc('year', pg_catalog.now()) + later)
-    FROM pg_catalog.unnest('{0, 6 months}'::interval[]) later)::text AS offsets
+  ${settingsColumns}
 FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()`;
 
 interface Comparison {
@@ -71,13 +68,16 @@ const comparisons = new WeakMap<object, WeakMap<object, Comparison>>();
  * one.
  */
 export function destinationCheck(session: HandlerSession, poolOf: () => JoinedPool | undefined): DestinationCheck {
-  return (host) => {
+  return (host, request) => {
     const pool = poolOf();
     // There is nothing to compare if the handler's transaction is on this very pool, or on PGlite, which replaces the pool in tests.
     if (pool === undefined || !isPg(host.database) || host.database.isPool(pool)) return undefined;
     const comparison = comparisonOf(pool, host.database);
     if (performance.now() < comparison.nextAtMs) return undefined;
-    return compare(pool, comparison, session, host.database, host.exec.bind(host));
+    // A checkout hook that we do not know of sends the library's first statements, so by now it has sent a setting, or is sending one.
+    const mayRepeatSettings =
+      pool.hasCheckoutHook === true || session.changesSettings || request.footprint.settings.length > 0;
+    return compare(pool, comparison, session, host.database, host.exec.bind(host), mayRepeatSettings);
   };
 }
 
@@ -98,6 +98,7 @@ async function compare(
   session: HandlerSession,
   database: PgDatabase<PostgresClient>,
   exec: (sql: string) => Promise<readonly Row[]>,
+  mayRepeatSettings: boolean,
 ): Promise<void> {
   comparison.pendingQuery ??= firstRow(async () => (await pool.query(selectDestination)).rows).finally(() => {
     comparison.pendingQuery = null;
@@ -109,7 +110,7 @@ async function compare(
     ? firstRow(async () => (await database.script(selectDestination, waitMs))[0]!)
     : (await exec(selectDestination))[0]!;
   const judging = Promise.all([pendingQuery, own]).then(([theirs, ours]) => {
-    const problem = theirs && ours ? differenceOf(theirs, ours, pool, database) : unknown;
+    const problem = theirs && ours ? differenceOf(theirs, ours, pool, database, mayRepeatSettings) : unknown;
     if (problem?.isOtherDatabase) comparison.nextAtMs = 0;
     else comparison.nextAtMs = theirs && ours ? Number.POSITIVE_INFINITY : performance.now() + retryMs;
     return problem;
@@ -127,7 +128,7 @@ async function compare(
 }
 
 function report(session: HandlerSession, problem: Difference | null): void {
-  if (problem !== null) session.report('destination', problem.text);
+  if (problem !== null) session.report(problem.isOnlyTimeouts ? 'lost-timeout' : 'destination', problem.text);
 }
 
 /** Describes how the joined pool's destination (`theirs`) differs from that of the handler's connection, or returns `null`. */
@@ -136,19 +137,13 @@ function differenceOf(
   ours: Row,
   pool: JoinedPool,
   database: PgDatabase<PostgresClient>,
+  mayRepeatSettings: boolean,
 ): Difference | null {
   if (!isSameDatabase(theirs, ours)) return { isOtherDatabase: true, text: 'it reaches another server or database' };
-  const hasOtherZone = pool.setsUpSessions && theirs.offsets !== ours.offsets;
-  const differences = ['search_path', 'role', ...(hasOtherZone ? ['timezone'] : [])]
-    .filter((name) => theirs[name] !== ours[name])
-    .map((name) => `its ${name} is "${theirs[name]}", but they run with "${ours[name]}"`);
-  if (differences.length > 0) return { text: differences.join(', and ') };
-  const [theirOptions, ourOptions] = [String(pool.options?.options ?? ''), String(database.startOptions ?? '')];
-  // The client's pool needs further `options` to match the settings that a library sends.
-  const hasSameOptions = pool.setsUpSessions
-    ? ` ${ourOptions} `.includes(theirOptions && ` ${theirOptions} `)
-    : theirOptions === ourOptions;
-  return hasSameOptions ? null : { text: 'the pools have different "options"' };
+  return settingsDifference(
+    { row: theirs, options: pool.options?.options, setsUpSessions: pool.setsUpSessions === true, mayRepeatSettings },
+    { row: ours, options: database.startOptions },
+  );
 }
 
 /**

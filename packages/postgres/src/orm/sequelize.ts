@@ -30,6 +30,7 @@ interface ConnectionManager {
 interface Sequelize {
   readonly connectionManager: ConnectionManager;
   getDialect(): string;
+  hasHook(name: string): unknown;
   runHooks(name: string, ...args: unknown[]): Promise<void>;
   transaction(...args: unknown[]): unknown;
 }
@@ -43,7 +44,7 @@ export function joinSequelize(given: object): void {
   if (joinedInstances.has(sequelize)) return;
   joinedInstances.add(sequelize);
   const manager = sequelize.connectionManager;
-  const pool = poolOf(manager);
+  const pool = poolOf(sequelize);
   const loadTypes = typeLoader(manager, pool);
   const { getConnection } = manager;
   manager.getConnection = async (options = {}) => {
@@ -63,10 +64,14 @@ export function joinSequelize(given: object): void {
   sequelize.transaction = markingCallback(sequelize.transaction).bind(sequelize);
 }
 
-function poolOf(manager: ConnectionManager): LibraryPool {
+function poolOf(sequelize: Sequelize): LibraryPool {
+  const manager = sequelize.connectionManager;
   const types = { getTypeParser: manager.getTypeParser.bind(manager) };
   return {
     setsUpSessions: true,
+    get hasCheckoutHook() {
+      return Boolean(sequelize.hasHook('afterPoolAcquire'));
+    },
     get options() {
       const config = manager.config.replication?.write ?? manager.config;
       return { ...config.dialectOptions, ...config, user: config.username, types };

@@ -7,10 +7,10 @@ import type { ParsedStatement } from './transaction-control.ts';
  * A pool that was passed to `joined` sends its statements on the handler's connection instead of its own. This function checks that both
  * lead to the same database. It returns `undefined` if no check is needed.
  */
-export type DestinationCheck = (host: {
-  readonly database: object;
-  exec(sql: string): Promise<readonly Row[]>;
-}) => Promise<void> | undefined;
+export type DestinationCheck = (
+  host: { readonly database: object; exec(sql: string): Promise<readonly Row[]> },
+  request: Request,
+) => Promise<void> | undefined;
 
 /** A handler's SQL client, or a connection from a pool that was passed to `joined`. All those of a handler share one real connection. */
 export class LogicalConnection {

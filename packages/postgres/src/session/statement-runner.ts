@@ -160,9 +160,11 @@ export class StatementRunner {
     return this.#inner.isUnused ? this.#checkDestination(request) : this.#prepareInner(request, log);
   }
 
-  #checkDestination({ connection: { checkDestination }, statements }: Request): Promise<void> | undefined {
-    if (checkDestination === null || !statements?.some(({ sql }) => !beforeSnapshot.test(sql))) return undefined;
-    return checkDestination(this.#host);
+  #checkDestination(request: Request): Promise<void> | undefined {
+    const { checkDestination } = request.connection;
+    if (checkDestination === null || !request.statements?.some(({ sql }) => !beforeSnapshot.test(sql)))
+      return undefined;
+    return checkDestination(this.#host, request);
   }
 
   async #prepareInner(request: Request, log: ReadLog | null): Promise<void> {
