@@ -11,7 +11,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vites
 import { joined, outside, typeormManager, withPrisma } from '../src/index.ts';
 import { order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
-import { barrier, itJoins, legsTable, startService } from './joined.testkit.ts';
+import { barrier, itJoins, itLosesNoUnawaitedWork, legsTable, startService } from './joined.testkit.ts';
 import { itMarksCallbacks } from './joined-callbacks.testkit.ts';
 import { create, openTypeorm, typeormLeg, usingPrisma } from './joined-orms.testkit.ts';
 import { describeQueryBuilders } from './joined-query-builders-suite.testkit.ts';
@@ -46,6 +46,7 @@ describe('MikroORM', () => {
   }
   itJoins(newDatabase, open);
   itMarksCallbacks(newDatabase, open);
+  itLosesNoUnawaitedWork(newDatabase, open, false);
 
   describe('on a joined pool alone', () =>
     itJoins(newDatabase, ({ pool, name }, wrap) => using(ormOn(wrap(pool), name))));
@@ -184,6 +185,7 @@ describe('Prisma', () => {
   const prismaOn = (pool) => new generated.PrismaClient({ adapter: new PrismaPg(pool) });
   const open = ({ pool }, wrap) => usingPrisma(wrap(prismaOn(pool)));
   itJoins(newDatabase, open);
+  itLosesNoUnawaitedWork(newDatabase, open, true);
 
   describe('with an extension, on a joined pool', () => {
     const query = { $allOperations: async ({ args, query }) => await query(await args) };

@@ -57,7 +57,7 @@ it.each(['PgBouncer', 'Pgpool-II'])(
       groupId: 'g',
       topics: ['orders'],
       async handle({ value }, { client }) {
-        tenants.add((await client.query("SELECT current_setting('app.tenant', true) AS name")).rows[0].name || null);
+        tenants.add((await client.query("SELECT current_setting('app.tenant', true) AS name")).rows[0]!.name || null);
         await db.raw("SET app.tenant = 'north'");
         await insert(client, 0).catch(() => insert(client, value));
       },

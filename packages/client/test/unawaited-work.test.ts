@@ -4,44 +4,31 @@ import Cursor from 'pg-cursor';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { outside } from '../src/index.ts';
 import { inUtc, useDatabases } from './databases.testkit.ts';
-import { openPg, startService, until } from './joined.testkit.ts';
-import { openTypeorm } from './joined-orms.testkit.ts';
+import { itLosesNoUnawaitedWork, openPg, startService, until } from './joined.testkit.ts';
+import { openDrizzle, openKysely, openTypeorm } from './joined-orms.testkit.ts';
 import { openKnex, openPgPromise, openSequelize } from './joined-own-pools.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 const ignore = () => {};
-const once = { attempts: 1, deadLetterTopic: 'billing.dlq' };
 
 describe.each([
-  ['pg', openPg],
-  ['Sequelize', openSequelize],
-  ['pg-promise', openPgPromise],
-  ['Knex', openKnex],
-  ['TypeORM', openTypeorm],
-])('with %s', (name, open) => {
-  it.each([
-    ['a write', ({ add }, id) => add(id, '1')],
-    ['a read and then a write', ({ add, has }, id) => has(id, '1').then(() => add(id, '1'))],
-    ['a transaction', ({ add, transaction }, id) => transaction((tx) => add(id, '1', tx))],
-  ])('an event whose handler does not await %s has its row or its dead letter', async (shape, work) => {
-    const service = await startService(newDatabase, open);
-    const { handle, legs, kafka } = service;
-    // Sequelize reads the database's types before its first statement.
-    await service.has('a', '1');
-    const started = [];
-    await handle('abcdef', (id) => void started.push(work(service, id).catch(ignore)), once);
-    await Promise.all(started);
-    const [rows, dead] = [await legs(), kafka.records('billing.dlq').map(({ key }) => `${key}1`)];
-    expect([...rows, ...dead].sort()).toEqual(['a1', 'b1', 'c1', 'd1', 'e1', 'f1']);
-    // TypeORM's `save` reads before it writes.
-    if (shape === 'a write' && name !== 'TypeORM') expect(dead).toEqual([]);
-  });
-});
+  ['pg', openPg, true],
+  ['Sequelize', openSequelize, true],
+  ['pg-promise', openPgPromise, true],
+  ['Knex', openKnex, true],
+  ['Drizzle', openDrizzle, true],
+  ['Kysely', openKysely, true],
+  // TypeORM's `save` reads before it writes.
+  ['TypeORM', openTypeorm, false],
+])('with %s', (_, open, addsInOneStatement) => itLosesNoUnawaitedWork(newDatabase, open, addsInOneStatement));
 
 it('a sendonce.transaction that starts directly after its handler has returned commits by itself', async () => {
   const { sendonce, handle, add, legs, kafka } = await startService(newDatabase, openSequelize);
   const late = Promise.withResolvers();
-  await handle('a', (id) => void setImmediate(() => late.resolve(sendonce.transaction(() => add(id, '1')))), once);
+  await handle('a', (id) => void setImmediate(() => late.resolve(sendonce.transaction(() => add(id, '1')))), {
+    attempts: 1,
+    deadLetterTopic: 'billing.dlq',
+  });
   await late.promise;
   expect([await legs(), kafka.records('billing.dlq')]).toEqual([['a1'], []]);
 });
