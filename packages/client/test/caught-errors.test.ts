@@ -59,6 +59,9 @@ describe('without autosave', () => {
     const { sendonce, addTwice, db } = await setUp();
     const attempt = (goOn) => sendonce.transaction(() => addTwice().catch(goOn));
     await expect(attempt(ignore)).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', message: /legs_pkey/ });
+    await expect(attempt(() => sendonce.transaction(ignore))).rejects.toMatchObject({ code: '25P02' });
+    const inInner = sendonce.transaction(() => attempt(ignore));
+    await expect(inInner).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', cause: { code: '25P02' } });
     await expect(attempt(() => db.query('SELECT 1'))).rejects.toMatchObject({ code: '25P02' });
   });
 
@@ -220,6 +223,7 @@ describe('with autosave', () => {
     await handle('b', (id) => add(id, '1').then(() => db.query(sql).catch(ignore)), autosave);
     expect([await legs(), said('SENDONCE_CAUGHT_ERROR')]).toEqual([['asecret'], []]);
     expect(deadLetters()).toEqual([expect.stringContaining(named)]);
+    expect(deadLetters()[0]).toContain('sendonce.transaction; autosave does not cover this error');
   });
 
   it('an error that the handler does not catch fails the event, and undoes its rows', async () => {

@@ -1,6 +1,6 @@
 /** A handler that writes rows and then sends a record directly, with the client's producer or the KafkaJS alias. */
 import { Kafka } from '@sendonce/kafkajs';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { joined, outside } from '../src/index.ts';
 import { inUtc, useDatabases } from './databases.testkit.ts';
 import { openPg, startService } from './joined.testkit.ts';
@@ -58,6 +58,20 @@ it('a write inside WITH counts as a write', async () => {
   expect(warnings()).toEqual([code]);
 });
 
+it('a write still counts after a later inner transaction has rolled back', async () => {
+  const { handle, add, transaction, sendonce, warnings } = await startService(newDatabase, openPg);
+  const addTwice = (id) => add(id, '1').then(() => transaction((tx) => add(id, '1', tx)));
+  await handle('a', (id) => addTwice(id).catch(() => sendonce.producer.send(invoice)));
+  expect(warnings()).toEqual([code]);
+});
+
+it('a test’s stub on the prototype of the client’s producer still replaces the send', async () => {
+  const { sendonce, kafka } = await startService(newDatabase, openPg);
+  const stub = vi.spyOn(Object.getPrototypeOf(sendonce.producer), 'send').mockResolvedValue('stubbed');
+  onTestFinished(() => stub.mockRestore());
+  expect([await sendonce.producer.send(invoice), kafka.records('invoices')]).toEqual(['stubbed', []]);
+});
+
 it('a send that overtakes no row of its handler, or is meant to, causes no warning', async () => {
   const { handle, add, db, transaction, sendonce, kafka, warnings } = await startService(newDatabase, openPg);
   const send = () => sendonce.producer.send(invoice);
@@ -66,12 +80,14 @@ it('a send that overtakes no row of its handler, or is meant to, causes no warni
     await call('announce', async () => void (await send()));
     await db.query("SET LOCAL app.tenant = 'north'; SELECT 'update legs set', pg_sleep(0) FROM legs FOR UPDATE");
     await transaction((tx) => add(id, 'taken', tx)).catch(send);
+    await transaction((tx) => add(id, 'undone', tx).then(() => JSON.parse(''))).catch(send);
+    await db.query("UPDATE legs SET leg = '' WHERE run = 'none'").then(send);
     await add(id, '1');
     await outside(send);
     await publish(invoice);
   });
   await send();
-  expect([kafka.records('invoices').length, warnings()]).toEqual([5, []]);
+  expect([kafka.records('invoices').length, warnings()]).toEqual([7, []]);
 });
 
 it('the client’s own dead letter after a write causes no warning of a direct send', async () => {

@@ -15,14 +15,13 @@ const selectState = `SELECT current_setting('search_path') AS path, current_sett
   current_setting('idle_in_transaction_session_timeout') AS idle, NULLIF(current_setting('app.tenant', true), '') AS tenant`;
 
 /** A client whose pool has one connection, which the application sets up itself. */
-async function setUp() {
+async function setUp(config = { onConnect: (client) => client.query('SET search_path = public, north') }) {
   const database = await newDatabase();
   await database.pool.query(notes);
-  const pool = database.connect({ max: 1, onConnect: (client) => client.query('SET search_path = public, north') });
-  let connections = 0;
-  pool.on('connect', () => connections++);
+  const pool = database.connect({ max: 1, ...config });
+  const backend = async () => (await pool.query('SELECT pg_backend_pid()')).rows;
   const state = async () => (await pool.query(selectState)).rows[0];
-  return { ...database, ...(await start({ postgres: pool })), state, connections: () => connections };
+  return { ...database, ...(await start({ postgres: pool })), state, backend };
 }
 
 it('Sequelize’s searchPath applies to its handler, and not to the next handler on that connection', async () => {
@@ -66,9 +65,9 @@ const senders = {
 
 it.each(Object.keys(senders))('the settings of %s end with the transaction, on the same connection', async (name) => {
   const service = await setUp();
-  const { sendonce, state, connections } = service;
+  const { sendonce, state, backend } = service;
   const send = senders[name](service);
-  const before = [await state(), connections()];
+  const before = [await state(), await backend()];
   const inside = await sendonce.transaction(async ({ client }) => {
     await send("SET search_path TO north; SET TIME ZONE 'Asia/Tokyo'; SET seed = 0.5");
     await send("SELECT set_config('app.tenant', 'north', false), set_config('statement_timeout', '9s', false)");
@@ -77,7 +76,7 @@ it.each(Object.keys(senders))('the settings of %s end with the transaction, on t
     return (await client.query(selectState)).rows[0];
   });
   expect(inside).toMatchObject({ path: 'north, public', zone: 'Asia/Tokyo', tenant: 'north', timeout: '9s' });
-  expect([await state(), connections()]).toEqual(before);
+  expect([await state(), await backend()]).toEqual(before);
 });
 
 it.each([
@@ -94,6 +93,22 @@ it.each([
     for (const each of sql.split('; ')) await send(each);
   });
   expect(await service.state()).toEqual(before);
+  expect(service.logs.filter(({ message }) => message.includes('closes its connection'))).toHaveLength(1);
+});
+
+it.each([
+  'RESET ALL; SET search_path = north',
+  "SET LOCAL statement_timeout = '9s'; RESET statement_timeout",
+  "SET LOCAL app.tenant = 'north'; SET app.tenant = 'south'",
+  "SET LOCAL ROLE pg_monitor; SET default_transaction_isolation = 'serializable'",
+])('a pool that does not set up its connections keeps its connection and its settings after %s', async (sql) => {
+  const service = await setUp({});
+  const send = senders.Knex(service);
+  const before = [await service.state(), await service.backend()];
+  await service.sendonce.transaction(async () => {
+    for (const each of sql.split('; ')) await send(each);
+  });
+  expect([await service.state(), await service.backend()]).toEqual(before);
 });
 
 it('a setting that only another role may make does not fail the commit, and does not stay', async () => {

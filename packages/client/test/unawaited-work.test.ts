@@ -2,7 +2,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import Cursor from 'pg-cursor';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { outside } from '../src/index.ts';
 import { inUtc, useDatabases } from './databases.testkit.ts';
 import { itLosesNoUnawaitedWork, openPg, startService, until } from './joined.testkit.ts';
 import { openDrizzle, openKysely, openTypeorm } from './joined-orms.testkit.ts';
@@ -22,10 +21,20 @@ describe.each([
   ['TypeORM', openTypeorm, false],
 ])('with %s', (_, open, addsInOneStatement) => itLosesNoUnawaitedWork(newDatabase, open, addsInOneStatement));
 
+it('reads that a handler defers with setImmediate are refused, and do not fail its event', async () => {
+  const { handle, add, has, legs, warnings } = await startService(newDatabase, openSequelize);
+  const late = Promise.withResolvers();
+  const refresh = () => has('a', '1').then(() => has('a', '2'));
+  const handler = (id) => add(id, '1').then(() => void setImmediate(() => refresh().catch(late.resolve)));
+  await handle('a', handler, { attempts: 1, deadLetterTopic: 'billing.dlq' });
+  await late.promise;
+  expect([await legs(), warnings()]).toEqual([['a1'], ['SENDONCE_LATE_WORK']]);
+});
+
 it('a sendonce.transaction that starts directly after its handler has returned commits by itself', async () => {
   const { sendonce, handle, add, legs, kafka } = await startService(newDatabase, openSequelize);
   const late = Promise.withResolvers();
-  await handle('a', (id) => void setImmediate(() => late.resolve(sendonce.transaction(() => add(id, '1')))), {
+  await handle('a', (id) => void process.nextTick(() => late.resolve(sendonce.transaction(() => add(id, '1')))), {
     attempts: 1,
     deadLetterTopic: 'billing.dlq',
   });
@@ -75,15 +84,6 @@ describe('a cursor', () => {
       expect(warnings()).toEqual([code]);
     });
     expect(said(code)[0]).toMatch(/paused cursor or stream.*prices.*first/);
-  });
-
-  it('whose stream is opened in outside(), as the warning advises, lets its loop update every row', async () => {
-    const { sendonce, pool, db, warnings } = await setUp(openKnex);
-    await sendonce.transaction(async () => {
-      const rows = await outside(() => db('prices').stream());
-      for await (const { id } of rows) await db('prices').where({ id }).increment('raised');
-    });
-    expect([(await pool.query('SELECT FROM prices WHERE raised = 1')).rowCount, warnings()]).toEqual([300, []]);
   });
 
   it('that pauses while nothing waits, or that keeps reading while a statement waits, is not reported', async () => {

@@ -13,18 +13,19 @@ export function watchSends(producer: Producer): void {
   // The alias is bundled apart from the client, so it announces each send's topic on a channel.
   if (!watchesAlias) subscribe('sendonce:kafkajs:send', reportSend);
   watchesAlias = true;
-  const { send, sendBatch, enqueue } = producer;
+  // The methods are looked up at each send, because a test or a tracing library may patch the class later.
+  const inherited: Producer = Object.getPrototypeOf(producer);
   // The records have not been checked yet, and the producer must be the one to refuse a bad one.
   producer.send = (record, options) => {
     reportSend(record?.topic);
-    return send.call(producer, record, options);
+    return inherited.send.call(producer, record, options);
   };
   producer.sendBatch = (records, options) => {
     if (Array.isArray(records)) for (const record of records) reportSend(record?.topic);
-    return sendBatch.call(producer, records, options);
+    return inherited.sendBatch.call(producer, records, options);
   };
   producer.enqueue = (record, onSettled) => {
     reportSend(record?.topic);
-    return enqueue.call(producer, record, onSettled);
+    return inherited.enqueue.call(producer, record, onSettled);
   };
 }

@@ -80,7 +80,7 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
     code: 'SENDONCE_WAITS_FOR_ITSELF',
     problem: 'has a statement that waits behind a paused cursor or stream, since both share one connection',
     advice:
-      'If the code that reads the rows awaits that statement, both wait for ever. Read all rows first, read them in pages with LIMIT, or open the stream in outside().',
+      'If the code that reads the rows awaits that statement, both wait for ever. Read all rows first, or read them in pages with LIMIT.',
     mayBeCorrect: true,
   },
   'own-connection': {
@@ -100,6 +100,14 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
     advice:
       'They share one connection. Use SET LOCAL or set_config(name, value, true) in a transaction, with a plain name.',
   },
+  'closed-connection': {
+    code: null,
+    problem:
+      'closes its connection after each commit, because a joined library has changed a setting that cannot be restored',
+    advice:
+      'To keep the connection, use SET LOCAL or set_config(name, value, true) in a transaction, with a plain name.',
+    mayBeCorrect: true,
+  },
   'session-lock': {
     code: 'SENDONCE_LOCK_RELEASED',
     problem: 'returned while it held an advisory lock',
@@ -115,7 +123,8 @@ const warnings: Readonly<Record<Finding['kind'], Warning>> = {
   'lost-timeout': {
     code: 'SENDONCE_JOINED_POOL_DIFFERS',
     problem: "runs a joined object's statements on a connection of the client's pool, where its timeout does not apply",
-    advice: 'Until then, they can run or wait for longer in a handler than elsewhere.',
+    advice:
+      'Until then, they can run or wait for longer in a handler than elsewhere. If a pooler refuses that option, use ALTER ROLE … SET.',
     mayBeCorrect: true,
   },
   'unknown-destination': {

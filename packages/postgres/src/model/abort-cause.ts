@@ -3,19 +3,20 @@
  * the first error, that refusal is all that reaches the log and the dead letter. So each refusal gets a hint that names the first error.
  */
 import { type StoreError, transactionEnded } from './errors.ts';
-import { describeSqlError, sqlState, transactionAborted } from './sql-state.ts';
+import { describeSqlError, isDataError, sqlState, transactionAborted } from './sql-state.ts';
 
-const remedy = 'Rethrow the error, or run that statement in an inner transaction';
+const remedy =
+  'Rethrow the error, or run that statement in an inner transaction of its own, such as sendonce.transaction';
 
 /** Remembers the error that has aborted a transaction. */
 export class AbortCause {
   #hint: string | null = null;
 
-  /** Records that a statement has failed. `couldSave` says that the option `autosave` would have kept the transaction usable. */
-  noteFailure(error: unknown, couldSave: boolean): void {
+  /** Records that a statement has failed. `autosave` is the value of that option, or `null` if the option does not apply to the statement. */
+  noteFailure(error: unknown, autosave: boolean | null): void {
     if (sqlState(error) === transactionAborted) this.explain(error);
     else
-      this.#hint ??= `an earlier statement has failed (${describeSqlError(error)}). ${remedy}${couldSave ? ', or set the option autosave' : ''}`;
+      this.#hint ??= `an earlier statement has failed (${describeSqlError(error)}). ${remedy}${autosaveAdvice(error, autosave)}`;
   }
 
   noteRollback(): void {
@@ -30,12 +31,16 @@ export class AbortCause {
   }
 }
 
+function autosaveAdvice(error: unknown, autosave: boolean | null): string {
+  if (autosave) return '; autosave does not cover this error';
+  return autosave === false && isDataError(error) ? ', or set the option autosave' : '';
+}
+
 /** Returns the error for a transaction that was over or aborted too early. `refusal` is the error by which Postgres has shown that. */
-export function endedEarly(refusal?: unknown): StoreError {
+export function endedEarly(refusal?: unknown, cause: unknown = refusal): StoreError {
   const hint: unknown = sqlState(refusal) === transactionAborted && Object(refusal).hint;
   const why = hint
     ? `and nothing was committed, because ${hint}`
     : `most likely because a statement failed and its error was caught; nothing was committed. ${remedy}`;
-  // With a hint, the refusal would only repeat the message.
-  return transactionEnded(`the transaction ended before its function did, ${why}`, hint ? undefined : refusal);
+  return transactionEnded(`the transaction ended before its function did, ${why}`, cause ?? undefined);
 }

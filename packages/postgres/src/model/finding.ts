@@ -10,6 +10,7 @@ export interface Finding {
     | 'paused-cursor'
     | 'overlap'
     | 'setting'
+    | 'closed-connection'
     | 'session-lock'
     | 'destination'
     | 'lost-timeout'

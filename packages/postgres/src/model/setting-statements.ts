@@ -23,6 +23,9 @@ EXCEPTION WHEN syntax_error_or_access_rule_violation THEN
 END $$`,
 };
 
+/** Finds a row if changing the setting `$1` needs a privilege. */
+export const selectIsPrivileged = `SELECT 1 FROM pg_catalog.pg_settings WHERE pg_catalog.lower(name) = $1 AND context <> 'user'`;
+
 /** Returns a query with one column for each setting. */
 export function readSettings(names: readonly string[]): Statement {
   // We prefer SHOW, because a SELECT takes the transaction's snapshot. Above READ COMMITTED, reads after a later LOCK TABLE would then miss

@@ -25,3 +25,10 @@ export function writeIn(statements: readonly Statement[]): string | null {
   }
   return null;
 }
+
+/** Whether the statements, for which the driver has returned `result`, show a write that was not known to match no row. */
+export function hasWritten(statements: readonly Statement[], result: unknown): boolean {
+  // PGlite has another name for the count.
+  const { affectedRows, rowCount = affectedRows } = Object(Array.isArray(result) ? result.at(-1) : result);
+  return rowCount !== 0 && writeIn(statements) !== null;
+}

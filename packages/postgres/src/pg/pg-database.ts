@@ -162,6 +162,13 @@ export class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Cl
     return this.#pool.options?.stream;
   }
 
+  get maySetUpConnections(): boolean {
+    const pool = this.#pool;
+    const { onConnect, verify } = Object(pool.options);
+    if (!(pool instanceof EventEmitter) || Object.hasOwn(pool, 'connect')) return true;
+    return Boolean(onConnect ?? verify) || pool.listenerCount('connect') > 0;
+  }
+
   get mayKeepConnection(): boolean {
     const pool = this.#pool;
     if (pool.waitingCount !== 0 || !(pool instanceof EventEmitter)) return false;

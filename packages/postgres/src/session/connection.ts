@@ -8,6 +8,8 @@ export interface SqlDatabase<Client> {
   readonly name: string;
   /** Whether the database is a separate server, on which a transaction could outlive this process. False for PGlite. */
   readonly isRemote: boolean;
+  /** Whether the application may make settings on each new connection, which a RESET would undo. */
+  readonly maySetUpConnections?: boolean;
   /** How many connections have arrived after we had stopped waiting for them. Each shows a server that is slow, but responds. */
   readonly lateConnections?: number;
   /**

@@ -1,5 +1,5 @@
 import { setImmediate } from 'node:timers/promises';
-import { platformRuntime, withResolvers } from '@sendonce/kafka-protocol/common';
+import { afterMicrotasks, withResolvers } from '@sendonce/kafka-protocol/common';
 import type { Claim } from '../model/claim.ts';
 import { misuse, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
@@ -43,8 +43,6 @@ export class HandlerSession implements RunnerSession {
    * simple pattern, which errs on the side of `true`.
    */
   hasRolledBackToSavepoint = false;
-  /** Whether a statement whose text shows a write has succeeded. */
-  hasWritten = false;
   /** Whether a statement looked like SET, RESET or `set_config`. */
   changesSettings = false;
   /**
@@ -104,6 +102,11 @@ export class HandlerSession implements RunnerSession {
    */
   get running(): Promise<void> | null {
     return this.busy ? Promise.resolve(this.#queue.enter(null)).then(() => this.#queue.leave(null)) : null;
+  }
+
+  /** Whether a statement whose text shows a write has changed something, and has not been rolled back. */
+  get hasWritten(): boolean {
+    return this.#runner.firstWriteAt !== null;
   }
 
   get closed(): boolean {
@@ -253,11 +256,16 @@ export class HandlerSession implements RunnerSession {
     return earlier.then(() => this.throwIfFailed());
   }
 
-  /** Waits for one iteration of the event loop, in which a library can send a statement that the handler has started without awaiting it. */
+  /**
+   * Lets a library send the statement that the handler has started without awaiting it. Work that the handler has put off with a timer or
+   * `setImmediate` must stay too late, as it is with `pg`, since a chain of its reads would fail the event.
+   */
   async admitUnawaited(): Promise<void> {
     // A `sendonce.transaction` that starts meanwhile must commit by itself. As an inner transaction, it would be left open.
     this.isOver = !this.busy;
-    await new Promise<void>((resolve) => platformRuntime.endOfTurn(resolve));
+    // The second wait is for Prisma, whose promises continue after a `process.nextTick`.
+    await new Promise<void>(afterMicrotasks);
+    await new Promise<void>(afterMicrotasks);
     this.isOver = false;
   }
 

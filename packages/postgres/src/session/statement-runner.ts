@@ -1,7 +1,7 @@
 import { misuse, StoreError } from '../model/errors.ts';
 import type { Finding } from '../model/finding.ts';
-import { describeSqlError, isDataError, sqlState } from '../model/sql-state.ts';
-import { writeIn } from '../model/written.ts';
+import { describeSqlError, sqlState } from '../model/sql-state.ts';
+import { hasWritten } from '../model/written.ts';
 import { keepLocksUntilEnd, wasRefused } from './advisory-locks.ts';
 import { ImpliedEvents } from './implied-events.ts';
 import {
@@ -11,7 +11,7 @@ import {
   rolledBackAll,
   unsupported,
 } from './inner-transactions.ts';
-import type { LogicalConnection, Origin, Request } from './logical-connection.ts';
+import { type LogicalConnection, type Origin, type Request, tick } from './logical-connection.ts';
 import { namesWatchedTable } from './pending-writes.ts';
 import type { ReadLog } from './read-log.ts';
 import type { SessionHost } from './session-host.ts';
@@ -34,7 +34,6 @@ export interface RunnerSession {
   readonly failsOnOverlap?: boolean;
   readonly autosave: boolean | null;
   changesSettings: boolean;
-  hasWritten: boolean;
   throwIfFailed(): void;
   /** Keeps the handler's work from committing, and returns the error. */
   fail(error: unknown): unknown;
@@ -54,6 +53,8 @@ const beforeSnapshot = /^\s*(?:lock|set|savepoint|release|rollback)\b/i;
  */
 export class StatementRunner {
   readonly turns: Turns = new Turns();
+  /** The logical time of the first write that no rollback has undone, or `null` if there is none. */
+  firstWriteAt: number | null = null;
   readonly #host: SessionHost;
   readonly #session: RunnerSession;
   readonly #inner = new InnerTransactions();
@@ -137,7 +138,7 @@ export class StatementRunner {
       ? this.#host.autosave.run(send, emulate !== undefined && !savepoint && this.#ownerOf(request) === null)
       : send());
     afterSettings?.();
-    this.#session.hasWritten ||= writeIn(statements) !== null;
+    if (this.firstWriteAt === null && hasWritten(statements, result)) this.firstWriteAt = tick();
     step?.done();
     if (usesLock) this.#afterSessionLock(request, result);
     this.#followSavepoints(statements);
@@ -188,7 +189,7 @@ export class StatementRunner {
     }
     const owner = this.#ownerOf(request);
     this.#host.autosave.forget();
-    this.#host.abortCause.noteFailure(error, this.#session.autosave === false && owner === null && isDataError(error));
+    this.#host.abortCause.noteFailure(error, owner === null ? this.#session.autosave : null);
     this.#inner.noteWork(owner);
     this.turns.noteFailure(request.connection);
   }
@@ -271,6 +272,7 @@ export class StatementRunner {
   /** `since` is the logical time from which the work of the request's transaction has been undone, if that is known. */
   async #rolledBack(request: Request, since: number | undefined, kept: readonly Request[] = []): Promise<void> {
     this.#host.abortCause.noteRollback();
+    if ((this.firstWriteAt ?? 0) > (since ?? 0)) this.firstWriteAt = null;
     for (const { redo } of kept) await redo!().catch((error: unknown) => this.#session.fail(error));
     this.turns.noteRollback();
     if (since === undefined || this.#impliedEvents === null) return;

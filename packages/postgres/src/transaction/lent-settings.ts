@@ -9,57 +9,70 @@
  * 2. The request that commits sets the old value again, as the session's. Until the COMMIT, the library's value stays as a local one. Since
  *    this happens inside the transaction, it also works behind a pooler. A rollback needs nothing, because it undoes a SET.
  *
- * If the old value cannot be read, because a local value hides it or the SQL text does not show the setting's name, the connection is closed
- * after the commit. So it is if our role may not set that value. The pool then sets up a new one.
+ * If a local value hides the old one, the setting gets its default, which is right unless the application sets up its connections. In that
+ * case, or if we do not know the setting's name or may not set it, the connection is closed after the commit, and the pool opens a new one.
  */
 import { explain } from '../model/classification.ts';
-import { readSettings, setForSession } from '../model/setting-statements.ts';
+import { readSettings, selectIsPrivileged, setForSession } from '../model/setting-statements.ts';
+import type { SqlDatabase } from '../session/connection.ts';
 import type { Request } from '../session/logical-connection.ts';
 import type { ExplainedStatement } from '../session/pending-writes.ts';
 import type { SessionHost } from '../session/session-host.ts';
 import { changesAfter } from './roles.ts';
 
+type Host = Pick<SessionHost, 'exec'> & { readonly database: SqlDatabase<unknown> };
+
 /** Settings that roles.ts restores, that end with the transaction anyway, or whose old value Postgres would refuse. */
 const exempt = /^(?:role|session_authorization|transaction(?:_isolation|_read_only|_deferrable)?|seed|temp_buffers)$/;
-/** The words of RESET ALL and SET SESSION CHARACTERISTICS, which look like names, but stand for several settings. */
-const several = /^(?:all|characteristics)$/;
-/** Settings that every role may change. Another may need the privileges of a role that the application has switched to, which we lack. */
-const unprivileged = /^(?:search_path|timezone|(?:statement|lock)_timeout)$|\./;
+/** Whether changing a setting needs a privilege, for the settings about which we have asked. */
+const privileged = new Map<string, boolean>();
 
 export class LentSettings {
   /** Whether the connection may keep one of the library's settings, or lose one of its pool's, and must be closed after the commit. */
   spoilsConnection = false;
-  readonly #host: Pick<SessionHost, 'database' | 'exec'>;
+  readonly #host: Host;
+  readonly #reportClosing: (setting: string) => void;
   /** The value that each changed setting had before, or `null` for its default. */
   readonly #before = new Map<string, string | null>();
   /** The settings whose session value a local one may hide. Every transaction of ours sets the first. */
   readonly #hidden = new Set(['idle_in_transaction_session_timeout']);
   #hasOtherRole = false;
 
-  constructor(host: Pick<SessionHost, 'database' | 'exec'>) {
+  constructor(host: Host, reportClosing: (setting: string) => void) {
     this.#host = host;
+    this.#reportClosing = reportClosing;
   }
 
   /** Reads the values that a request with a SET, RESET or `set_config` will replace. Call the result once that request has succeeded. */
   async read({ connection, footprint, statements }: Request): Promise<() => void> {
-    const isLent = connection.hasOwnPool?.(this.#host.database) === true;
+    const { database } = this.#host;
+    const isLent = connection.hasOwnPool?.(database) === true;
     const values = new Map<string, string | null>();
-    let isUnknown = false;
+    let lost: string | null = null;
     for (const { name, isLocal } of footprint.settings) {
       this.#hasOtherRole ||= name === 'role';
-      if (name === null || several.test(name))
-        isUnknown ||= isLent && !isLocal && !statements!.some(({ sql }) => changesAfter(null, sql).mayChangeUser);
-      else if (isLocal) this.#hidden.add(name);
-      else if (isLent && !exempt.test(name) && !this.#before.has(name) && !values.has(name)) {
-        const isRestorable = !this.#hasOtherRole || unprivileged.test(name);
-        isUnknown ||= !isRestorable || this.#hidden.has(name);
-        if (isRestorable) values.set(name, this.#hidden.has(name) ? null : await this.#valueOf(name));
-      }
+      if (isLocal && name !== null) this.#hidden.add(name);
+      if (isLocal || !isLent) continue;
+      // RESET ALL and SET SESSION CHARACTERISTICS look like names, and SET SESSION AUTHORIZATION, which roles.ts undoes, has none.
+      if (name === null || name === 'characteristics') {
+        if (!statements!.some(({ sql }) => changesAfter(null, sql).mayChangeUser)) lost = 'its name is unknown';
+      } else if (name === 'all') {
+        if (database.maySetUpConnections) lost = 'RESET ALL';
+      } else if (exempt.test(name) || this.#before.has(name) || values.has(name)) {
+        // The setting needs nothing, or its old value is known already.
+      } else if (this.#hasOtherRole && (await this.#isPrivileged(name))) {
+        lost = name;
+      } else if (this.#hidden.has(name)) {
+        if (database.maySetUpConnections) lost = name;
+        values.set(name, null);
+      } else values.set(name, await this.#valueOf(name));
     }
     // A request that has failed has changed nothing, and Postgres might refuse to set the old value for the same reason.
     return () => {
-      this.spoilsConnection ||= isUnknown;
       for (const [name, value] of values) this.#before.set(name, value);
+      if (lost === null || !database.isRemote) return;
+      this.spoilsConnection = true;
+      this.#reportClosing(lost);
     };
   }
 
@@ -72,5 +85,11 @@ export class LentSettings {
     const { sql, values } = readSettings([name]);
     const [row] = await this.#host.exec(sql, values);
     return Object.values(row!)[0] as string | null;
+  }
+
+  /** The old values are restored under the role that began the transaction, which may lack the privileges of the application's other role. */
+  async #isPrivileged(name: string): Promise<boolean> {
+    if (!privileged.has(name)) privileged.set(name, (await this.#host.exec(selectIsPrivileged, [name])).length > 0);
+    return privileged.get(name)!;
   }
 }

@@ -450,7 +450,8 @@ export class Transaction<Client> implements SessionHost {
       );
     }
     if (wantsRetry(error)) throw error;
-    if (isGuardRefusal(error)) throw endedEarly(this.abortCause.explain(error));
+    // The refusal of our guard's CLOSE would add nothing to the message, and is not given as the cause.
+    if (isGuardRefusal(error)) throw endedEarly(this.abortCause.explain(error), null);
     throw (
       own[results.length - firstOwn]?.explain(error) ??
       transactionEnded(`the database refused to commit: ${reasonOf(error)}`, error)
@@ -492,7 +493,7 @@ export class Transaction<Client> implements SessionHost {
   }
 
   beforeSettings(request: Request): Promise<() => void> {
-    this.#lentSettings ??= new LentSettings(this);
+    this.#lentSettings ??= new LentSettings(this, (what) => this.#handler?.session.report('closed-connection', what));
     return this.#lentSettings.read(request);
   }
 
