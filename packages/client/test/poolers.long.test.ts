@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { type AddressInfo, connect as connectTo, createServer } from 'node:net';
 import { startPgpool, startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
+import knex from 'knex';
 import { Pool } from 'pg';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { joined, type SqlClient } from '../src/index.ts';
 import { start } from './databases.testkit.ts';
-import { newKnex } from './joined-own-pools.testkit.ts';
 import { cursors, expectLikePg, statements } from './like-pg.testkit.ts';
 
 function poolAt(connectionString: string, config = {}): Pool {
@@ -49,7 +49,8 @@ it.each(['PgBouncer', 'Pgpool-II'])(
   async (pooler) => {
     const { server, invoices } = await newServer();
     const pool = await (pooler === 'PgBouncer' ? poolAt(await server.startPgBouncer()) : behindPgpool(server.url));
-    const db = joined(newKnex(pool.options.connectionString));
+    const db = joined(knex({ client: 'pg', connection: pool.options.connectionString! }));
+    onTestFinished(() => db.destroy());
     const kafka = createMemoryCluster({ topics: { orders: { partitions: 1 } } });
     const { sendonce } = await start(pool, { kafka, autosave: true });
     const tenants = new Set();
