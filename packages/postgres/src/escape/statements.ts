@@ -1,6 +1,6 @@
 /**
  * A write "escapes" if a handler sends it on another connection than its transaction's: it commits even if the handler rolls back, and is
- * repeated by a retry. This file reports such writes. It changes and refuses no statement.
+ * repeated by a retry. This file reports such writes, and records that are sent to Kafka ahead of the handler's rows. It changes and refuses no statement.
  */
 import { callSite } from '../model/call-site.ts';
 import { writeIn } from '../model/written.ts';
@@ -31,7 +31,7 @@ export function reportEscape(what: string): void {
 export function reportSend(topic: unknown): void {
   const attempt = Attempt.observed();
   if (!attempt?.session?.hasWritten || !Attempt.expectsTransaction || typeof topic !== 'string') return;
-  // The stack is captured only if the warning is logged, which happens during `report`. Every later send would pay for it otherwise.
+  // The stack is captured only if `report` needs it, which it decides before it returns. Every later send would pay for it otherwise.
   attempt.report({ kind: 'direct-send', what: `topic "${topic}"`, site: () => callSite()() });
 }
 

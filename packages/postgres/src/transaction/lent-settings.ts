@@ -44,28 +44,15 @@ export class LentSettings {
   }
 
   /** Reads the values that a request with a SET, RESET or `set_config` will replace. Call the result once that request has succeeded. */
-  async read({ connection, footprint, statements }: Request): Promise<() => void> {
+  async read(request: Request): Promise<() => void> {
     const { database } = this.#host;
-    const isLent = connection.hasOwnPool?.(database) === true;
+    const isLent = request.connection.hasOwnPool?.(database) === true;
     const values = new Map<string, string | null>();
     let lost: string | null = null;
-    for (const { name, isLocal } of footprint.settings) {
+    for (const { name, isLocal } of request.footprint.settings) {
       this.#hasOtherRole ||= name === 'role';
       if (isLocal && name !== null) this.#hidden.add(name);
-      if (isLocal || !isLent) continue;
-      // RESET ALL and SET SESSION CHARACTERISTICS look like names, and SET SESSION AUTHORIZATION, which roles.ts undoes, has none.
-      if (name === null || name === 'characteristics') {
-        if (!statements!.some(({ sql }) => changesAfter(null, sql).mayChangeUser)) lost = 'its name is unknown';
-      } else if (name === 'all') {
-        if (database.maySetUpConnections) lost = 'RESET ALL';
-      } else if (exempt.test(name) || this.#before.has(name) || values.has(name)) {
-        // The setting needs nothing, or its old value is known already.
-      } else if (this.#hasOtherRole && (await this.#isPrivileged(name))) {
-        lost = name;
-      } else if (this.#hidden.has(name)) {
-        if (database.maySetUpConnections) lost = name;
-        values.set(name, null);
-      } else values.set(name, await this.#valueOf(name));
+      if (isLent && !isLocal) lost = (await this.#save(name, request, values)) ?? lost;
     }
     // A request that has failed has changed nothing, and Postgres might refuse to set the old value for the same reason.
     return () => {
@@ -79,6 +66,24 @@ export class LentSettings {
   /** The statements that restore the old values, for the request that commits. */
   get restoring(): ExplainedStatement[] {
     return Array.from(this.#before, ([name, value]) => ({ ...setForSession(name, value), explain }));
+  }
+
+  /** Adds the value to restore to `values`, if there is one. Returns a description of the setting if that does not fully undo the change. */
+  async #save(
+    name: string | null,
+    { statements }: Request,
+    values: Map<string, string | null>,
+  ): Promise<string | null> {
+    const { maySetUpConnections } = this.#host.database;
+    // RESET ALL and SET SESSION CHARACTERISTICS look like names, and SET SESSION AUTHORIZATION, which roles.ts undoes, has none.
+    if (name === 'all') return maySetUpConnections ? 'RESET ALL' : null;
+    if (name === null || name === 'characteristics')
+      return statements!.some(({ sql }) => changesAfter(null, sql).mayChangeUser) ? null : 'its name is unknown';
+    if (exempt.test(name) || this.#before.has(name) || values.has(name)) return null;
+    if (this.#hasOtherRole && (await this.#isPrivileged(name))) return name;
+    const isHidden = this.#hidden.has(name);
+    values.set(name, isHidden ? null : await this.#valueOf(name));
+    return isHidden && maySetUpConnections ? name : null;
   }
 
   async #valueOf(name: string): Promise<string | null> {
