@@ -78,7 +78,7 @@ describe('C16: a producer pool', () => {
     expect(sent.value).toHaveLength(2);
   });
 
-  test('creates only one producer when start() is called twice, and if creation fails, tries again at the next start()', async () => {
+  test('start() creates one producer even if called twice, and can be called again after a failed start', async () => {
     const { pool, runtime, transports } = setUp();
     expect(pool.stats()).toMatchObject({ state: 'initializing', producerId: null, recordsAcknowledged: 0 });
     expect(() => pool.guarantees).toThrow('start()');
@@ -178,7 +178,7 @@ describe('C16: while a producer pool has no producer yet', () => {
     expect(stored).toEqual(['a']);
   });
 
-  test("when create() fails, the waiting sends reject with deliveryStatus: 'not-stored', and the next send calls create() again", async () => {
+  test("when the `create` function fails, waiting sends reject with deliveryStatus: 'not-stored', and the next send calls `create` again", async () => {
     const noBroker = new Error('no broker');
     const { pool, runtime } = setUp({ create: (made, usual) => (made === 0 ? Promise.reject(noBroker) : usual()) });
     const sent = watch(pool.send(record('a')));
@@ -204,7 +204,7 @@ describe('C16: while a producer pool has no producer yet', () => {
     ['nothing', undefined, 'undefined'],
     ['an object', {}, 'an object (Object)'],
   ])(
-    'when create() returns %s, send rejects with an error that blames the `create` option, and the pool can still be closed',
+    'when the `create` function returns %s instead of a producer, send rejects with an error that blames `create`',
     async (_what, made, named) => {
       const { pool, runtime } = setUp({ create: () => made });
       const sent = watch(pool.send(record('a')));
@@ -215,7 +215,7 @@ describe('C16: while a producer pool has no producer yet', () => {
     },
   );
 
-  test('a create function that throws or returns a closed producer fails the waiting sends, without being retried in a loop', async () => {
+  test('waiting sends reject if the `create` function throws or returns a closed producer, and the pool does not retry in a loop', async () => {
     const throwing = setUp({
       create: () => {
         throw new Error('no configuration');
@@ -264,7 +264,7 @@ describe('C16: while a producer pool has no producer yet', () => {
     expect(stored).toEqual(['a']);
   });
 
-  test('when the pool rejects a record, the onPoolRefused hook can send it again, and the pool counts the hook’s own errors in hookFailures', async () => {
+  test('the onPoolRefused hook can resend a record that the pool rejected, and the hook’s own errors count in hookFailures', async () => {
     const reported: unknown[] = [];
     const { pool, runtime, stored } = setUp({
       create: (made, usual) => (made === 0 ? Promise.reject(new Error('no broker')) : usual()),
@@ -324,7 +324,7 @@ describe('C16: closing and flushing a producer pool', () => {
     await expect(pool.send(record('b'))).rejects.toMatchObject({ code: 'PRODUCER_CLOSED' });
   });
 
-  test('a producer whose creation finishes after the pool has closed is closed at once', async () => {
+  test('when the `create` function returns a producer after the pool has closed, the pool closes that producer at once', async () => {
     const { create, open } = gate();
     const { pool, runtime, transports } = setUp({ create });
     watch(pool.start());

@@ -111,7 +111,7 @@ describe('X6: a transaction pool', () => {
     expect(stopped.pool.health()['billing-0']).toMatchObject({ state: 'fenced' });
   });
 
-  test('when a newer process has taken over the transactional ID, the pool keeps rejecting with PRODUCER_FENCED and creates no new producer, even long after a transaction that failed before sending anything', async () => {
+  test('does not replace a producer that a newer process fenced, even if an empty transaction failed on that producer long before', async () => {
     const each = await bench({ size: 1 });
     const failed = each.pool.transaction(() => Promise.reject(new Error('no such account')));
     await expect(each.runtime.runUntilSettled(failed)).rejects.toThrow('no such account');
@@ -122,7 +122,7 @@ describe('X6: a transaction pool', () => {
     expect(each.made).toEqual(['billing-0']);
   });
 
-  test('when a producer has stopped and the brokers are down, the pool tries to replace it for each new transaction, and creates only one replacement once they are back', async () => {
+  test('tries to replace a stopped producer at each transaction during a broker outage, and creates only one replacement after the outage', async () => {
     const stopped = await benchWithStopped();
     const { brokers, made, pool, runtime } = stopped;
     const { connect } = brokers;
@@ -172,7 +172,7 @@ describe('X6: a transaction pool', () => {
     await expect(bench({ create: async () => ({}) as never })).rejects.toMatchObject({ name: 'ConfigError' });
   });
 
-  test('returns the same promise when a hook calls close while the pool is already closing', async () => {
+  test('returns the first close() call’s promise when a hook calls close() again during closing', async () => {
     const closings: Promise<void>[] = [];
     const onSettled = (): void => void closings.push(each.pool.close());
     const each = await bench({ size: 1 }, { onRecord: () => ({ onSettled }) });
@@ -197,7 +197,7 @@ describe('X6: a transaction pool', () => {
   });
 });
 
-describe('X6: a pool transaction that is started from inside another', () => {
+describe('X6: calling pool.transaction() from another transaction’s callback', () => {
   test.each([1, 2])(
     'is refused at once with TRANSACTION_OPEN in a pool of size %i, and the outer transaction continues',
     async (size) => {
@@ -213,7 +213,7 @@ describe('X6: a pool transaction that is started from inside another', () => {
     },
   );
 
-  test('is allowed if it starts after the outer transaction has ended', async () => {
+  test('is allowed if the call is deferred until the outer transaction has ended', async () => {
     const all = await bench();
     const later = Promise.withResolvers<void>();
     let planned: Promise<string> | undefined;

@@ -6,7 +6,7 @@ import { bench } from '../testkit/producer.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 
-describe('failures in application code that the producer calls', () => {
+describe('the application’s callbacks, hooks, partitioner and codec', () => {
   test('errors thrown by hooks and the logger are counted in hookFailures, and the record is still stored', async () => {
     const boom = (): never => {
       throw new Error('boom');
@@ -46,7 +46,7 @@ describe('failures in application code that the producer calls', () => {
     ['failed', false],
     ['stored', true],
   ])(
-    'when the async enqueue callback of a %s record rejects, the producer counts that in hookFailures, and causes no unhandled rejection',
+    'when an async enqueue callback rejects, the producer counts that in hookFailures, without an unhandled rejection (record: %s, with an onSettled hook: %s)',
     async (deliveryStatus, isWatched) => {
       const { producer, runtime, transport } = await bench(
         isWatched ? { hooks: { onRecord: () => ({ onSettled: () => {} }) } } : {},
@@ -70,7 +70,7 @@ describe('failures in application code that the producer calls', () => {
     [() => 'a' as unknown as number, 'returned a string'],
     [() => Promise.resolve(0) as unknown as number, 'returned an object (Promise)'],
   ])(
-    'a partitioner that returns an invalid value fails only that record, with a ConfigError',
+    'when the partitioner returns an invalid partition for a record, only that record fails, with a ConfigError (case %#)',
     async (partitioner, words) => {
       const { producer, runtime, transport } = await bench({ partitioner });
       const sent = watch(producer.send(record('a')));

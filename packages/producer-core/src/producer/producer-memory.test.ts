@@ -6,7 +6,7 @@ import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 const record = (value: string) => ({ topic: 'payments', value });
 
 describe('C14: the producer’s buffer memory', () => {
-  test('when the buffer is full, sends are admitted in call order, and reject with BufferFullError after maxBlockMs', async () => {
+  test('sends that wait for memory get it in call order, and a send that has waited maxBlockMs rejects with BufferFullError', async () => {
     const options = { bufferMemory: 8_192, maxRequestSize: 4_096, batchSize: 4_096, maxBlockMs: 500 };
     const { producer, runtime, transport } = await bench(options);
     const big = 'x'.repeat(3_500);
@@ -147,7 +147,7 @@ describe('C14: the producer’s buffer memory', () => {
     expect([first, second].every(({ value }) => value !== undefined)).toBe(true);
   });
 
-  test('C13: when the onBatchDrained hook sends further records while a full batch is being taken for sending, the producer delivers every record', async () => {
+  test('C13: when the onBatchDrained hook itself calls send, the producer delivers every record, and frees all memory', async () => {
     let extra = 0;
     const sends: { value?: unknown }[] = [];
     const hooks = {
@@ -165,7 +165,7 @@ describe('C14: the producer’s buffer memory', () => {
     expect(producer.stats()).toMatchObject({ pendingRecords: 0, bufferUsedBytes: 0 });
   });
 
-  test('C13: a record that the partitioner rejects while others wait for memory fails no other record', async () => {
+  test('C13: when the partitioner throws for one record, the other records that wait for memory are still stored', async () => {
     const partitioner = ({ value }: { value: unknown }): number => {
       if (value === 'bad') throw new Error('no idea');
       return 0;
@@ -212,7 +212,7 @@ describe('C14: the producer’s buffer memory', () => {
     expect(small.value).toBeDefined();
   });
 
-  test('a slow partition does not stop the others', async () => {
+  test('while one partition’s batch waits for a response, the producer keeps delivering records to another partition', async () => {
     const lingerMs = 5;
     const { producer, runtime, transport } = await bench({ lingerMs }, new ScriptedTransport({ payments: [1, 1] }));
     const slow = watch(producer.send({ ...record('slow'), partition: 0 }));

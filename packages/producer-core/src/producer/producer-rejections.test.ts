@@ -7,7 +7,7 @@ import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 const record = (value: string) => ({ topic: 'payments', value });
 
 describe('C11: error responses to a produce request', () => {
-  test('when a topic is deleted and recreated while a record is pending, the producer bumps the epoch, and delivers the record to the new topic', async () => {
+  test('after UNKNOWN_PRODUCER_ID from a recreated topic, the producer bumps the epoch, and delivers the pending record', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 0 });
     watch(producer.send(record('a')));
     await runtime.settle();
@@ -36,7 +36,7 @@ describe('C11: error responses to a produce request', () => {
     expect(transport.metadataRequests).toEqual([]);
   });
 
-  test('the producer ignores the leader that an error response names if its leader epoch is older than the known one', async () => {
+  test('when an error response names a leader with an outdated leader epoch, the producer retries at the current leader', async () => {
     const { producer, runtime, transport } = await bench();
     transport.leaderEpoch = 5;
     watch(producer.send(record('a')));
@@ -87,7 +87,7 @@ describe('C11: error responses to a produce request', () => {
     expect(producer.stats()).toMatchObject({ bufferUsedBytes: 0, pendingRecords: 0 });
   });
 
-  test('C6, C9: when the producer resends a batch to learn whether it is stored, and gets MESSAGE_TOO_LARGE, it still delivers that batch before later ones', async () => {
+  test('C6, C9: when one part of a split batch is rejected and the next gets MESSAGE_TOO_LARGE, the producer still delivers the remaining records in order', async () => {
     const { producer, runtime, transport } = await bench();
     const sends = [...'abcdefgh'].map((value) => watch(producer.send(record(value))));
     await runtime.settle();
@@ -181,7 +181,7 @@ describe('C11: error responses to a produce request', () => {
     expect(sent.value?.offset).toBe(2n);
   });
 
-  test('DUPLICATE_SEQUENCE_NUMBER acknowledges the record with offset -1, ignoring the offset in the response (P2)', async () => {
+  test('P2: after DUPLICATE_SEQUENCE_NUMBER, send resolves with the offset -1n instead of the offset in the response', async () => {
     const { producer, runtime, transport } = await bench();
     const sent = watch(producer.send(record('a')));
     await runtime.settle();

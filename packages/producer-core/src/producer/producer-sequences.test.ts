@@ -20,7 +20,7 @@ describe('C8: a produce attempt that the transport never sent', () => {
     expect(transport.only().batch).toMatchObject({ epoch: 0, baseSequence: 0, values: ['next'] });
   });
 
-  test('when a record times out and its unsent request then fails with a non-retriable transport error, the producer still delivers the next record', async () => {
+  test('a non-retriable transport error for a record that has already timed out does not stop the producer from delivering the next record', async () => {
     const { producer, runtime, transport } = await bench({ requestTimeoutMs: 400, deliveryTimeoutMs: 500 });
     const late = watch(producer.send(record('late')));
     await runtime.advance(600);
@@ -58,8 +58,8 @@ describe('C9: epochs are kept per partition', () => {
   });
 });
 
-describe('C9: when the connection is lost while batches are resent to learn which are stored', () => {
-  test('the producer starts again from the oldest waiting batch, so a broker that has forgotten the producer stores the batches in order', async () => {
+describe('C9: while the producer resends batches one by one to learn which the broker has stored', () => {
+  test('a lost connection makes the producer start again from the oldest batch', async () => {
     const { producer, runtime, transport } = await benchWithOpenGate({ lingerMs: 0 });
     for (const value of ['a', 'b', 'c']) {
       watch(producer.send(record(value)));
@@ -82,8 +82,8 @@ describe('C9: when the connection is lost while batches are resent to learn whic
   });
 });
 
-describe('C9: a batch that a later batch’s acknowledgement proved stored', () => {
-  test('when the batch’s own retry fails with a non-retriable error, send still resolves, with the offset -1', async () => {
+describe('C9: when a batch’s response is lost, but the broker acknowledges the next batch', () => {
+  test('the first batch’s send resolves with the offset -1n, even if the retry gets a non-retriable error', async () => {
     const { producer, runtime, transport } = await bench();
     const opening = watch(producer.send(record('opens the gate')));
     await runtime.settle();
@@ -108,8 +108,8 @@ describe('C9: a batch that a later batch’s acknowledgement proved stored', () 
   });
 });
 
-describe('C7: a producer that the broker may have forgotten', () => {
-  test('sends one batch at a time after a long pause, or after sending records with old timestamps', async () => {
+describe('C7: when the broker may have expired the producer ID', () => {
+  test('the producer keeps only one batch in flight after a long idle period, or after sending records with old timestamps', async () => {
     const { producer, runtime, transport } = await bench({ producerIdExpirationMs: 10_000, lingerMs: 0 });
     const inFlight = async (timestamp?: number): Promise<number> => {
       for (const value of ['a', 'b']) {
@@ -133,8 +133,8 @@ describe('C7: a producer that the broker may have forgotten', () => {
   });
 });
 
-describe('C19: the retries-unprotected hook event, which warns that a retry may be stored twice', () => {
-  test('P24: the producer emits the hook event once per topic for records whose timestamp is older than producerIdExpirationMs', async () => {
+describe('C19: the warning that a retry may be stored twice', () => {
+  test("P24: the producer emits 'retries-unprotected' once per topic for records whose timestamp is older than producerIdExpirationMs", async () => {
     const { producer, runtime, events } = await bench({ producerIdExpirationMs: 1_000 });
     const old = runtime.wallClockMs() - 5_000;
     for (const topic of ['payments', 'payments', 'other']) watch(producer.send({ topic, value: 'a', timestamp: old }));
@@ -144,7 +144,7 @@ describe('C19: the retries-unprotected hook event, which warns that a retry may 
     expect(reports).toMatchObject([{ topic: 'payments', timestamp: old }, { topic: 'other' }]);
   });
 
-  test('the producer emits the hook event for a record so old that brokers may expire the producer ID before the record’s last retry', async () => {
+  test("the producer emits 'retries-unprotected' when a record’s age plus deliveryTimeoutMs reaches producerIdExpirationMs", async () => {
     const { producer, runtime, events } = await bench({ producerIdExpirationMs: 200_000 });
     const sendDated = async (agoMs: number): Promise<boolean> => {
       watch(producer.send({ topic: 'payments', value: 'a', timestamp: runtime.wallClockMs() - agoMs }));

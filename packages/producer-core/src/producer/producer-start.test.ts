@@ -63,7 +63,7 @@ describe('createProducer', () => {
     await creating.value?.close();
   });
 
-  test('rejects and closes the transport when its signal is aborted while it connects', async () => {
+  test('rejects with the abort reason, and closes the transport, when the caller aborts while the transport is connecting', async () => {
     const transport = new ScriptedTransport();
     transport.onConnect = () => new Promise(() => {});
     const controller = new AbortController();

@@ -6,7 +6,7 @@ import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 
-describe('topics and partitions', () => {
+describe('topic and partition metadata', () => {
   test("when a record is sent to a missing topic, the producer emits the 'topic-missing' hook event within seconds, and fails the send with UNKNOWN_TOPIC after maxBlockMs", async () => {
     const transport = new ScriptedTransport({});
     const { producer, runtime, events } = await bench({}, transport);
@@ -24,7 +24,7 @@ describe('topics and partitions', () => {
     expect(transport.metadataRequests.length).toBeLessThan(2);
   });
 
-  test('records that wait for a missing topic are stored once it is created, even if its leader learns of it late', async () => {
+  test('a send to a missing topic resolves after the topic is created, even if the leader answers UNKNOWN_TOPIC_OR_PARTITION at first', async () => {
     const transport = new ScriptedTransport({});
     const { producer, runtime } = await bench({}, transport);
     const late = watch(producer.send({ topic: 'late', value: 'b' }));
@@ -73,7 +73,7 @@ describe('topics and partitions', () => {
     expect(transport.only().batch.values).toEqual(['a', 'b', 'c', 'of the partitioner']);
   });
 
-  test('a record’s bytes are copied when it is enqueued, even if it must wait for metadata', async () => {
+  test('enqueue copies a record’s bytes at once, even if the record must wait for metadata', async () => {
     const { producer, runtime, transport } = await bench();
     const buffer = Buffer.from('first');
     producer.enqueue({ topic: 'payments', value: buffer });
@@ -137,7 +137,7 @@ describe('detecting recreated topics and truncated logs', () => {
     expect(events.filter(({ type }) => type === 'data-loss-suspected')).toEqual([]);
   });
 
-  test('when a topic is recreated with fewer partitions, the producer assigns no new records to a removed partition, and close() fails those still pending for it', async () => {
+  test('when a topic is recreated with fewer partitions, new records go only to the remaining partitions, and close() fails a removed partition’s pending record', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1, 1] });
     transport.topicId = 'first';
     const { producer, runtime } = await bench({ lingerMs: 0 }, transport);
@@ -185,7 +185,7 @@ describe('detecting recreated topics and truncated logs', () => {
     expect(producer.stats().dataLossSuspected).toBe(1);
   });
 
-  test('repeated log truncation is counted each time, and logged once a minute', async () => {
+  test('the producer counts every log truncation in dataLossSuspected, but warns at most once a minute', async () => {
     const warnings: string[] = [];
     const { producer, runtime, transport } = await bench({
       logger: { info: () => {}, warn: (message) => warnings.push(message) },

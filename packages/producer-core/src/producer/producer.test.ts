@@ -140,7 +140,7 @@ describe('C8: the delivery timeout', () => {
     expect(transport.only().batch).toMatchObject({ epoch: 0, baseSequence: 0, values: ['b'] });
   });
 
-  test('a batch that was sent fails with an unknown delivery status, and its partition bumps the epoch', async () => {
+  test("a batch that was sent fails with deliveryStatus: 'unknown', and the producer bumps the epoch for the partition’s next batch", async () => {
     const { producer, runtime, transport, events } = await bench({ deliveryTimeoutMs: 1_000, requestTimeoutMs: 900 });
     const sent = watch(producer.send(record('a')));
     await runtime.settle();
@@ -156,7 +156,7 @@ describe('C8: the delivery timeout', () => {
     expect(events.map(({ type }) => type)).toContain('epoch-bumped');
   });
 
-  test('C12, C13: a response that arrives after the timeout does not call the record’s callback again', async () => {
+  test('C12, C13: when a response arrives after the timeout, the producer does not call the record’s callback a second time', async () => {
     const { producer, runtime, transport } = await bench({ deliveryTimeoutMs: 1_000, requestTimeoutMs: 900 });
     let settled = 0;
     producer.enqueue(record('a'), () => settled++);
@@ -177,7 +177,7 @@ describe('C8: the delivery timeout', () => {
 });
 
 describe('C8: a DeliveryTimeoutError', () => {
-  test('quotes the broker’s last error, and does not say that resending is safe if a later attempt may have stored the record', async () => {
+  test('quotes the broker’s last error, and warns that the record may have been written when a retry got no response', async () => {
     const { producer, runtime, transport } = await bench({ deliveryTimeoutMs: 10_000, requestTimeoutMs: 5_000 });
     const sent = watch(producer.send(record('a')));
     await runtime.settle();
@@ -194,8 +194,8 @@ describe('C8: a DeliveryTimeoutError', () => {
   });
 });
 
-describe('C9: a batch that failed with an unknown delivery status', () => {
-  test('the producer keeps the batch’s bytes so that it can resend them to learn which batches are stored, and frees them afterwards', async () => {
+describe('C9: after a batch has failed with an unknown delivery status', () => {
+  test('the producer resends that batch to learn whether the preceding batch is stored, and then frees the memory of both', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 0 });
     const first = watch(producer.send(record('a')));
     await runtime.settle();
@@ -308,7 +308,7 @@ describe('closing and fencing a producer', () => {
     expect(behind.error).toMatchObject({ name: 'ProducerFencedError', deliveryStatus: 'unknown', attempts: 1 });
   });
 
-  test("C11: records that wait for metadata or memory when the producer is fenced fail with deliveryStatus: 'not-stored'", async () => {
+  test("C11: when the producer is fenced, records waiting for metadata or memory fail with deliveryStatus: 'not-stored'", async () => {
     const options = { bufferMemory: 4_096, maxRequestSize: 4_096, batchSize: 4_096 };
     const { producer, runtime, transport } = await bench(options);
     watch(producer.send(record('x'.repeat(3_500))));

@@ -64,7 +64,7 @@ const expectedRows: readonly (readonly [ProtocolErrorName, ReplyRow['action'], R
 
 describe('C11: the table of Produce error codes', () => {
   test.each(expectedRows)(
-    "maps the error code %s to the producer action '%s', and gives the attempt’s effect on the partition’s log as '%s'",
+    "classifies the error code %s (how the producer handles it: '%s', what the broker wrote: '%s')",
     (name, action, effect) => {
       expect(replyRow(code[name])).toEqual({ action, effect });
     },

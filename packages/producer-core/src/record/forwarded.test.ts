@@ -12,14 +12,14 @@ test('when sendonce forwards a record to another topic, such as a dead-letter to
   ]);
 });
 
-test('after a record is marked as forwarded (as a dead letter is), isForwarded returns true for another record only if it has the same topic and the same value Buffer instance', () => {
+test('isForwarded recognises a copy of a forwarded record, such as a dead letter, by its topic and the identity of its value Buffer', () => {
   const moved = forwarded({ topic: 'dlq', value });
   expect(isForwarded({ topic: 'dlq', value: moved.value })).toBe(true);
   expect(isForwarded({ topic: 'audit', value: moved.value })).toBe(false);
   expect(isForwarded({ topic: 'dlq', value })).toBe(false);
 });
 
-test('when a record is marked with withFixedKey, as outbox records are, a hook can replace any of its headers except idempotency-key', () => {
+test('when a record has a fixed idempotency key, as outbox records do, a hook can replace any header except idempotency-key', () => {
   const record = withFixedKey({ topic: 'payments', value, headers: { 'idempotency-key': 'p-1', origin: 'outbox' } });
   expect(permittedHeaders(record, { 'Idempotency-Key': 'random', origin: 'hook' })).toEqual([
     ['idempotency-key', 'p-1'],

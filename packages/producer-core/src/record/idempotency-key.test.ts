@@ -54,18 +54,18 @@ describe('D1: the producer’s idempotencyKey function', () => {
   });
 
   test.each([
-    ['an object', { 'idempotency-key': 'mine' }, [['idempotency-key', 'mine']]],
-    ['pairs', [['idempotency-key', 'mine']] as const, [['idempotency-key', 'mine']]],
+    ['in a headers object', { 'idempotency-key': 'mine' }, [['idempotency-key', 'mine']]],
+    ['in an array of pairs', [['idempotency-key', 'mine']] as const, [['idempotency-key', 'mine']]],
     [
-      'Idempotency-Key, which the producer repeats in lower case for older consumers',
+      'spelled Idempotency-Key; the producer adds a lower-case copy',
       { 'Idempotency-Key': 'mine' },
       [
         ['Idempotency-Key', 'mine'],
         ['idempotency-key', 'mine'],
       ],
     ],
-    ['a null value', { 'idempotency-key': null }, [['idempotency-key', null]]],
-  ])('is not called when the caller has set the idempotency-key header, given as: %s', async (_, headers, expected) => {
+    ['with the value null', { 'idempotency-key': null }, [['idempotency-key', null]]],
+  ])('is not called when the caller has set the idempotency-key header (%s)', async (_, headers, expected) => {
     const requested = (): never => {
       throw new Error('asked');
     };
@@ -152,10 +152,10 @@ describe('D1: the producer’s idempotencyKey function', () => {
     ['a number', 7, 'a number'],
     ['null', null, 'null'],
     ['a promise', Promise.resolve('a'), 'an object (Promise)'],
-    ['empty text', '', 'an empty key'],
-    ['no bytes', Buffer.alloc(0), 'an empty key'],
+    ['an empty string', '', 'an empty key'],
+    ['an empty Buffer', Buffer.alloc(0), 'an empty key'],
     ['a lone surrogate', 'a\ud800', 'a lone surrogate'],
-  ])('fails the record with a ConfigError if it returns %s', async (_, key, named) => {
+  ])('when the function returns %s, send rejects with a ConfigError', async (_, key, named) => {
     const { producer, runtime, transport } = await bench({ idempotencyKey: () => key as string });
     const sent = watch(producer.send(payment('a')));
     await runtime.settle();

@@ -78,7 +78,7 @@ describe('record validation throws a ConfigError that names the invalid field', 
     ['a Date', new Date(0)],
     ['fetch’s Headers', new Headers({ a: 'b' })],
     ['a URLSearchParams', new URLSearchParams('a=b')],
-    ['an object with getters of its class', new Headed()],
+    ['a class instance with getters', new Headed()],
     ['a Promise', Promise.resolve({ a: 'b' })],
     ['a Buffer', Buffer.from('a')],
     ['a function', () => ({ a: 'b' })],
@@ -94,7 +94,7 @@ describe('record validation throws a ConfigError that names the invalid field', 
     expect(() => checkRecord({ topic: 't', value: 'v', headers: bare })).not.toThrow();
   });
 
-  test('the error for a partition or timestamp that is not a number gives its type instead of its value', () => {
+  test('the error for a non-numeric partition or timestamp names the type that was passed, such as string', () => {
     expect(refusal({ topic: 't', value: 'v', partition: '1' }).message).toContain('not a string');
     expect(refusal({ topic: 't', value: 'v', timestamp: 1n }).message).toContain('not a bigint');
     expect(refusal({ topic: 't', value: 'v', partition: 1.5 }).message).toContain('not 1.5');

@@ -29,9 +29,9 @@ function responding(): ScriptedTransport {
   return transport;
 }
 
-describe('C17: work that had to wait resumes in its own caller’s AsyncLocalStorage context', () => {
+describe('C17: AsyncLocalStorage context', () => {
   test.each(['send', 'sendBatch', 'partitionFor'] as const)(
-    'after pool.%s() has waited for a producer, the onRecord hook or the partitioner runs in the caller’s context',
+    'after pool.%s() has waited for a producer, application callbacks (onRecord, partitioner) run in the caller’s context',
     async (method) => {
       const { seen, note, callAll } = callers();
       const runtime = createSimulatedRuntime({ seed: 1 });
@@ -50,7 +50,7 @@ describe('C17: work that had to wait resumes in its own caller’s AsyncLocalSto
   );
 
   test.each(['send', 'enqueue'] as const)(
-    'after %s has waited for metadata, the partitioner runs in the caller’s context',
+    'after producer.%s() has waited for metadata, the partitioner runs in the caller’s context',
     async (method) => {
       const { seen, note, callAll } = callers();
       const { producer, runtime } = await bench({ partitioner: (record) => note(record) ?? 0 }, responding());
@@ -59,7 +59,7 @@ describe('C17: work that had to wait resumes in its own caller’s AsyncLocalSto
     },
   );
 
-  test('after a transaction has waited for a free producer of its pool, its callback runs in the caller’s context', async () => {
+  test('after pool.transaction() has waited for a free producer, the transaction’s callback runs in the caller’s context', async () => {
     const { seen, note, callAll } = callers();
     const runtime = createSimulatedRuntime({ seed: 1 });
     const create = (transactionalId: string) =>

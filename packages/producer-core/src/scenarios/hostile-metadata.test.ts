@@ -33,11 +33,11 @@ async function misled(...responses: PartitionMetadata[][]) {
 
 describe('invalid metadata', () => {
   test.each<[string, PartitionMetadata[]]>([
-    ['names partition 200,000,000 alone', partitionsOf(200_000_000)],
+    ['gives a topic’s only partition the number 200,000,000', partitionsOf(200_000_000)],
     ['leaves out partition 0', partitionsOf(1, 2)],
     ['names a partition twice', partitionsOf(0, 0, 1)],
     ['names a negative partition', partitionsOf(-1, 0)],
-    ['has no partition', []],
+    ['lists no partitions', []],
     ['exceeds the producer’s limit on partitions per topic', partitionsOf(...Array(maxPartitions + 1).keys())],
   ])('when a response %s, the producer reports MALFORMED_METADATA and requests metadata again', async (_, wrong) => {
     const { producer, runtime, events } = await misled(wrong);
@@ -139,7 +139,7 @@ test.each([
   { producerId: -1n, epoch: 0 },
   { producerId: 5n, epoch: -1 },
 ])(
-  'the producer repeats InitProducerId if it returns ID $producerId and epoch $epoch, which would disable idempotence',
+  'the producer retries InitProducerId when the response would disable idempotence (producer ID: $producerId, epoch: $epoch)',
   async (identity) => {
     const transport = new ScriptedTransport();
     transport.onInitProducerId = async () => {

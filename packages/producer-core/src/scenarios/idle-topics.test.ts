@@ -47,7 +47,7 @@ test('C10: when the producer has dropped an idle partition’s state, its next b
   ]);
 });
 
-test('C10: the producer keeps an idle partition’s state while a request is in flight, even if its records have timed out', async () => {
+test('C10: the producer keeps an idle partition’s epoch and sequence number while a request with timed-out records is still in flight', async () => {
   const transport = new ScriptedTransport({ payments: [1], job: [1] });
   transport.onProduce = (request) => {
     if (request.batch.topic === 'payments') request.respond();
@@ -132,7 +132,7 @@ test("when a topic is recreated after the producer has dropped its unused metada
   expect(events).toContainEqual({ type: 'topic-recreated', topic: 'job', topicId: 'second' });
 });
 
-test('while a record waits for a topic that does not exist, the producer sends its first record to another topic without delay', async () => {
+test('a record that waits for a missing topic does not delay the first send to another topic', async () => {
   const { producer, runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
   const missing = watch(producer.send({ topic: 'mistyped', value: 'v' }));
   await runtime.advance(10);

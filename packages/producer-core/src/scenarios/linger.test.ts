@@ -39,7 +39,7 @@ describe('C18: lingerMs is an upper bound, not a fixed wait', () => {
     expect(transport.only().batch.values).toEqual(['c']);
   });
 
-  test('a record that is too large does not delay the records before it', async () => {
+  test('a record that fails with RecordTooLargeError does not delay the records before it', async () => {
     const { producer, runtime, transport } = await benchWithOpenGate({ maxRequestSize: 1_000, batchSize: 1_000 });
     watch(producer.send(record('b')));
     const tooLarge = watch(producer.send(record('x'.repeat(1_000))));
@@ -136,7 +136,7 @@ describe('C18: batches for partitions that one broker leads', () => {
     ]);
   });
 
-  test('when a slow broker makes a batch wait longer than lingerMs, the producer still sends the batch at least requestTimeoutMs before its delivery timeout', async () => {
+  test('the producer stops delaying a batch for a slow broker when only requestTimeoutMs is left until the batch’s delivery timeout', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1] });
     const timeouts = { requestTimeoutMs: 600, deliveryTimeoutMs: 800 };
     const one = await bench({ lingerMs: 5, ...timeouts }, transport);
@@ -152,7 +152,7 @@ describe('C18: batches for partitions that one broker leads', () => {
     expect(partitionsOf(transport)).toEqual([[1, [1]]]);
   });
 
-  test('when a record joins a batch that is past lingerMs but cannot be sent yet, the producer does not send another partition’s batch early', async () => {
+  test('adding a record to a batch that has already waited lingerMs does not make the producer send another partition’s batch early', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1] });
     const { producer, runtime } = await bench({ lingerMs: 20 }, transport);
     send(producer, 0, 'a');
@@ -169,7 +169,7 @@ describe('C18: batches for partitions that one broker leads', () => {
     expect(partitionsOf(transport)).toEqual([[1, [1]]]);
   });
 
-  test('a new batch still lingers when the batch before it in its partition has timed out without being sent', async () => {
+  test('after a batch has timed out unsent, the partition’s next batch lingers as usual instead of being sent at once', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1] });
     const { producer, runtime } = await bench(
       { lingerMs: 20, requestTimeoutMs: 100, deliveryTimeoutMs: 200, maxInFlight: 2 },
@@ -212,7 +212,7 @@ describe('C18: batches for partitions that one broker leads', () => {
 
 describe('a produce request holds at most one batch per partition', () => {
   test.each([true, false])(
-    'when several batches of a partition wait because of maxInFlight and the leader epoch changes, the next request still holds only one of them (idempotence: %s)',
+    'after a leader epoch change, the next request holds only one of the partition’s waiting batches (idempotence: %s)',
     async (idempotence) => {
       const transport = new ScriptedTransport({ payments: [1, 1] });
       const { producer, runtime } = await bench(
@@ -244,7 +244,7 @@ describe('a produce request holds at most one batch per partition', () => {
   );
 });
 
-describe('C18: under load, when one broker has responded and another has not yet', () => {
+describe('C18: under load, when broker 1 has responded and broker 2 has not yet', () => {
   /** Partitions 0 and 1 are on broker 1, 2 and 3 on broker 2. Each broker has responded once, and has a request in flight. */
   async function withTwoRequests({ partitions = [0, 1, 2, 3], secondBrokerMs = 10, lingerMs = 20 } = {}) {
     const transport = new ScriptedTransport({ payments: [1, 1, 2, 2] });
@@ -265,7 +265,7 @@ describe('C18: under load, when one broker has responded and another has not yet
     return { producer, runtime, transport, sends, first: first!, second: second! };
   }
 
-  test('the producer delays the first broker’s next batch until the other responds, so that records sent after either response share that batch', async () => {
+  test('the producer delays broker 1’s next batch until broker 2 responds, so that more records join the batch', async () => {
     const { producer, runtime, transport, sends, first, second } = await withTwoRequests();
     watch(sends[0]!.then(() => send(producer, 0, 'c')));
     watch(sends[2]!.then(() => send(producer, 0, 'd')));
@@ -277,7 +277,7 @@ describe('C18: under load, when one broker has responded and another has not yet
     expect(transport.only().batch.values).toEqual(['c', 'd']);
   });
 
-  test('the producer delays the first broker’s next batch by at most lingerMs, and does not wait for the silent broker a second time', async () => {
+  test('the producer delays broker 1’s next batch by at most lingerMs, and does not delay the batch after that', async () => {
     const { producer, runtime, transport, first } = await withTwoRequests();
     first.respond();
     for (const partition of [0, 1]) send(producer, partition, 'c');
@@ -293,10 +293,10 @@ describe('C18: under load, when one broker has responded and another has not yet
   });
 
   test.each([
-    ['when the other broker is much slower', { secondBrokerMs: 500 }],
-    ['when that broker’s last request held only one batch', { partitions: [0, 2, 3] }],
-    ['when lingerMs is 0', { lingerMs: 0 }],
-  ])('the producer sends the first broker’s next batch at once %s', async (_, setup) => {
+    ['if broker 2 is known to be much slower', { secondBrokerMs: 500 }],
+    ['if broker 1’s last request held only one batch', { partitions: [0, 2, 3] }],
+    ['if lingerMs is 0', { lingerMs: 0 }],
+  ])('the producer sends broker 1’s next batch at once %s', async (_, setup) => {
     const { producer, runtime, transport, first } = await withTwoRequests(setup);
     first.respond();
     send(producer, 0, 'c');
@@ -304,7 +304,7 @@ describe('C18: under load, when one broker has responded and another has not yet
     expect(partitionsOf(transport)).toEqual([[1, [0]]]);
   });
 
-  test('the producer sends the first broker’s next batch at once when flush is called', async () => {
+  test('flush() makes the producer send broker 1’s next batch at once', async () => {
     const { producer, runtime, transport, first } = await withTwoRequests();
     first.respond();
     send(producer, 0, 'c');

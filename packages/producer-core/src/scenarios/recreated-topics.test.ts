@@ -87,7 +87,7 @@ describe('when a topic is deleted and recreated', () => {
     ['repeated UNKNOWN_TOPIC_ID responses', 5, false],
     ['a metadata response', 4, true],
   ])(
-    'C11: the next record is stored in the new topic, even after %s made earlier records fail with UNKNOWN_TOPIC',
+    'C11: the producer delivers to the new topic, even after an earlier record failed with UNKNOWN_TOPIC (deletion detected from: %s)',
     async (_, refusals, hasMetadata) => {
       const { producer, runtime, transport, recreate } = await written();
       transport.topics = {};
@@ -118,10 +118,10 @@ describe('when a topic is deleted and recreated', () => {
   );
 
   test.each([
-    ['as it is', 'OUT_OF_ORDER_SEQUENCE_NUMBER'],
-    ['in two parts', 'MESSAGE_TOO_LARGE'],
+    ['batch resent whole', 'OUT_OF_ORDER_SEQUENCE_NUMBER'],
+    ['batch split in two', 'MESSAGE_TOO_LARGE'],
   ] as const)(
-    "C8: if a batch that the old topic may have stored is resent %s and times out, its records fail with deliveryStatus: 'unknown'",
+    "C8: a batch that the old topic may have stored times out with deliveryStatus: 'unknown', although the new topic stored no retry (%s)",
     async (_, response) => {
       const { producer, runtime, transport, recreate } = await written({
         deliveryTimeoutMs: 2_500,

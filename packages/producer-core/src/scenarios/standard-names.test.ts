@@ -17,7 +17,7 @@ test('batch outcomes, errors and stats expose both current property names, such 
   expect(stats).toMatchObject({ unhandledFailures: 1, unheardFailures: 1, responses: stats.answers });
 });
 
-test('new DeliveryError({ ...otherError }) takes a changed delivery status under either name, deliveryStatus or the deprecated fate', () => {
+test('when a DeliveryError is built from another’s spread properties, overriding either deliveryStatus or its deprecated alias, fate, sets both', () => {
   const error = new DeliveryError('failed', { deliveryStatus: 'not-stored', attempts: 1, topic: 't', partition: 0 });
   const status = { deliveryStatus: 'unknown', fate: 'unknown' };
   expect(new DeliveryError('failed', { ...error, fate: 'unknown' })).toMatchObject(status);
