@@ -12,8 +12,8 @@ const otherCopy = (await import(`./errors.ts?copy=${'other'}`)) as typeof import
 const copyOfFoundation = (file: string) =>
   import(`${new URL(file, import.meta.resolve('@sendonce/kafka-protocol')).pathname}?copy=other`);
 
-describe('with two copies of this package installed', () => {
-  it('an error created by one copy is instanceof the same class and its base classes in the other copy, but not of a subclass', () => {
+describe('instanceof checks on sendonce errors', () => {
+  it('an error from a second installed copy of the package matches its class and base classes, but no subclass', () => {
     const options = { fate: 'unknown', attempts: 1, topic: 'payments', partition: 0 } as const;
     const error = new otherCopy.DeliveryTimeoutError('late', options);
     expect(otherCopy.DeliveryTimeoutError).not.toBe(DeliveryTimeoutError);
@@ -28,7 +28,7 @@ describe('with two copies of this package installed', () => {
     ['SendBatchError', SendBatchError, () => import(`./api/send-batch.ts?copy=${'other'}`)],
     ['RecordBatchError', RecordBatchError, () => copyOfFoundation('record-batch/record-batch-error.ts')],
     ['SendonceError', SendonceError, () => copyOfFoundation('common/errors/errors.ts')],
-  ])('a %s created by one copy is instanceof the same class in the other copy', async (name, own, load) => {
+  ])('a %s from a second installed copy of the package matches the first copy’s class', async (name, own, load) => {
     const other = (await load())[name];
     expect(other).not.toBe(own);
     expect(new other('no', {}) instanceof own).toBe(true);
@@ -41,7 +41,7 @@ describe('with two copies of this package installed', () => {
     expect(new SendonceError('no', { code: 'OTHER' }) instanceof PaymentError).toBe(false);
   });
 
-  it('when InitProducerId fails with a TransportError from the other copy, the producer recognises the error and retries', async () => {
+  it('the producer recognises a TransportError from a second installed copy of the package, and retries the failed InitProducerId request', async () => {
     const { TransportError } = await copyOfFoundation('common/errors/errors.ts');
     let requests = 0;
     const transport: Transport = {
@@ -59,7 +59,7 @@ describe('with two copies of this package installed', () => {
   });
 });
 
-describe.each(['not-stored', 'unknown'] as const)('a logged error with the delivery status %s', (deliveryStatus) => {
+describe.each(['not-stored', 'unknown'] as const)("an error with deliveryStatus: '%s'", (deliveryStatus) => {
   const error = new DeliveryTimeoutError('late', { deliveryStatus, attempts: 1, topic: 'payments', partition: 0 });
 
   it('shows its deliveryStatus on the console, in JSON and to loggers that copy properties', () => {
@@ -68,7 +68,7 @@ describe.each(['not-stored', 'unknown'] as const)('a logged error with the deliv
     expect({ ...error }).toMatchObject({ deliveryStatus });
   });
 
-  it('when an application’s error wraps this error, sendonce logs the deliveryStatus of the cause, but not a deliveryStatus property of the wrapper', () => {
+  it('is logged with that deliveryStatus when wrapped in an application’s error, while the wrapper’s own deliveryStatus is left out', () => {
     const wrapper = Object.assign(new Error('failed', { cause: error }), { deliveryStatus: 'left at 7 Main Street' });
     expect(loggedError(wrapper, '')).not.toHaveProperty('deliveryStatus');
     expect(loggedError(wrapper, '').cause).toMatchObject({ deliveryStatus });

@@ -25,7 +25,7 @@ function refusal(options: object): ConfigError {
 
 describe('producer options', () => {
   test.each([{ requestTimeoutMs: 30_000 }, { idempotence: false }])(
-    'T4: with the options %o, the producer sets mayBeThrottled: true on a produce request, so that the transport waits the whole request timeout for the response',
+    'T4: with the options %o, the producer tells the transport to wait the full request timeout for a produce response (mayBeThrottled: true)',
     async (options) => {
       const { producer, runtime, transport: scripted } = await bench(options);
       producer.enqueue({ topic: 'payments', value: 'a' }, () => {});
@@ -139,7 +139,7 @@ describe('producer options', () => {
     expect(error.message).toContain('deliveryTimeoutMs');
   });
 
-  test('an unknown hook is refused', () => {
+  test('validation throws a ConfigError for an unknown hook name, and for a hook that is not a function', () => {
     expect(refusal({ hooks: { onSent() {} } }).message).toContain('no option "onSent"');
     expect(refusal({ hooks: { onEvent: 1 } }).fields).toEqual(['hooks.onEvent']);
   });

@@ -7,13 +7,13 @@ import { RecordRun } from './record-run.ts';
 
 const record = (value: string) => ({ topic: 'payments', key: 'k', value });
 
-describe('C20: a RecordRun, which keeps consecutive records in one batch', () => {
+describe('C20: a RecordRun (consecutive records that must stay in one batch)', () => {
   test.each([
-    ['too large', 'MESSAGE_TOO_LARGE', false],
-    ['invalid', 'INVALID_RECORD', false],
-    ['identified by the broker as invalid', 'INVALID_RECORD', true],
+    ['rejects a batch as too large', 'MESSAGE_TOO_LARGE', false],
+    ['rejects a batch as invalid', 'INVALID_RECORD', false],
+    ['identifies one record as invalid', 'INVALID_RECORD', true],
   ] as const)(
-    'when a record in the middle of a run is %s, the producer fails all records of that run, and stores those of other runs',
+    'when the broker %s, the producer fails every record of the run that holds the bad record, and delivers the other runs',
     async (_, error, isNamed) => {
       const { producer, runtime, transport } = await benchWithOpenGate({ maxInFlight: 1 });
       const written: string[] = [];
@@ -36,7 +36,7 @@ describe('C20: a RecordRun, which keeps consecutive records in one batch', () =>
 
   test.each<[string, Partial<ProducerOptions>]>([
     ['its batch is full', { batchSize: 4_096 }],
-    ['memory is full', { maxRequestSize: 8_192, bufferMemory: 8_192 }],
+    ['bufferMemory is used up', { maxRequestSize: 8_192, bufferMemory: 8_192 }],
   ])('accepts records until %s, leaving room for the headers that hooks add', async (_, options) => {
     const hooks = { onRecord: () => ({ headers: { traceparent: 't'.repeat(500) } }) };
     const { producer, runtime, transport } = await benchWithOpenGate({ ...options, hooks });

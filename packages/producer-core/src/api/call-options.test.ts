@@ -18,7 +18,7 @@ async function rejection(call: () => Promise<unknown>): Promise<ConfigError> {
   return error as ConfigError;
 }
 
-describe('C15: invalid options of a method reject its promise with a ConfigError that names the option', () => {
+describe('C15: validation of method options', () => {
   const wrongOptions: [options: unknown, field: string][] = [
     [null, 'options'],
     ['x', 'options'],
@@ -28,16 +28,19 @@ describe('C15: invalid options of a method reject its promise with a ConfigError
     [{ timeoutMs: 5 }, 'timeoutMs'],
   ];
 
-  test.each(wrongOptions)('send and sendBatch reject the options %j, and send nothing', async (options, field) => {
-    const { producer, transport, runtime } = await bench();
-    expect((await rejection(() => producer.send(record, options as never))).fields).toEqual([field]);
-    expect((await rejection(() => producer.sendBatch([record], options as never))).fields).toEqual([field]);
-    await runtime.advance(10);
-    expect(transport.take()).toEqual([]);
-  });
+  test.each(wrongOptions)(
+    'given the invalid options %j, send and sendBatch reject with a ConfigError that names the option, and send nothing',
+    async (options, field) => {
+      const { producer, transport, runtime } = await bench();
+      expect((await rejection(() => producer.send(record, options as never))).fields).toEqual([field]);
+      expect((await rejection(() => producer.sendBatch([record], options as never))).fields).toEqual([field]);
+      await runtime.advance(10);
+      expect(transport.take()).toEqual([]);
+    },
+  );
 
   test.each(wrongOptions)(
-    'when %j is passed as its second argument, createProducer rejects',
+    'given the invalid second argument %j, createProducer rejects with a ConfigError that names the option',
     async (options, field) => {
       const creating = () => createProducer({ transport: new ScriptedTransport() }, options as never);
       expect((await rejection(creating)).fields).toEqual([field]);
@@ -51,11 +54,14 @@ describe('C15: invalid options of a method reject its promise with a ConfigError
     [{ timeoutMs: -1 }, 'timeoutMs'],
     [{ timeoutMs: '5s' }, 'timeoutMs'],
     [{ timeout: 5 }, 'timeout'],
-  ])('close rejects the options %j, and the producer stays open', async (options, field) => {
-    const { producer } = await bench();
-    expect((await rejection(() => producer.close(options as never))).fields).toEqual([field]);
-    expect(producer.state).toBe('ready');
-  });
+  ])(
+    'given the invalid options %j, close rejects with a ConfigError that names the option, and the producer stays open',
+    async (options, field) => {
+      const { producer } = await bench();
+      expect((await rejection(() => producer.close(options as never))).fields).toEqual([field]);
+      expect(producer.state).toBe('ready');
+    },
+  );
 
   test('send treats an option whose value is undefined as absent', async () => {
     const { producer, transport, runtime } = await bench();
@@ -92,7 +98,7 @@ const revoked = (): object => {
 describe('C13: a record that throws when its fields are read', () => {
   const throwing: [string, () => object, string][] = [
     [
-      'a topic getter that throws',
+      'has a topic getter that throws',
       () => ({
         get topic(): string {
           throw new Error('boom');
@@ -101,9 +107,9 @@ describe('C13: a record that throws when its fields are read', () => {
       }),
       'boom',
     ],
-    ['a revoked proxy', revoked, 'revoked'],
+    ['is a revoked proxy', revoked, 'revoked'],
     [
-      'a header’s getter that throws',
+      'has a header getter that throws',
       () => ({
         ...record,
         headers: {
@@ -115,7 +121,7 @@ describe('C13: a record that throws when its fields are read', () => {
       'boom',
     ],
     [
-      'a getter that throws undefined',
+      'has a key getter that throws undefined',
       () => ({
         ...record,
         get key(): string {
@@ -126,23 +132,26 @@ describe('C13: a record that throws when its fields are read', () => {
     ],
   ];
 
-  test.each(throwing)('send, enqueue and sendBatch report a ConfigError for %s', async (_what, make, problem) => {
-    const refused: (string | null)[] = [];
-    const { producer, transport, runtime } = await bench({
-      hooks: { onRecordRefused: (topic) => void refused.push(topic) },
-    });
-    transport.onProduce = (request) => request.respond();
-    const wrong = make() as typeof record;
-    const fromSend = await rejection(() => producer.send(wrong));
-    expect(fromSend.fields).toEqual(['record']);
-    expect(fromSend.message).toContain(problem);
-    expect(() => producer.enqueue(wrong)).toThrow(ConfigError);
-    const batch = watch(producer.sendBatch([record, wrong, record]));
-    await runtime.advance(10);
-    expect(batch.error).toBeInstanceOf(SendBatchError);
-    const { results } = batch.error as SendBatchError;
-    expect(results.map(({ error }) => error?.name)).toEqual([undefined, 'ConfigError', undefined]);
-    expect(refused).toHaveLength(3);
-    expect(producer.stats()).toMatchObject({ pendingRecords: 0, hookFailures: 0 });
-  });
+  test.each(throwing)(
+    'send, enqueue and sendBatch report a ConfigError when the record %s',
+    async (_what, make, problem) => {
+      const refused: (string | null)[] = [];
+      const { producer, transport, runtime } = await bench({
+        hooks: { onRecordRefused: (topic) => void refused.push(topic) },
+      });
+      transport.onProduce = (request) => request.respond();
+      const wrong = make() as typeof record;
+      const fromSend = await rejection(() => producer.send(wrong));
+      expect(fromSend.fields).toEqual(['record']);
+      expect(fromSend.message).toContain(problem);
+      expect(() => producer.enqueue(wrong)).toThrow(ConfigError);
+      const batch = watch(producer.sendBatch([record, wrong, record]));
+      await runtime.advance(10);
+      expect(batch.error).toBeInstanceOf(SendBatchError);
+      const { results } = batch.error as SendBatchError;
+      expect(results.map(({ error }) => error?.name)).toEqual([undefined, 'ConfigError', undefined]);
+      expect(refused).toHaveLength(3);
+      expect(producer.stats()).toMatchObject({ pendingRecords: 0, hookFailures: 0 });
+    },
+  );
 });

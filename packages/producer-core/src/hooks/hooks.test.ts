@@ -84,7 +84,7 @@ describe('the onRecord hook', () => {
     expect(sent).toEqual({ topic: 'payments', value: 'a', headers: [['own', '1']] });
   });
 
-  test('the hook’s callbacks run in order: onDrained when the record’s batch is taken for sending, then onSettled when it is acknowledged, before the callback passed to enqueue', async () => {
+  test('of the callbacks that the hook returns, onDrained (batch taken for sending) runs before onSettled, and both run before enqueue’s callback', async () => {
     const order: string[] = [];
     const batches: BatchInfo[] = [];
     const { producer, runtime, transport } = await bench({
@@ -177,7 +177,7 @@ describe('the onRecord hook', () => {
     ]);
   });
 
-  test('C9: the onDrained callback that the hook returns runs again when the record’s batch gets new sequence numbers', async () => {
+  test('C9: the onDrained callback that the hook returns runs a second time when the record’s batch is resent in a new epoch', async () => {
     const { hooks, reported } = noting();
     const { producer, runtime, transport } = await bench({ hooks });
     watch(producer.send(record('a')));

@@ -32,7 +32,7 @@ describe('producer health', () => {
     expect(JSON.parse(JSON.stringify(producer.health()))).toEqual(producer.health());
   });
 
-  test('when no broker responds, health() reports the outage’s start time, its reason and the number of pending records, and the producer logs its start and end once each', async () => {
+  test('when no broker responds, health() reports an outage with a start time and reason, and the producer logs the outage’s start and end once each', async () => {
     const { producer, runtime, transport, log, events } = await working();
     const lost = (): never => {
       throw new TransportError('The connection was refused.', { sent: 'no' });
@@ -66,7 +66,7 @@ describe('producer health', () => {
     ]);
   });
 
-  test('health() lists a partition that makes no progress as blocked, and canSend stays true while others work', async () => {
+  test('when one partition makes no progress while another accepts records, health() lists the stuck partition as blocked, and canSend stays true', async () => {
     const { producer, runtime, transport, log } = await working();
     transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.respond());
     watch(producer.send(record('a', 1)));
@@ -93,7 +93,7 @@ describe('producer health', () => {
     expect(producer.health()).toMatchObject({ canSend: false, since });
   });
 
-  test('after an outage has ended because all pending records timed out, the next outage is logged too', async () => {
+  test('after all pending records have timed out in one outage, the producer logs a later outage separately', async () => {
     const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 8_000, requestTimeoutMs: 1_000 });
     transport.onProduce = (request) => request.lose('no');
     const first = watch(producer.send(record('a', 0)));
@@ -105,7 +105,7 @@ describe('producer health', () => {
     expect(log.filter((text) => text.startsWith('Unable to write'))).toHaveLength(2);
   });
 
-  test('when all pending records have timed out in an outage, the producer stops contacting the brokers, and logs the outage’s end once a later send succeeds', async () => {
+  test('once all pending records have timed out in an outage, the producer stops requesting metadata until the next send', async () => {
     const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 30_000, requestTimeoutMs: 1_000 });
     transport.onMetadata = async () => {
       throw new TransportError('No broker could be reached.', { sent: 'no' });
@@ -167,7 +167,7 @@ describe('producer health', () => {
     expect(producer.stats().deadlines).toBe(0);
   });
 
-  test('when a broker throttles the producer, health() says so in its `throttled` property, and reports an outage only if the broker stays silent after the throttle time', async () => {
+  test('while a broker throttles the producer, health() reports `throttled` instead of an outage, until the throttle time has passed', async () => {
     const { producer, runtime, transport, log, events } = await working();
     transport.onProduce = (request) => request.respond({ throttleTimeMs: 20_000 });
     await runtime.runUntilSettled(producer.send(record('a')));
@@ -183,7 +183,7 @@ describe('producer health', () => {
     expect(producer.health()).not.toHaveProperty('throttled');
   });
 
-  test('when many partitions are blocked, health() lists only the ten that have been blocked longest, plus one of each other blocked topic', async () => {
+  test('health() lists only the ten longest-blocked partitions, plus one partition for each blocked topic that those ten leave out', async () => {
     const leaders = Array(12).fill(1);
     const { producer, runtime, transport } = await working({}, { payments: leaders, refunds: leaders });
     transport.onProduce = (request) => request.lose('no');
@@ -197,7 +197,7 @@ describe('producer health', () => {
     expect(Object.keys(blocked[0]!)).toEqual(['name', 'since', 'reason']);
   });
 
-  test('health() lists a topic as blocked when records have long waited for it to exist, and canSend stays true', async () => {
+  test('when records have long been waiting for a nonexistent topic, health() lists the topic as blocked, and canSend stays true', async () => {
     const { producer, runtime } = await working();
     watch(producer.send({ topic: 'misspelt', value: 'a' }));
     await runtime.advance(30_000);
@@ -266,7 +266,7 @@ describe('producer health', () => {
     expect(log).toEqual([expect.stringContaining('Unable to write')]);
   });
 
-  test('when a partition has no leader, health(), the log and the record’s timeout error say so, and the outage ends once the partition stores a record', async () => {
+  test('when a partition has no leader, the producer gives that reason in health(), in the log and in the record’s timeout error', async () => {
     const { producer, runtime, transport, log } = await working(
       { deliveryTimeoutMs: 30_000, requestTimeoutMs: 10_000 },
       { payments: [1, -1] },
@@ -292,7 +292,7 @@ describe('producer health', () => {
     expect(log.at(-1)).toContain('The outage ended');
   });
 
-  test('an idle producer reports an outage when a health probe stays unanswered, but not after a single failed probe', async () => {
+  test('an idle producer’s health() tolerates one connection reset, but reports an outage once its metadata requests have gone unanswered for six seconds', async () => {
     const { producer, runtime, transport } = await working();
     let fail = (_error: Error): void => {};
     transport.onMetadata = () => new Promise((_resolve, reject) => (fail = reject));
@@ -383,7 +383,7 @@ describe('producer health', () => {
     expect(producer.health()).toMatchObject({ state: 'closed', canSend: false });
   });
 
-  test('health().since is the time at which a producer was fenced, or at which a pool that never had a producer was created', async () => {
+  test('health().since is the time of fencing for a fenced producer, and the pool’s creation time for a pool that never had a producer', async () => {
     const { producer, runtime, transport } = await working();
     const now = () => new Date(runtime.wallClockMs()).toISOString();
     const createdAt = now();

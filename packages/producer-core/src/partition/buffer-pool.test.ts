@@ -39,7 +39,7 @@ test('the buffer pool reuses a released buffer', () => {
   expect(pool.acquire(200, 0)).toBe(first);
 });
 
-test('when too little memory is left for a buffer of the preferred size, the buffer pool returns a smaller one that still has the required size', () => {
+test('when too little memory is left for a full-size buffer, the buffer pool returns a smaller one that meets the caller’s minimum size', () => {
   const pool = new BufferPool(300_000, 262_144);
   expect(pool.acquire(100, 262_144)!.length).toBe(262_144);
   expect(pool.acquire(100, 262_144)!.length).toBe(4_096);

@@ -32,7 +32,7 @@ describe('a batch in which only some records have callbacks', () => {
     expect(reported).toEqual(['0 at -1', '1 at -1', '5 at -1']);
   });
 
-  it('when the batch is split in two, each callback gets an offset counted from the base offset of the half that holds its record', () => {
+  it('after the batch is split in two, each callback gets its record’s offset, computed from the new batch’s base offset', () => {
     const { callers, reported } = listeningAt(1, 4, 5, 8);
     for (const from of [0, 5]) {
       const half = new Callers();

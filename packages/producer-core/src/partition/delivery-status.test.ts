@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { Exchange, sequences } from './exchange.testkit.ts';
 
-describe('C8: reusing the sequence numbers of batches that the transport could not send', () => {
-  test('a partition takes back the sequence numbers of all unsent batches that follow the last sent batch', () => {
+describe('C8: the sequence numbers of batches that the transport could not send', () => {
+  test('the producer frees for reuse the sequence numbers of all unsent batches that follow the last sent batch', () => {
     const exchange = new Exchange().open();
     const [sent, second, third] = exchange.add(3);
     const [a, b, c] = exchange.drain();
@@ -16,7 +16,7 @@ describe('C8: reusing the sequence numbers of batches that the transport could n
     expect(exchange.partition.nextSequence).toBe(4);
   });
 
-  test('a partition takes back the sequence numbers of all pending batches if none of them was sent', () => {
+  test('if no pending batch was sent, the producer frees all their sequence numbers for reuse', () => {
     const exchange = new Exchange().open();
     const batches = exchange.add(3);
     for (const attempt of exchange.drain()) exchange.notSent(attempt);
@@ -24,7 +24,7 @@ describe('C8: reusing the sequence numbers of batches that the transport could n
     expect(exchange.partition).toMatchObject({ nextSequence: 2, sequenced: [] });
   });
 
-  test('a partition takes back an unsent batch’s sequence numbers, while an earlier batch in flight keeps its own', () => {
+  test('the producer frees an unsent batch’s sequence numbers for reuse, even while an earlier batch is in flight', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [out, notSent] = exchange.drain();
@@ -55,7 +55,7 @@ describe('C8: reusing the sequence numbers of batches that the transport could n
     expect(exchange.partition.unsent).toEqual([notSent!.batch]);
   });
 
-  test('when an unsent batch fails permanently but a later batch was sent, both keep their sequence numbers, and the producer starts checking which batches the broker has stored', () => {
+  test('an unsent batch that fails permanently keeps its sequence numbers if a later batch was already sent', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [refused, later] = exchange.drain();
@@ -64,7 +64,7 @@ describe('C8: reusing the sequence numbers of batches that the transport could n
     expect(exchange.partition.sequenced).toEqual([refused!.batch, later!.batch]);
   });
 
-  test('when a batch times out and the next one could not be sent, the producer takes back the unsent batch’s sequence numbers only after the timed-out batch is acknowledged', () => {
+  test('an unsent batch that follows a timed-out batch keeps its sequence numbers until the broker acknowledges the timed-out batch', () => {
     const exchange = new Exchange().open();
     const [late, second] = exchange.add(2);
     const [a, b] = exchange.drain();
@@ -90,7 +90,7 @@ describe('C8: reusing the sequence numbers of batches that the transport could n
 });
 
 describe('C5, C6: which batches of a partition may be sent', () => {
-  test('when five batches are in flight (the limit) and the newest is split in two, the producer holds back its second half until the oldest batch is acknowledged', () => {
+  test('when splitting a batch turns five in-flight batches into six, the producer holds back the sixth until the oldest is acknowledged', () => {
     const exchange = new Exchange().open();
     exchange.add(5);
     const [oldest, ...later] = exchange.drain();
@@ -102,7 +102,7 @@ describe('C5, C6: which batches of a partition may be sent', () => {
     expect(sequences(exchange.drain())).toEqual([11]);
   });
 
-  test('when the last of three batches in flight is rejected as out of order, the producer resends it once the second is acknowledged, without waiting for the first', () => {
+  test('the producer resends a batch rejected as out of order as soon as its direct predecessor is acknowledged, without waiting for older batches', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [, second, third] = exchange.drain();
@@ -124,7 +124,7 @@ describe('C5, C6: which batches of a partition may be sent', () => {
     expect(exchange.only().batch.baseSequence).toBe(6);
   });
 
-  test('when a batch is rejected as out of order while an earlier one is in flight, the producer queues it for an ordinary retry, without checking which batches are stored', () => {
+  test('a batch rejected as out of order gets an ordinary retry if an earlier batch is still in flight', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [, second] = exchange.drain();
@@ -134,8 +134,8 @@ describe('C5, C6: which batches of a partition may be sent', () => {
   });
 });
 
-describe('C9: what a batch’s acknowledgement proves about earlier batches of its partition', () => {
-  test('when a batch is acknowledged while an earlier one is still in flight, the producer concludes that the earlier one is stored too', () => {
+describe('C9: after the broker acknowledges a later batch of the same partition', () => {
+  test('the producer concludes that an earlier batch, still in flight, is stored too', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -143,7 +143,7 @@ describe('C9: what a batch’s acknowledgement proves about earlier batches of i
     expect(first!.batch.knownStored).toBe(true);
   });
 
-  test('when a batch’s response is lost and a later batch is acknowledged, the producer reports the earlier batch as stored, even if it times out before a retry is sent', () => {
+  test('the producer reports an earlier batch whose response was lost as stored, even if that batch times out before its retry is sent', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [lost, later] = exchange.drain();
@@ -182,7 +182,7 @@ describe('C9: what a batch’s acknowledgement proves about earlier batches of i
     expect(first!.batch.deliveryStatus).toBe('unknown');
   });
 
-  test('when a later batch was acknowledged, and an earlier one then times out or has its retry rejected as out of order, the producer reports the earlier one as stored at offset -1', () => {
+  test('the producer reports an earlier batch as stored at offset -1, even if that batch times out or its retry is rejected as out of order', () => {
     for (const end of ['forgotten', 'late'] as const) {
       const exchange = new Exchange().open();
       exchange.add(2);
@@ -198,7 +198,7 @@ describe('C9: what a batch’s acknowledgement proves about earlier batches of i
     }
   });
 
-  test('when a batch has failed with a timeout and a later batch is acknowledged, the producer reports no second outcome for the failed batch, and continues without an epoch bump', () => {
+  test('the producer neither bumps the epoch nor reports a second outcome for an earlier batch that has already timed out', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [late, second] = exchange.drain();
@@ -215,8 +215,8 @@ describe('C9: what a batch’s acknowledgement proves about earlier batches of i
   });
 });
 
-describe('C9: while a partition resends batches to learn which are stored (sequence recovery)', () => {
-  test('when the connection is lost, the producer restarts the resends from the oldest pending batch, since the next broker may have forgotten the producer', () => {
+describe('C9: during sequence recovery (resending batches to learn which are stored)', () => {
+  test('when the connection is lost, the producer restarts the resends from the oldest pending batch', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [failed, second, third] = exchange.drain();
@@ -229,7 +229,7 @@ describe('C9: while a partition resends batches to learn which are stored (seque
     expect(exchange.only().batch).toBe(second!.batch);
   });
 
-  test('the producer includes a batch that got a retriable error in the recovery, whether the error came before or after the recovery began', () => {
+  test('a batch with a retriable error waits for the recovery instead of an ordinary retry, even if the error came before the recovery began', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [first, second, third] = exchange.drain();
@@ -241,7 +241,7 @@ describe('C9: while a partition resends batches to learn which are stored (seque
     expect(exchange.resolutions).toEqual(['delivery-timeout']);
   });
 
-  test('a second batch that times out starts no second recovery, so the producer epoch is bumped only once', () => {
+  test('when a second batch times out, the producer starts no second recovery, and bumps the epoch only once', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -294,7 +294,7 @@ describe('C11: when a broker rejects a sequence number and the epoch is bumped',
     expect(exchange.bumps).toMatchObject([{ trigger: 'out-of-order', renumbered: 1, dataLossSuspected: false }]);
   });
 
-  test('the producer reports no suspected data loss if one of the partition’s batches had already timed out before the broker rejected any', () => {
+  test('the producer reports no suspected data loss if a batch had already timed out before the first rejection', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [oldest, late] = exchange.drain();
@@ -331,7 +331,7 @@ describe('C11: when a broker rejects a sequence number and the epoch is bumped',
   });
 });
 
-test('without idempotence, a partition drops a timed-out batch at once, and ignores its late response', () => {
+test('without idempotence, the producer drops a timed-out batch at once, and ignores a late response to that batch', () => {
   const exchange = new Exchange({ idempotence: false });
   exchange.add(1);
   const attempt = exchange.only();
@@ -343,7 +343,7 @@ test('without idempotence, a partition drops a timed-out batch at once, and igno
 });
 
 describe('C9: log truncation, detected when a batch is acknowledged at an offset that was already used', () => {
-  test('when a batch’s response is lost and the next batch’s acknowledgement reveals truncation, the producer resends the earlier batch instead of assuming that it is stored', () => {
+  test('after truncation, the producer resends an earlier batch whose response was lost, instead of assuming that the batch is stored', () => {
     const exchange = new Exchange();
     exchange.add(1);
     exchange.stored(exchange.only(), 84n);
@@ -382,7 +382,7 @@ describe('C9: log truncation, detected when a batch is acknowledged at an offset
     expect(exchange.logTruncations).toBe(1);
   });
 
-  test('after truncation, the partition allows only one batch in flight, because its leader must have changed', () => {
+  test('after truncation, the producer allows only one batch in flight, because the partition’s leader must have changed', () => {
     const exchange = new Exchange();
     exchange.add(1);
     exchange.stored(exchange.only(), 84n);
@@ -467,7 +467,7 @@ describe('C9: log truncation, detected when a batch is acknowledged at an offset
     expect(exchange.logTruncations).toBe(0);
   });
 
-  test('after a topic is recreated, as after truncation, a batch’s acknowledgement does not prove that an earlier batch is stored', () => {
+  test('the producer treats a recreated topic like a truncated log: it does not infer from an acknowledgement that earlier batches are stored', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -479,7 +479,7 @@ describe('C9: log truncation, detected when a batch is acknowledged at an offset
 });
 
 describe('C9: when a leader has lost the producer’s state and stores a later batch first', () => {
-  test("the earlier batch fails with deliveryStatus: 'not-stored' instead of being stored out of order, and later batches continue", () => {
+  test("the producer fails the overtaken batch with deliveryStatus: 'not-stored' to preserve the order, and delivers the remaining batches", () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [overtaken, stored, behind] = exchange.drain();
@@ -524,7 +524,7 @@ describe('C11: after OUT_OF_ORDER_SEQUENCE_NUMBER forces an epoch bump', () => {
     expect(exchange.bumps).toMatchObject([{ dataLossSuspected: false }]);
   });
 
-  test('the producer reports no suspected data loss if its acknowledged records are all below the log start offset, so the broker may have forgotten them', () => {
+  test('the producer reports no suspected data loss if all acknowledged records are below the log start offset', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     exchange.outOfOrder(exchange.only(), 'out-of-order', 2n);

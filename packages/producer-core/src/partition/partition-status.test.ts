@@ -40,7 +40,7 @@ test('when a partition’s only batch times out, the partition’s isWaitedFor p
   expect(exchange.partition.isWaitedFor).toBe(false);
 });
 
-test('when a partition has a problem such as a missing leader, the producer records it as the last error of unsent batches, but not of those in flight or acknowledged', () => {
+test('the producer records a partition’s error, such as a missing leader, as the lastError of unsent batches only', () => {
   const exchange = new Exchange().open();
   const sent = exchange.add(2);
   exchange.stored(exchange.drain()[1]!, 4n);

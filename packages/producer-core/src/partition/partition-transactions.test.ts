@@ -8,7 +8,7 @@ test.each([
   ['restart at 0 if the epoch has changed', { producerId: 7n, epoch: 1 }, [0]],
   ['restart at 0 if the producer ID has changed', { producerId: 8n, epoch: 0 }, [0]],
 ])(
-  'X3, C7: in a new transaction, a partition sends only one batch at first, and its sequence numbers %s',
+  'X3, C7: in a new transaction, the producer starts with one batch in flight, and the partition’s sequence numbers %s',
   (_, identity, expected) => {
     const exchange = afterOneBatch();
     exchange.partition.joinTransaction(identity);
@@ -17,7 +17,7 @@ test.each([
   },
 );
 
-test('X3: while a failed transaction’s produce request is in flight, adding its partition to a new transaction throws, and the producer ignores that request’s late response', () => {
+test('X3: adding a partition to a new transaction throws while a failed transaction’s produce request to that partition is still in flight', () => {
   const exchange = afterOneBatch();
   const { partition } = exchange;
   exchange.add(1);

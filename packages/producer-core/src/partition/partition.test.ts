@@ -30,7 +30,7 @@ describe('sequence numbers', () => {
     expect([first!.baseSequence, second!.baseSequence]).toEqual([2_147_483_647, 1]);
   });
 
-  test('C10, P10: when the epoch needs a bump but is at its maximum, the producer sends nothing to the partition until it has a new producer ID', () => {
+  test('C10, P10: when the epoch is too high to be bumped, the producer waits for a new producer ID before sending to the partition again', () => {
     const exchange = new Exchange({ epoch: lastEpoch });
     exchange.add(2);
     const attempt = exchange.only();
@@ -87,7 +87,7 @@ describe('a partition’s batches in flight', () => {
     expect(exchange.partition.gateIsOpen(exchange.leaderId, exchange.nowMs)).toBe(false);
   });
 
-  test('C7, P20: after a partition has been idle for one second, the producer sends a single batch and awaits its acknowledgement, since a new leader may not know the producer', () => {
+  test('C7, P20: after a partition has been idle for one second, the producer sends one batch and awaits the acknowledgement before sending more', () => {
     const exchange = new Exchange().open();
     expect(exchange.partition.gateIsOpen(exchange.leaderId, 999)).toBe(true);
     exchange.nowMs = 1_000;
@@ -107,7 +107,7 @@ describe('a partition’s batches in flight', () => {
     expect(exchange.partition.gateIsOpen(exchange.leaderId, 100)).toBe(false);
   });
 
-  test('C8: a partition reuses the sequence numbers of a batch that the transport could not send', () => {
+  test('C8: the producer reuses the sequence numbers of a batch that the transport could not send', () => {
     const exchange = new Exchange();
     exchange.add(1);
     exchange.notSent(exchange.only());
@@ -118,7 +118,7 @@ describe('a partition’s batches in flight', () => {
 });
 
 describe('produce responses', () => {
-  test('P9: when a batch awaits a retry and a later batch is acknowledged, the producer knows that the earlier batch is stored, but still retries it to learn its offset', () => {
+  test('P9: the producer retries a batch to learn its offset, even though a later batch’s acknowledgement has proved it stored', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -135,7 +135,7 @@ describe('produce responses', () => {
     ]);
   });
 
-  test('P8: when a later batch’s acknowledgement has proved a batch stored, but the broker rejects its retry as out of order, the producer reports it as stored at offset -1', () => {
+  test('P8: when the retry of a batch known to be stored is rejected as out of order, the producer reports success with offset -1', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -146,7 +146,7 @@ describe('produce responses', () => {
     expect(exchange.bumps).toEqual([]);
   });
 
-  test('P3: a batch rejected as out of order because its predecessor failed is resent after that one, without an epoch bump', () => {
+  test('P3: when a batch is rejected as out of order because its predecessor failed, the producer resends both in order, without an epoch bump', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -170,8 +170,8 @@ describe('produce responses', () => {
   });
 });
 
-describe('C9: before an epoch bump, a partition resends batches unchanged to learn which are stored', () => {
-  test('after one batch times out, later batches keep their sequence numbers until the broker has rejected each of them', () => {
+describe('C9: learning which batches are stored before bumping the epoch', () => {
+  test('after one batch times out, the producer resends the later batches unchanged, and bumps the epoch only once the broker has rejected them all', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [oldest, second, third] = exchange.drain();
@@ -193,7 +193,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(exchange.only().batch).toMatchObject({ epoch: 1, baseSequence: 0 });
   });
 
-  test('when the newest batch has timed out while older ones are still pending, the producer resends the timed-out batch too, since a restarted leader may remember only that one', () => {
+  test('the producer resends even a timed-out batch if it follows all pending batches, since a restarted leader may remember only the newest batch', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const attempts = exchange.drain();
@@ -220,7 +220,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(exchange.forgotten.map(({ baseSequence }) => baseSequence)).toEqual([0, 2, 4, 6]);
   });
 
-  test('when a batch has timed out while a newer one is still pending, the producer does not resend the timed-out batch, since that could store records that it reported as failed', () => {
+  test('the producer does not resend a timed-out batch that precedes a pending batch, since that could store records already reported as failed', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [failed, waiting] = exchange.drain();
@@ -234,7 +234,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(exchange.forgotten.at(-1)).toBe(failed!.batch);
   });
 
-  test('a timed-out batch with no other batch pending is not resent, and the epoch is bumped at once', () => {
+  test('when a partition’s only batch times out, the producer bumps the epoch at once, without resending the batch', () => {
     const exchange = new Exchange();
     exchange.add(1);
     const attempt = exchange.only();
@@ -269,7 +269,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(exchange.partition.state).toBe('flowing');
   });
 
-  test('P4, P5: when a stored batch’s response is lost and another batch times out, the producer resends the stored batch with its original sequence numbers, and reports it as stored', () => {
+  test('P4, P5: the producer resends a batch whose response was lost with its original sequence numbers, and reports the offset that the broker returns', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [stored, late] = exchange.drain();
@@ -282,7 +282,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(exchange.bumps).toMatchObject([{ renumbered: 0 }]);
   });
 
-  test("when a batch’s unanswered request may still reach the broker, the producer fails the batch with deliveryStatus: 'unknown' instead of sending it in the new epoch", () => {
+  test("a batch whose unanswered request may still reach the broker fails with deliveryStatus: 'unknown', and is not resent in the new epoch", () => {
     const exchange = new Exchange().open();
     const [oldest, lost, refused] = exchange.add(3);
     const attempts = exchange.drain();
@@ -299,7 +299,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(refused).toMatchObject({ epoch: 1, baseSequence: 0 });
   });
 
-  test("when a former leader may have stored a batch that is now rejected as out of order, the producer fails the batch with deliveryStatus: 'unknown' instead of sending it in the new epoch", () => {
+  test("a rejected batch that a former leader may have stored fails with deliveryStatus: 'unknown', and is not resent in the new epoch", () => {
     const exchange = new Exchange().open();
     const [batch] = exchange.add(1);
     exchange.retry(exchange.only());
@@ -310,7 +310,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(exchange.bumps).toMatchObject([{ renumbered: 0, dataLossSuspected: true }]);
   });
 
-  test('when the connection is lost during one resend of a batch and the next is rejected, the producer fails the batch instead of sending it in the new epoch, since the lost resend may still arrive', () => {
+  test('the producer fails a rejected batch if one of its resends went unanswered, since that resend may still reach the broker', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     exchange.outOfOrder(exchange.only());
@@ -341,7 +341,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(exchange.only().batch).toMatchObject({ epoch: 0, baseSequence: 4 });
   });
 
-  test('C11: when the broker acknowledges one batch, but rejects both the next batch and its resend as out of order, the producer suspects data loss', () => {
+  test('C11: the producer suspects data loss when the batch directly after an acknowledged batch is rejected twice as out of order', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     exchange.outOfOrder(exchange.only());
@@ -359,7 +359,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
     expect(exchange.bumps).toMatchObject([{ renumbered: 1, dataLossSuspected: false }]);
   });
 
-  test('C11: when the broker responds with UNKNOWN_PRODUCER_ID, the producer suspects data loss, unless its records are below the log start offset or it has long been idle', () => {
+  test('C11: the producer suspects data loss on UNKNOWN_PRODUCER_ID, unless log retention or a long idle period explains the error', () => {
     const gone = new Exchange().open();
     gone.add(1);
     gone.outOfOrder(gone.only(), 'unknown-producer', 2n);
@@ -381,7 +381,7 @@ describe('C9: before an epoch bump, a partition resends batches unchanged to lea
   });
 });
 
-test('with idempotence: false, the producer sends a partition five batches at once without sequence numbers, and does not bump the epoch when one times out', () => {
+test('with idempotence: false, the producer sends five batches at once without sequence numbers, and does not bump the epoch when one times out', () => {
   const exchange = new Exchange({ idempotence: false });
   exchange.add(6);
   const attempts = exchange.drain();

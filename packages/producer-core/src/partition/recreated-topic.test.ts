@@ -24,7 +24,7 @@ describe('after a topic is deleted and recreated', () => {
     expect(exchange.logTruncations).toBe(0);
   });
 
-  test('C9: when a batch’s response is lost and a later batch is acknowledged by the old topic, the producer resends the earlier batch instead of assuming that it is stored', () => {
+  test('C9: the producer resends a batch whose response was lost, even though a later batch was acknowledged in the old topic', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -35,7 +35,7 @@ describe('after a topic is deleted and recreated', () => {
     expect(sequences(exchange.drain())).toEqual([2]);
   });
 
-  test('C9: when the partition resends batches to learn which are stored, it skips one that the new topic is known to have', () => {
+  test('C9: when resending batches to learn which are stored, the producer skips a batch known to be in the new topic', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [first, second, third] = exchange.drain();
@@ -52,7 +52,7 @@ describe('after a topic is deleted and recreated', () => {
     expect(exchange.bumps).toMatchObject([{ renumbered: 0 }]);
   });
 
-  test('C4, C9: the producer sends earlier, never-sent batches before it resends a later one, since the new topic would accept them in the wrong order', () => {
+  test('C4, C9: to preserve the order, the producer sends older, never-sent batches before resending a newer batch', () => {
     const exchange = new Exchange().open();
     exchange.add(4);
     const [failed, second, third, last] = exchange.drain();
@@ -75,7 +75,7 @@ describe('after a topic is deleted and recreated', () => {
     ]);
   });
 
-  test('C4, C9: when a resent batch is too large for the new topic, the producer bumps the epoch, and still sends that batch before the next one', () => {
+  test('C4, C9: a batch rejected as too large for the new topic stays first in the send order after the epoch bump', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -91,7 +91,7 @@ describe('after a topic is deleted and recreated', () => {
   });
 
   test.each(['out-of-order', 'unknown-producer'] as const)(
-    "C11: when a sequence error ('%s') first forces an epoch bump in the new topic, the producer suspects no data loss, but it does the second time",
+    "C11: the producer suspects data loss only the second time that a sequence error ('%s') forces an epoch bump",
     (trigger) => {
       const exchange = new Exchange().open();
       const loseTrack = () => {

@@ -19,31 +19,31 @@ function batches(...facts: readonly Facts[]): ProducerBatch[] {
   return made;
 }
 
-describe('C9: a partition that resends batches unchanged to learn which are stored (sequence recovery)', () => {
-  test('continues in the same epoch when no pending batch has been sent', () => {
+describe('C9: during sequence recovery (resending batches to learn which are stored)', () => {
+  test('the producer keeps the same epoch if no pending batch has been sent', () => {
     expect(resolutionStep([])).toEqual({ do: 'continue' });
     expect(resolutionStep(batches({ wasSent: false }))).toEqual({ do: 'continue' });
   });
 
-  test('bumps the epoch when only failed batches are left, because their sequence numbers leave a gap', () => {
+  test('the producer bumps the epoch if every sent batch has failed, because their sequence numbers leave a gap', () => {
     expect(resolutionStep(batches({ settled: true, inDoubtAttempts: 1 }))).toEqual({ do: 'bump' });
     expect(resolutionStep(batches({ settled: true }, { wasSent: false }))).toEqual({ do: 'bump' });
   });
 
-  test('starts with the oldest batch that was already sent, skipping older ones that were never sent', () => {
+  test('the producer starts with the oldest batch that was already sent, skipping older ones that were never sent', () => {
     const [unsent, oldest, newest] = batches({ wasSent: false }, {}, {});
     expect(resolutionStep([unsent!, oldest!, newest!])).toEqual({ do: 'probe', batch: oldest });
     const behindTwo = batches({ wasSent: false }, { wasSent: false }, {});
     expect(resolutionStep(behindTwo)).toEqual({ do: 'probe', batch: behindTwo[2] });
   });
 
-  test('resends the oldest batch that the broker has not yet rejected, and bumps the epoch once all are rejected', () => {
+  test('the producer resends the oldest batch that the broker has not yet rejected, and bumps the epoch once all are rejected', () => {
     const [first, second, third] = batches({ isRefused: true }, {}, {});
     expect(resolutionStep([first!, second!, third!])).toEqual({ do: 'probe', batch: second });
     expect(resolutionStep(batches({ isRefused: true }, { isRefused: true }))).toEqual({ do: 'bump' });
   });
 
-  test('after log truncation, includes a never-sent batch in the recovery only if a later batch was already sent', () => {
+  test('after log truncation, the producer sends a never-sent batch only if a later batch was already sent', () => {
     const [before, requested, after] = batches({ wasSent: false }, {}, { wasSent: false });
     for (const batch of [before!, requested!, after!]) batch.needsOwnAck = true;
     const sequenced = [before!, requested!, after!];
@@ -54,7 +54,7 @@ describe('C9: a partition that resends batches unchanged to learn which are stor
     expect(resolutionStep(sequenced)).toEqual({ do: 'bump' });
   });
 
-  test('after the broker rejects a batch as too large, resends only those later batches that may already be stored', () => {
+  test('after the broker rejects a batch as too large, the producer resends only those later batches that may already be stored', () => {
     const tooLarge = { isRefused: true, refusedOtherwise: true };
     expect(resolutionStep(batches(tooLarge, {}))).toEqual({ do: 'bump' });
     const behind = batches(tooLarge, {}, { inDoubtAttempts: 1 }, { settled: true, inDoubtAttempts: 1 });
@@ -72,7 +72,7 @@ describe('C9: a partition that resends batches unchanged to learn which are stor
     expect(resolutionStep(before)).toEqual({ do: 'probe', batch: before[0] });
   });
 
-  test('resends a batch that was already reported as failed only if it may be stored and is newer than all pending batches', () => {
+  test('the producer resends an already failed batch only if that batch may be stored and is newer than all pending batches', () => {
     const refused = { isRefused: true };
     const after = batches(refused, { settled: true, inDoubtAttempts: 1 });
     expect(resolutionStep(after)).toEqual({ do: 'probe', batch: after[1] });
