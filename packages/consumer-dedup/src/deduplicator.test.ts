@@ -53,7 +53,7 @@ describe('events without a usable idempotency key or offset', () => {
     expect(outcomes).toMatchObject([{ status: 'processed' }, { status: 'failed', reason: 'message', error }]);
   });
 
-  it('an event whose offset is not a number fails', async () => {
+  it('an event whose offset is not a number fails with a configuration error', async () => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n' });
     const outcome = await dedup.process({ ...messageOf('a'), offset: 'ten' }, () => undefined);
     expect(outcome).toMatchObject({ status: 'failed', reason: 'config' });
@@ -61,7 +61,7 @@ describe('events without a usable idempotency key or offset', () => {
 });
 
 describe('the fingerprint option', () => {
-  it('D2: a resent event with changed content is a duplicate, not a conflict, if fingerprints are off or the fingerprint function ignores the change', async () => {
+  it('D2: a resent event with changed content is a duplicate, not a conflict, when the option is false or a function that ignores the change', async () => {
     const blind = createDeduplicator({ store: memoryStore(), namespace: 'n', fingerprint: false });
     await blind.process(messageOf('a', { value: '1' }), () => undefined);
     expect((await blind.process(messageOf('a', { value: '2' }), () => undefined)).status).toBe('duplicate');
@@ -117,7 +117,7 @@ describe('D6: when the deduplication store is unavailable', () => {
     ['an error', () => Promise.reject(new Error('away'))],
     ['a malformed response', async () => undefined as never],
   ])(
-    'the handler’s signal is aborted when its lease expires because the store answers every renewal with %s',
+    'the deduplicator aborts the handler’s signal with LEASE_LOST if every lease renewal gets %s',
     async (_, renew) => {
       const store = storeWith({ renew });
       const dedup = createDeduplicator({ store, namespace: 'n', leaseMs: 100 });
@@ -132,7 +132,7 @@ describe('D6: when the deduplication store is unavailable', () => {
 });
 
 describe('handler results', () => {
-  it('D7: a result that cannot be serialised as JSON fails the event, but a redelivery does not repeat its effect', async () => {
+  it('D7: when a handler’s result cannot be serialised as JSON, the event fails, but a redelivery does not run the handler again', async () => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', keepResult: true });
     for (const [index, result] of [1n, () => undefined, Symbol('s')].entries()) {
       let effects = 0;
@@ -180,7 +180,7 @@ describe('invalid arguments are rejected at once, with a typed error', () => {
     [{ isolate: 'all' }, /isolate/],
     [{ maxMessage: 5 }, /maxMessage: is not an option/],
     [null, /options/],
-  ])('eachBatch() throws when %j is passed as its options', (options, message) => {
+  ])('eachBatch() throws when given these options: %o', (options, message) => {
     expect(() => dedup.eachBatch(() => undefined, options as never)).toThrow(message);
   });
 
@@ -191,7 +191,7 @@ describe('invalid arguments are rejected at once, with a typed error', () => {
 });
 
 describe('processBatch', () => {
-  it('rejects a batch longer than maxBatchMessages, and an unknown isolate option', async () => {
+  it('rejects a batch longer than maxBatchMessages, and an unknown value for the `isolate` option', async () => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n' });
     const many = Array.from({ length: maxBatchMessages + 1 }, (_, index) => messageOf(`k${index}`));
     await expect(dedup.processBatch(many, () => undefined)).rejects.toThrow(DedupConfigError);

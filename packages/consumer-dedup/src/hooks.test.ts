@@ -16,8 +16,8 @@ function deduplicatorWith(hooks: DedupHooks) {
   return createDeduplicator({ store: memoryStore(), namespace: 'ledger', hooks });
 }
 
-describe('the onMessage hook', () => {
-  it('is called in the caller’s async context, and may return a run() wrapper that gives the handler another context', async () => {
+describe('the deduplicator’s hooks', () => {
+  it('onMessage is called in the caller’s async context, and may return a run() wrapper that gives the handler another context', async () => {
     const storage = new AsyncLocalStorage<string>();
     const seen: unknown[] = [];
     const dedup = deduplicatorWith({
@@ -30,7 +30,7 @@ describe('the onMessage hook', () => {
     expect(seen).toEqual(['caller', 1, 'span']);
   });
 
-  it('may return a callback for the event’s outcome, which the deduplicator calls once, before the global onOutcome hook and before process() resolves', async () => {
+  it('when onMessage returns an onOutcome callback, the deduplicator calls that callback once, before the global onOutcome hook', async () => {
     const order: string[] = [];
     const dedup = deduplicatorWith({
       onMessage: () => ({ onOutcome: ({ status }) => order.push(`watch ${status}`) }),
@@ -42,7 +42,7 @@ describe('the onMessage hook', () => {
     expect(order).toEqual(['watch processed', 'hook processed', 'caller', 'watch duplicate', 'hook duplicate']);
   });
 
-  it('the outcome of a duplicate or conflict reports the offset at which the event was first processed', async () => {
+  it('for a duplicate or conflict, onOutcome receives the offset at which the idempotency key was first processed', async () => {
     const events: OutcomeEvent[] = [];
     const dedup = deduplicatorWith({ onOutcome: (event) => events.push(event) });
     await dedup.process(message('a', 'v', 7), async () => {});
@@ -55,7 +55,7 @@ describe('the onMessage hook', () => {
     ]);
   });
 
-  it('when the hook returns { onOutcome, run }, processBatch() calls onOutcome for each event, but does not wrap the handler in run()', async () => {
+  it('when onMessage returns { onOutcome, run }, processBatch() calls onOutcome for each event, but does not wrap the handler in run()', async () => {
     const reported: [string, string][] = [];
     let runs = 0;
     const dedup = deduplicatorWith({
@@ -77,11 +77,11 @@ describe('the onMessage hook', () => {
     ['printable ASCII', 'x'.repeat(256), 'x'.repeat(256)],
     ['too long', 'x'.repeat(257), null],
     ['empty', '', null],
-    ['not text', 17, null],
-    ['more than ASCII', 'é', null],
+    ['not a string', 17, null],
+    ['not ASCII', 'é', null],
     ['more than one line', 'a\n', null],
   ])(
-    'when the hook returns a `note`, the deduplicator stores it with the idempotency key only if it is 1 to 256 printable ASCII characters (this note: %s)',
+    'the deduplicator stores a `note` returned by onMessage only if the note is 1 to 256 printable ASCII characters (this note: %s)',
     async ([, note, kept]) => {
       const dedup = deduplicatorWith({ onMessage: () => ({ note }) as MessageWatch });
       await dedup.process(message('a'), async () => {});
@@ -89,7 +89,7 @@ describe('the onMessage hook', () => {
     },
   );
 
-  it('is also called for an event whose offset is invalid', async () => {
+  it('onMessage is called even for an event whose offset is invalid', async () => {
     const reported: OutcomeEvent[] = [];
     const dedup = deduplicatorWith({ onMessage: () => ({ onOutcome: (event) => reported.push(event) }) });
     await dedup.process({ topic: 'payments', offset: 'not a number', value: null }, async () => {});
@@ -132,7 +132,7 @@ describe('the onMessage hook', () => {
       }),
     ],
     ['returns an onOutcome callback that throws', () => ({ onOutcome: boom })],
-  ])('the handler still runs exactly once when the hook %s', async ([, onMessage]) => {
+  ])('the handler runs exactly once even when onMessage %s', async ([, onMessage]) => {
     let handled = 0;
     const dedup = deduplicatorWith({ onMessage });
     const outcome = await dedup.process(message('a'), async () => {

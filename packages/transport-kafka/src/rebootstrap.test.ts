@@ -44,7 +44,7 @@ test('when the bootstrap broker itself keeps answering REBOOTSTRAP_REQUIRED, met
   expect((await transport.metadata([])).brokers).toHaveLength(1);
 });
 
-test('a request that starts just before the transport acts on REBOOTSTRAP_REQUIRED fails with a retriable CONNECTION_LOST, not with TRANSPORT_CLOSED', async () => {
+test('a request that starts just before REBOOTSTRAP_REQUIRED makes the transport drop its connections fails with a retriable CONNECTION_LOST, not with TRANSPORT_CLOSED', async () => {
   await using broker = await startScriptedBroker({ metadataVersion: 13 });
   let isRequired = false;
   let other: Promise<unknown> | undefined;

@@ -98,7 +98,7 @@ describe.for(Object.entries(factories))('TLS when socketFactory returns %s', ([k
   });
 
   test.for(['kafka_1', 'KAFKA_1', 'kafka-.test'])(
-    'once the broker has rejected the server name (SNI) %s with a TLS alert, the transport connects without a server name',
+    'once the broker has rejected the server name (SNI) "%s" with a TLS alert, the transport connects without a server name',
     async (host) => {
       const { server, open } = await start('alert', factory);
       await open(host);
@@ -113,7 +113,7 @@ describe.for(Object.entries(factories))('TLS when socketFactory returns %s', ([k
     await expect(open('other_1')).rejects.toThrow(mismatch);
   });
 
-  test('when the broker reacts to an invalid server name (SNI) by disconnecting without a TLS alert, the transport retries without the name, but sends it again on the next connection', async () => {
+  test('when the broker rejects a server name (SNI) without a TLS alert, the transport omits the name for that one retry only', async () => {
     const { server, open } = await start('close', factory);
     await open('kafka_1');
     await open('kafka_1');

@@ -37,7 +37,7 @@ function watchWarnings() {
   return warnings;
 }
 
-describe('TLS and SASL settings from environment files', () => {
+describe('badly formatted or missing TLS and SASL settings', () => {
   test('the transport and the in-memory broker accept PEM text on one line, with its line breaks escaped', async () => {
     const oneLine = pem.replaceAll('\n', '\\n');
     const both = { ca: oneLine, key: oneLine, cert: oneLine };
@@ -134,8 +134,8 @@ describe('a socketFactory with TLS settings of its own', () => {
 
   test.each<[string, ConnectionOptions, ConnectionOptions, string]>([
     ['the broker’s host by default', {}, {}, 'broker.kafka.test'],
-    ['the factory’s own servername', { servername: 'factory.kafka.test' }, {}, 'factory.kafka.test'],
-    ['the value of `ssl.servername`', {}, { servername: 'ssl.kafka.test' }, 'ssl.kafka.test'],
+    ['the factory’s own servername, if it sets one', { servername: 'factory.kafka.test' }, {}, 'factory.kafka.test'],
+    ['`ssl.servername`, if that option is set', {}, { servername: 'ssl.kafka.test' }, 'ssl.kafka.test'],
   ])('when the factory connects through a tunnel, the TLS server name (SNI) is %s', async (_, own, given, expected) => {
     const server = createServer(tls).listen(0, '127.0.0.1');
     onTestFinished(() => void server.close());
@@ -167,7 +167,7 @@ describe('a socketFactory with TLS settings of its own', () => {
   });
 });
 
-describe('a connectionOpener that returns no tcpSocket', () => {
+describe('a custom connectionOpener that returns a socket without the underlying `tcpSocket`', () => {
   const openerOf = (open: (port: number, host: string) => Socket): ConnectionOpener => ({
     open: async ({ host, port }) => {
       const socket = open(port, host);
@@ -176,13 +176,13 @@ describe('a connectionOpener that returns no tcpSocket', () => {
     },
   });
 
-  test('the transport connects over the opener’s plain TCP socket without a warning', async () => {
+  test('if the socket is plain TCP, the transport connects without a warning', async () => {
     const warnings = watchWarnings();
     expect(await countBrokers({}, { connectionOpener: openerOf(connect) })).toBe(1);
     expect(warnings).not.toHaveBeenCalled();
   });
 
-  test('the transport connects over the opener’s TLS socket, and emits one SENDONCE_TLS_SOCKET warning', async () => {
+  test('if the socket uses TLS, the transport connects and emits one SENDONCE_TLS_SOCKET warning', async () => {
     const warnings = watchWarnings();
     const connectionOpener = openerOf((port, host) => connectTls({ port, host, ca: pem }));
     expect(await countBrokers({ tls }, { connectionOpener })).toBe(1);

@@ -82,7 +82,7 @@ describe('authorization', () => {
     },
   );
 
-  test('a send to a topic without DESCRIBE permission fails with an AuthorizationError before any attempt, and other topics work', async () => {
+  test('a send to a topic without DESCRIBE permission fails with an AuthorizationError before any attempt, while a send to a permitted topic succeeds', async () => {
     await using producer = await producerOf('writer');
     const refused = producer.send({ topic: 'hidden', value: 'v' });
     const stored = producer.send({ topic: 'allowed', value: 'v' });

@@ -38,8 +38,8 @@ function storedBatches(): { hooks: ProducerHooks; batches: DumpedBatch[]; events
   return { hooks, batches, events };
 }
 
-describe('the log, as org.apache.kafka.tools.DumpLogSegments shows it', () => {
-  test('C2, C3: each batch is stored once, with the sequence numbers that the producer reported, even after lost responses and a producer epoch bump', async () => {
+describe('a partition’s log, read with Kafka’s DumpLogSegments tool,', () => {
+  test('C2, C3: holds each batch once, with the sequence numbers that the producer reported, despite lost responses and an epoch bump', async () => {
     const topic = 'numbered';
     await cluster.kafka.createTopic({ topic, config: { 'max.message.bytes': 20_000 } });
     const { hooks, batches, events } = storedBatches();
@@ -158,8 +158,8 @@ describe('Java’s clients', () => {
   });
 });
 
-describe('kafkajs’s consumer with kafkajsCodecs()', () => {
-  test('reads every codec, blocks at a batch over maxDecompressedBytes, and continues once that limit is raised', async () => {
+describe('a kafkajs consumer that uses sendonce’s compression codecs', () => {
+  test('reads batches in every codec, but blocks at a batch over maxDecompressedBytes until that limit is raised', async () => {
     const topic = 'for-kafkajs';
     await cluster.kafka.createTopic({ topic });
     const small = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;

@@ -51,9 +51,12 @@ describe('the TLS handshake with a real Kafka broker', () => {
   const port = (): number => Number(kafka.secured!.tls[0]!.split(':')[1]);
   const socketFactory: SocketFactory = ({ onConnect }) => connect(port(), '127.0.0.1', onConnect);
 
-  test.for(['kafka.test.', 'KAFKA.TEST', 'kafka_1', 'kafka-.test'])('succeeds for the host name %s', async (host) => {
-    await connectWith({ brokers: `${host}:9093`, ssl, socketFactory });
-  });
+  test.for(['kafka.test.', 'KAFKA.TEST', 'kafka_1', 'kafka-.test'])(
+    'succeeds for the unusual host name "%s"',
+    async (host) => {
+      await connectWith({ brokers: `${host}:9093`, ssl, socketFactory });
+    },
+  );
 
   test('fails with the alert "illegal parameter" when an invalid server name is sent', async () => {
     const options = { ssl, socketFactory, connectionTimeoutMs: undefined, clock: platformRuntime };
@@ -66,12 +69,12 @@ describe('the TLS handshake with a real Kafka broker', () => {
     await expect(connectWith({ brokers: 'other_1:9093', ssl, socketFactory })).rejects.toThrow('does not match');
   });
 
-  test('succeeds when the connectionOpener option is set to the example function tlsOpener()', async () => {
+  test('succeeds when a custom connectionOpener opens the TLS socket', async () => {
     await connectWith({ brokers: `localhost:${port()}`, connectionOpener: tlsOpener(ssl) });
   });
 });
 
-test('a producer reconnects with renewed certificate files once the broker stops trusting its first certificate', async () => {
+test('when the broker stops trusting a producer’s old certificate, the producer reconnects with the renewed certificate files', async () => {
   const brokers = kafka.secured!.tls;
   const env = {
     KAFKA_SSL_CA: save('ca.pem', broker.cert),

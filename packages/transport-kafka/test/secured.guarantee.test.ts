@@ -174,7 +174,7 @@ describe('TLS and SASL on a real broker', () => {
     expect(proxy.connectionsOpened).toBe(1);
   });
 
-  test('when credentials are revoked, sends fail from the end of the SASL session until the credentials are restored, with few retries and no leaked password', async () => {
+  test('after a producer’s credentials are revoked, sends fail with DELIVERY_TIMEOUT until the credentials are restored, and no error or log reveals the password', async () => {
     const topic = 'payments';
     const alterCredentials = (...change: string[]) =>
       kafka.runTool('org.apache.kafka.tools.ConfigCommand', [

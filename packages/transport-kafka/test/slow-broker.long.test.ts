@@ -43,7 +43,7 @@ test.each([
   { what: 'acknowledgement', apiKey: apiKeys.produce, ms: 5_000 },
   { what: 'acknowledgement', apiKey: apiKeys.produce, ms: 13_000 },
 ] as const)(
-  'when each $what takes $ms ms, the producer delivers all records within twice the time that Java’s producer needs',
+  'when each $what from the broker is delayed by $ms ms, the producer delivers all records within twice the time that Java’s producer needs',
   async ({ what, apiKey, ms }) => {
     const [ours, theirs] = [`sendonce-${what}-${ms}`, `java-${what}-${ms}`];
     for (const topic of [ours, theirs]) await cluster.kafka.createTopic({ topic });
@@ -59,7 +59,7 @@ test.each([
   180_000,
 );
 
-test('when the broker’s response to a large batch is lost twice, the producer reports only one failed attempt, and the batch is stored once', async () => {
+test('when the responses to both a large batch and its resent copy are lost, the producer reports a single REQUEST_TIMEOUT, and Kafka stores the batch once', async () => {
   const topic = 'large';
   await cluster.kafka.createTopic({ topic });
   const errors: unknown[] = [];

@@ -100,20 +100,23 @@ describe('a producer that was idle', () => {
     ['the broker forgot it', true, false],
     ['its records were removed', false, true],
     ['the broker forgot it and its records were removed', true, true],
-  ])('P20: resumes sending without errors, lost records or duplicates after %s', async (what, forgets, removes) => {
-    const topic = `idle-${what.replaceAll(' ', '-')}`;
-    await kafka.createTopic({ topic });
-    await using producer = await producerOf({ producerIdExpirationMs: expirationMs });
-    const send = (from: number, to: number) =>
-      Promise.all(Array.from({ length: to - from }, (_, i) => producer.send({ topic, value: String(from + i) })));
-    await send(0, 10);
-    if (removes) await deleteRecords(topic);
-    if (forgets) await untilForgotten(topic);
-    const sent = await send(10, 200);
-    expect(sent.map(({ offset }) => offset)).toEqual(Array.from({ length: 190 }, (_, i) => BigInt(10 + i)));
-    expect(await serialsIn(topic)).toEqual(
-      Array.from({ length: removes ? 190 : 200 }, (_, i) => (removes ? 10 : 0) + i),
-    );
-    expect(producer.stats()).toMatchObject({ recordsNotStored: 0, recordsUnknown: 0, dataLossSuspected: 0 });
-  });
+  ])(
+    'P20: resumes sending without errors, lost records or duplicates after its producer ID or its old records are gone from the broker (%s)',
+    async (what, forgets, removes) => {
+      const topic = `idle-${what.replaceAll(' ', '-')}`;
+      await kafka.createTopic({ topic });
+      await using producer = await producerOf({ producerIdExpirationMs: expirationMs });
+      const send = (from: number, to: number) =>
+        Promise.all(Array.from({ length: to - from }, (_, i) => producer.send({ topic, value: String(from + i) })));
+      await send(0, 10);
+      if (removes) await deleteRecords(topic);
+      if (forgets) await untilForgotten(topic);
+      const sent = await send(10, 200);
+      expect(sent.map(({ offset }) => offset)).toEqual(Array.from({ length: 190 }, (_, i) => BigInt(10 + i)));
+      expect(await serialsIn(topic)).toEqual(
+        Array.from({ length: removes ? 190 : 200 }, (_, i) => (removes ? 10 : 0) + i),
+      );
+      expect(producer.stats()).toMatchObject({ recordsNotStored: 0, recordsUnknown: 0, dataLossSuspected: 0 });
+    },
+  );
 });

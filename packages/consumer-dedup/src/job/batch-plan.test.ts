@@ -87,7 +87,7 @@ describe('D2: the offsets that the deduplicator stores after a batch', () => {
     ]);
   });
 
-  it('a partition’s offset is stored with the topic ID, if known, and with the offset of its first newly processed event', () => {
+  it('each partition’s entry also holds the topic ID, if known, and the offset of the first event that the batch newly processed', () => {
     const done: Outcome = { status: 'processed', key: Buffer.from('k'), result: null, attempt: 1 };
     const at = { topic: 't', topicId: 'second', partition: 0 };
     const sources = [source(0, 4n), source(0, 5n), source(0, 6n), source(0, 8n), { ...source(0, 9n), topic: 'other' }];

@@ -8,13 +8,13 @@ const readerOf = () => new MessageReader(resolveOptions({ store: memoryStore(), 
 
 it.each([
   ['JSON', true, Buffer.from('{ "b": 1, "a": 2 }')],
-  ['JSON in a registry frame', true, Buffer.from('\0\0\0\0\x01{"a":2}')],
+  ['JSON with a schema-registry prefix', true, Buffer.from('\0\0\0\0\x01{"a":2}')],
   ['a tombstone', true, null],
   ['text that only starts like JSON', false, Buffer.from('{a')],
   ['a JSON string', false, Buffer.from('"a"')],
   ['a binary value', false, Buffer.from([2, 4])],
 ])(
-  'D2: when an event’s value is %s, the deduplicator derives the same idempotency key and fingerprint whether or not it first tried to read them before decoding (readable before decoding: %s)',
+  'D2: trying to read an event’s idempotency key and fingerprint early, before its value is decoded, changes neither of them (value: %s; readable early: %s)',
   (_, isAhead, value) => {
     const next = { offset: 1, value, headers: { 'idempotency-key': 'a' } };
     const decoded = { ...next, decodedValue: { transformed: true } };

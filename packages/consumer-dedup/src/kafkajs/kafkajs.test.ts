@@ -181,7 +181,7 @@ it('eachMessage keeps sending heartbeats during a slow handler, for at most five
   expect(vi.getTimerCount()).toBe(0);
 });
 
-it('when a handler fails, eachMessage logs the code of the error’s cause, and does not crash if KafkaJS later refuses to resume the paused partition', async () => {
+it('eachMessage logs a handler’s error with its `cause.code`, and does not crash if resuming the paused partition then throws', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const { dedup, logged } = deduplicator();
@@ -287,7 +287,7 @@ describe('the eachBatch adapter for KafkaJS', () => {
     expect(calls).toEqual(['1']);
   });
 
-  it('D2: makes a kafkajs consumer redeliver a batch from the failed message, and then continue', async () => {
+  it('D2: when a message fails once, makes the consumer redeliver from that message, so that every event has one effect', async () => {
     const cluster = createMemoryCluster({ topics: { payments: {} } });
     await using address = await cluster.listen();
     const retry = { initialRetryTime: 10 };

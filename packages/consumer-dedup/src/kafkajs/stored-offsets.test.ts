@@ -15,7 +15,7 @@ beforeAll(async () => {
 afterAll(() => db.close());
 
 describe.each(['eachMessage', 'eachBatch'] as const)(
-  'the KafkaJS adapter %s, after a database failover has lost committed transactions',
+  'after a database failover has lost committed transactions, the %s adapter for KafkaJS',
   (adapter) => {
     /** Sets up a partition of a compacted topic in which the offsets 3, 5 and 7 have been processed. */
     async function setUp(options: EachMessageOptions<unknown>) {
@@ -37,7 +37,7 @@ describe.each(['eachMessage', 'eachBatch'] as const)(
       return { deliver, change, stored, warnings };
     }
 
-    test("the adapter blocks the partition with STORE_BEHIND until the consumer seeks back, even if onUncommittable returns 'commit'", async () => {
+    test("blocks the partition with STORE_BEHIND until the consumer seeks back, even if onUncommittable returns 'commit'", async () => {
       const { deliver, change, stored, warnings } = await setUp({ onUncommittable: () => 'commit' });
       await change('UPDATE sendonce_dedup_offsets SET next_offset = 4');
       const blocked = { code: 'PARTITION_BLOCKED', cause: { code: 'STORE_BEHIND', expected: 8n, stored: 4n } };
@@ -53,7 +53,7 @@ describe.each(['eachMessage', 'eachBatch'] as const)(
       ['UPDATE sendonce_dedup_offsets SET next_offset = 4', '4'],
       ['DELETE FROM sendonce_dedup_offsets', '3'],
     ])(
-      'the adapter rewinds the partition to the lost events by calling the function given as `seek` (loss simulated by: %s)',
+      'calls its `seek` option to rewind the partition to the lost events (loss simulated by "%s")',
       async (sql, offset) => {
         const positions: unknown[] = [];
         const { deliver, change, stored } = await setUp({ seek: (position) => positions.push(position) });

@@ -24,7 +24,7 @@ test.for<[string, string, unknown, unknown]>([
   ['differ in private fields', 'conflict', new Opaque(1), new Opaque(2)],
   ['contain a circular reference', 'conflict', circular, circular],
 ])(
-  'when two events have the same idempotency key, different bytes, and decoded values that %s, the second is a %s',
+  'when an event is resent with different bytes, and the two decoded values %s, the deduplicator reports a %s',
   async ([, status, first, second]) => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key: () => 'k' });
     await dedup.process({ topic: 't', value: Buffer.of(1), decodedValue: first }, () => {});
@@ -63,9 +63,9 @@ test.for<[string, string, unknown, unknown, number?]>([
   ['a new field with a value', 'conflict', { a: 1 }, { a: 1, b: 1 }],
   ['a field that became empty', 'conflict', { a: 1 }, { a: 0 }],
   ['one empty field in place of another', 'conflict', { a: 0 }, { b: 0 }],
-  ['0 in place of null, under the same schema,', 'conflict', { a: null }, { a: 0 }, 1],
+  ['0 in place of null under the same schema', 'conflict', { a: null }, { a: 0 }, 1],
 ])(
-  'the deduplicator reports a schema-registry event that is resent with %s as a %s',
+  'when an event in schema-registry format is resent with %s, the deduplicator reports a %s',
   async ([, status, first, second, schema = 2]) => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key: () => 'k' });
     await dedup.process({ topic: 't', value: Buffer.of(0, 0, 0, 0, 1, 1), decodedValue: first }, () => {});
@@ -79,7 +79,7 @@ test.for<[string, string]>([
   ['\0\0\0\0\x02{"a":9007199254740993,"b":null}', 'conflict'],
   ['{"a":9007199254740992,"b":null}', 'conflict'],
 ])(
-  'when the JSON value {"a":9007199254740992} was handled with a schema-registry prefix and is resent as %j, the deduplicator reports a %s',
+  'the deduplicator ignores a new null field only in schema-registry JSON, and compares large integers exactly (resent value: %j; outcome: %s)',
   async ([value, status]) => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key: () => 'k' });
     await dedup.process({ topic: 't', value: '\0\0\0\0\x01{"a":9007199254740992}' }, () => {});

@@ -47,7 +47,7 @@ test('a Metadata response is decoded into brokers, topic IDs, topic errors, and 
   });
 });
 
-test('the transport throws a retriable error, instead of reporting topics as unknown, when a Metadata response looks like that of a starting broker (no controller or no brokers)', () => {
+test('when a starting broker’s Metadata response lacks a controller or brokers, the transport throws a retriable error instead of reporting topics as unknown', () => {
   const brokers = [{ nodeId: 2, host: 'h', port: 9092 }];
   const topics = [{ errorCode: 3, name: 'x' }];
   for (const starting of [

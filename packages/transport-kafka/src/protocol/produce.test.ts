@@ -91,7 +91,7 @@ describe('a produce request', () => {
     expect(versionOf(requestWithIds, 9)).toBe(9);
   });
 
-  test('carries the transactional ID, and uses at most Produce v11 with version 1 of Kafka’s transaction protocol', () => {
+  test('carries the transactional ID, and is limited to Produce v11 unless the transaction uses Kafka’s newer transaction protocol (KIP-890)', () => {
     const inTransaction = (version: 1 | 2): ProduceRequest => ({
       ...requestWithIds,
       transaction: { transactionalId: 'billing-1', version },
@@ -178,7 +178,7 @@ describe('an invalid produce response', () => {
     expect(() => of()).toThrow('0 of 1');
   });
 
-  test('the transport escapes control characters and masks the SASL password in the broker’s error message', () => {
+  test('when the response’s error message contains control characters and the SASL password, the transport escapes the characters and masks the password', () => {
     const partitionResponse = {
       index: 0,
       errorCode: 87,

@@ -32,7 +32,7 @@ describe('SASL mechanisms', () => {
     expect(await messages(sasl)).toEqual(['\0u\0p']);
   });
 
-  test('OAUTHBEARER sends the token with its extensions, and reports why the broker rejected it', async () => {
+  test('with OAUTHBEARER, the transport sends the token and its extensions, and reports the broker’s reason if the token is rejected', async () => {
     const sasl: SaslOptions = {
       mechanism: 'oauthbearer',
       oauthBearerProvider: async () => ({ value: 'jwt', extensions: { logicalCluster: 'lkc-1' } }),
@@ -53,7 +53,7 @@ describe('SASL mechanisms', () => {
     return bytes;
   };
 
-  test('a custom KafkaJS mechanism works unchanged, with length-prefixed messages', async () => {
+  test('a custom mechanism written for KafkaJS can exchange its length-prefixed messages with the broker', async () => {
     const reported: unknown[] = [];
     const mechanism: Mechanism = {
       mechanism: 'AWS_MSK_IAM',
@@ -72,7 +72,7 @@ describe('SASL mechanisms', () => {
     expect(reported).toEqual(['well', undefined]);
   });
 
-  test('a custom mechanism that omits the length prefix fails with an error that says so', async () => {
+  test('when a custom mechanism omits a message’s 4-byte length prefix, the login fails with an error that says so', async () => {
     const forgetful: SaslPlugIn = {
       mechanism: 'X',
       authenticationProvider: ({ saslAuthenticate }) => ({

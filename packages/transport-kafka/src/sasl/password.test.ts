@@ -98,7 +98,7 @@ test('when the KafkaTransportOptions type is used without a type argument, sasl.
   expectTypeOf<Extract<KafkaTransportOptions['sasl'], { username: string }>['password']>().toEqualTypeOf<string>();
 });
 
-test('a function whose types allow only a string as sasl.password is assignable to the type of createKafkaTransport or readKafkaSettings', () => {
+test('TypeScript accepts a substitute for createKafkaTransport or readKafkaSettings even if the substitute’s types allow only a string as sasl.password', () => {
   expectTypeOf((options: KafkaTransportOptions) => createKafkaTransport(options)).toExtend<
     typeof createKafkaTransport
   >();

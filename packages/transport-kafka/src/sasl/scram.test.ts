@@ -44,7 +44,7 @@ describe('SCRAM', () => {
   const withIterations = (count: number) => challenge.replace('4096', String(count));
 
   test.each([1, minIterations - 1, maxIterations + 1, 2 ** 31 - 1])(
-    'a challenge that demands %d iterations is refused before any hashing',
+    'the transport refuses a broker’s challenge whose iteration count (%d) is outside the allowed range',
     async (count) => {
       await expect(exchange(withIterations(count), `v=${signature}`)).rejects.toThrow(
         `requires ${count} SCRAM iterations`,
@@ -63,7 +63,7 @@ describe('SCRAM', () => {
     ['no salt', `r=${bothNonces},s=,i=4096`, 'is malformed'],
     ['an invalid iteration count', challenge.replace('4096', '4096e9'), 'is malformed'],
     ['no content', '', 'is malformed'],
-  ])('a challenge with %s is refused', async (_, first, message) => {
+  ])('the transport refuses a broker’s challenge that has %s', async (_, first, message) => {
     await expect(exchange(first, `v=${signature}`)).rejects.toThrow(message);
   });
 

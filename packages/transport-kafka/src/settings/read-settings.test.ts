@@ -150,7 +150,7 @@ test('readKafkaSettings reads the file that KAFKA_PROPERTIES_FILE names, and fai
   );
 });
 
-test('a properties file over 1 MB is refused', () => {
+test('readKafkaSettings refuses a properties file over 1 MB', () => {
   const padded = (bytes: number): string => `bootstrap.servers=${brokers}\n`.padEnd(bytes, '# comment\n');
   expect(read(padded(1_000_000)).brokers).toBe(brokers);
   expect(() => read(padded(1_000_001))).toThrow('file names a file of more than 1 MB');

@@ -63,7 +63,7 @@ async function start() {
   };
 }
 
-test('a new connection uses the renewed certificate files that the KAFKA_SSL variables name', async () => {
+test('after the files at KAFKA_SSL_CERT and KAFKA_SSL_KEY are renewed, a new connection uses the new certificate', async () => {
   const { save, fromVariables, nameSeen, warnings } = await start();
   const settings = fromVariables({ KAFKA_SSL_CA: broker.cert.replaceAll('\n', '\\n') });
   expect(await nameSeen(settings)).toBe('first');
@@ -132,9 +132,13 @@ test.for<[string, Record<string, string | null>, string]>([
   ['a missing file', { key: null }, 'KAFKA_SSL_KEY cannot be read (ENOENT)'],
   ['an empty file', { cert: '' }, 'KAFKA_SSL_CERT is empty or incomplete'],
   ['half a private key', { cert: third.cert, key: third.key.slice(0, 99) }, 'KAFKA_SSL_KEY is empty or incomplete'],
-  ['half a chain', { cert: second.cert + first.cert.slice(0, 99) }, 'KAFKA_SSL_CERT is empty or incomplete'],
+  [
+    'half a certificate chain',
+    { cert: second.cert + first.cert.slice(0, 99) },
+    'KAFKA_SSL_CERT is empty or incomplete',
+  ],
   ['a new certificate beside the old private key', { cert: third.cert }, 'KAFKA_SSL_CERT and KAFKA_SSL_KEY'],
-  ['a private key of another kind', { key: createIdentity('a', undefined, 'ed25519').key }, 'does not match'],
+  ['a private key of a different algorithm', { key: createIdentity('a', undefined, 'ed25519').key }, 'does not match'],
   ['half a CA bundle', { ca: third.cert + broker.cert.slice(0, 99) }, 'KAFKA_SSL_CA is empty or incomplete'],
   ['a CA bundle that ends within a BEGIN line', { ca: `${third.cert}-----BE` }, 'KAFKA_SSL_CA is empty or incomplete'],
   ['a damaged CA', { ca: broker.cert.replace(/\n.{8}/, '\nAAAAAAAA') }, 'KAFKA_SSL_CA cannot be used'],
@@ -201,7 +205,7 @@ test('a private key from a named pipe is read only at startup, and not again for
   expect(warnings).toEqual([]);
 });
 
-test('readKafkaSettings returns `ssl` as a plain object with the TLS files’ contents, which still works after a program copies, freezes or changes it', async () => {
+test('a program can copy, freeze or change the `ssl` object that readKafkaSettings returns, and still connect with that object', async () => {
   const { save, fromVariables, nameSeen, warnings } = await start();
   const [frozen, changed] = [fromVariables(), fromVariables()];
   Object.freeze(frozen.ssl);
