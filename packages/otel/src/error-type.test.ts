@@ -29,22 +29,33 @@ describe('the error.type attribute', () => {
     [new TypeError('…'), null, 'TypeError'],
     ['account 4711', null, '_OTHER'],
     [undefined, null, '_OTHER'],
-  ])('when the error is %s and the broker’s last error code is %s, error.type is %s', (error, response, expected) => {
-    expect(errorTypeOf(error, response)).toBe(expected);
-  });
+  ])(
+    'when the error is “%s” and the broker’s last error code is %s, error.type is “%s”',
+    (error, response, expected) => {
+      expect(errorTypeOf(error, response)).toBe(expected);
+    },
+  );
 
   test.each<[string, unknown, string]>([
-    ['an error of pg', violation, '23505'],
-    ['a SQLSTATE with a letter', errorWith({ name: 'error', code: '40P01' }), '40P01'],
-    ['a subclass without a name', instanceOf('CardExpired'), 'CardExpired'],
-    ['a subclass with a cause', instanceOf('CardExpired', { cause: violation }), 'CardExpired'],
-    ['a class that esbuild renamed', instanceOf('_CardExpired'), 'CardExpired'],
-    ['a class that Rollup renamed', instanceOf('CardExpired$1'), 'CardExpired'],
-    ['a minified class', instanceOf('Xt'), 'Error'],
-    ['a minified class with a cause', instanceOf('Xt', { name: 'Xt', cause: refused }), 'ECONNREFUSED'],
-    ['a failed fetch', new TypeError('fetch failed', { cause: refused }), 'ECONNREFUSED'],
-    ['a wrapped failed fetch', new Error('…', { cause: new TypeError('…', { cause: refused }) }), 'ECONNREFUSED'],
-    ['a wrapped subclass', new Error('…', { cause: instanceOf('CardExpired') }), 'CardExpired'],
+    ['a pg error', violation, '23505'],
+    ['a pg error whose SQLSTATE contains a letter', errorWith({ name: 'error', code: '40P01' }), '40P01'],
+    ['an Error subclass that sets no name', instanceOf('CardExpired'), 'CardExpired'],
+    ['an Error subclass with a cause', instanceOf('CardExpired', { cause: violation }), 'CardExpired'],
+    ['an Error subclass that esbuild renamed', instanceOf('_CardExpired'), 'CardExpired'],
+    ['an Error subclass that Rollup renamed', instanceOf('CardExpired$1'), 'CardExpired'],
+    ['an Error subclass with a minified name', instanceOf('Xt'), 'Error'],
+    [
+      'an Error subclass with a minified name and a cause',
+      instanceOf('Xt', { name: 'Xt', cause: refused }),
+      'ECONNREFUSED',
+    ],
+    ['the TypeError of a failed fetch()', new TypeError('fetch failed', { cause: refused }), 'ECONNREFUSED'],
+    [
+      'a plain Error caused by a failed fetch()',
+      new Error('…', { cause: new TypeError('…', { cause: refused }) }),
+      'ECONNREFUSED',
+    ],
+    ['a plain Error caused by an Error subclass', new Error('…', { cause: instanceOf('CardExpired') }), 'CardExpired'],
     ['a pg error that Drizzle wrapped', instanceOf('DrizzleQueryError', { cause: violation }), '23505'],
     [
       'a pg error that TypeORM wrapped',
@@ -58,9 +69,12 @@ describe('the error.type attribute', () => {
     ['a class instance that is not an Error', new (class Declined {})(), 'Declined'],
     ['an error that is its own cause', circular, 'Error'],
     ['a revoked proxy', revoked.proxy, '_OTHER'],
-  ])('for %s, error.type is the most specific code or class name available', (_, error, expected) => {
-    expect(errorTypeOf(error)).toBe(expected);
-  });
+  ])(
+    'is the most specific code or class name in the thrown value or its causes, or else _OTHER (thrown: %s)',
+    (_, error, expected) => {
+      expect(errorTypeOf(error)).toBe(expected);
+    },
+  );
 
   test.each<[unknown, string]>([
     [errorWith({ code: 'P2002', cause: violation }), 'P2002'],
@@ -71,7 +85,7 @@ describe('the error.type attribute', () => {
     [{ name: 'TimeoutError' }, 'TimeoutError'],
     [{ name: 'NotFound', status: 404 }, 'NotFound'],
   ])(
-    "when an error (%s) has a specific code or name of its own, error.type is that value, '%s', whatever the error’s cause",
+    'for the error “%s”, error.type is the error’s own specific code or name, “%s”, regardless of any cause',
     (error, expected) => {
       expect(errorTypeOf(error)).toBe(expected);
     },
@@ -84,7 +98,7 @@ describe('the error.type attribute', () => {
     [new Error('…', { cause: { name: 'Ann', code: 'SUMMER25' } }), 'Error'],
     [new Error('…', { cause: 'Annabel' }), 'Error'],
   ])(
-    "when a thrown value (%j) or its cause is application data, error.type is '%s', not a name or code from that data",
+    'never takes a name or code from application data that is thrown or given as a cause (thrown: %j, error.type: %s)',
     (error, expected) => {
       expect(errorTypeOf(error)).toBe(expected);
     },

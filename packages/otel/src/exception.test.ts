@@ -20,7 +20,7 @@ describe('the exception that is recorded on a span', () => {
   );
 
   test.each<[string, () => unknown]>([
-    ['a cause', () => new Error('Failed', { cause: new Error('No ann@example.com') })],
+    ['an error’s cause', () => new Error('Failed', { cause: new Error('No ann@example.com') })],
     ['a member of an AggregateError', () => new AggregateError([new Error('No ann@example.com')])],
     ['a message line that looks like a stack frame', () => new Error('Failed\n    at ann@example.com')],
     [
@@ -29,7 +29,7 @@ describe('the exception that is recorded on a span', () => {
     ],
     ['a thrown string', () => 'No ann@example.com'],
     ['a thrown object', () => ({ to: 'ann@example.com' })],
-  ])('the redact function also removes sensitive text from %s', async (_, create) => {
+  ])('omits text that the redact function removes, even when that text is in %s', async (_, create) => {
     const text = JSON.stringify(await exceptionOf(create(), redact));
     expect(text).toContain('[address]');
     expect(text).not.toContain('ann@');
@@ -52,7 +52,7 @@ describe('the exception that is recorded on a span', () => {
     },
   );
 
-  test('when a cause’s stack was appended to error.stack, the recorded stack trace omits the cause’s message, even a line that looks like a stack frame', async () => {
+  test('when the application appends a cause’s stack to error.stack, the recorded stack trace omits message lines that only look like stack frames', async () => {
     const error = new Error('Cannot save');
     error.stack += `\nCaused by: ${new Error('Leave it\n    at the back door').stack}`;
     expect((await exceptionOf(error, redact)).stacktrace).not.toContain('back door');

@@ -23,7 +23,7 @@ describe('telemetry that fails', () => {
     ['a tracer provider that throws', { tracerProvider: { getTracer: boom } }],
     ['a propagator that throws', { propagator: { inject: boom, extract: boom, fields: boom } }],
     [
-      'a propagator that injects nonsense',
+      'a propagator that injects a header whose name and value are not strings',
       {
         propagator: {
           ...w3c,
@@ -98,7 +98,7 @@ describe('telemetry that is switched off and on', () => {
     expect(spans.ended).toHaveLength(spans.started);
   });
 
-  test('OpenTelemetry’s registerInstrumentations() gives the telemetry its tracer provider, and the function that it returns disables the telemetry', async () => {
+  test('OpenTelemetry’s registerInstrumentations() sets the telemetry’s tracer provider, and returns a function that disables the telemetry', async () => {
     const { tracerProvider, spans } = observed();
     const telemetry = createTelemetry({ propagator: w3c, ...everySpan });
     const unload = registerInstrumentations({ instrumentations: [telemetry], tracerProvider });
@@ -137,7 +137,7 @@ describe('sensitive data and cardinality in producer telemetry', () => {
     [() => undefined, undefined],
     [() => 7 as never, undefined],
   ])(
-    'the keyAttribute option decides whether and how the send span shows the record key (keyAttribute: %s)',
+    'the send span shows the record key as text, as a hash, as a function’s result or not at all, depending on the option (keyAttribute: %s)',
     async (keyAttribute, shown) => {
       const { producer, runtime, spans, tracerProvider } = await bench({ telemetry: { keyAttribute } });
       watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));

@@ -34,7 +34,7 @@ async function startProducer() {
 }
 
 describe('an OpenTelemetry SDK that is registered late, shut down, or absent', () => {
-  test('without an SDK, sends work and records get no trace headers', async () => {
+  test('without an SDK, every send succeeds, and records get no trace headers', async () => {
     const { cluster, producer, send } = await startProducer();
     await Promise.all(Array.from({ length: 100 }, send));
     await producer.close();

@@ -32,7 +32,7 @@ async function sentHeaders(
   return value!.headers.map(([name, bytes]) => [String(name), bytes === null ? null : String(bytes)]);
 }
 
-describe('the trace headers of a sent record', () => {
+describe('trace headers on sent records, and suppression of tracing', () => {
   test('the traceparent header identifies the record’s send span', async () => {
     const all = await bench();
     const headers = await sentHeaders(all, () =>
@@ -42,7 +42,7 @@ describe('the trace headers of a sent record', () => {
     expect(headers).toEqual([['traceparent', `00-${id}-${spanId}-01`]]);
   });
 
-  test('the producer adds trace headers after the caller’s headers, keeps their order and repeated names, and does not modify the caller’s object', async () => {
+  test('the producer sends the caller’s headers unchanged, followed by the trace headers, without modifying the caller’s record object', async () => {
     const all = await bench();
     const headers: RecordHeaders = Object.freeze([
       ['b', '1'],
@@ -139,7 +139,7 @@ describe('the trace headers of a sent record', () => {
     ['all zero', [['traceparent', `00-${'0'.repeat(32)}-${'0'.repeat(16)}-01`]]],
     ['huge', [['traceparent', `00-${'a'.repeat(100_000)}`]]],
     [
-      'repeated',
+      'given twice with different values',
       [
         ['traceparent', supplied],
         ['traceparent', supplied.replace('b7', 'b8')],
@@ -163,7 +163,7 @@ describe('the trace headers of a sent record', () => {
   );
 });
 
-describe('trace header propagation', () => {
+describe('HeaderPropagation, which reads and writes a record’s trace headers,', () => {
   beforeEach(useContexts);
   let conflicts = 0;
   const headers = new HeaderPropagation(w3c, () => conflicts++);
@@ -172,14 +172,14 @@ describe('trace header propagation', () => {
   });
 
   test.each([
-    ['an object of text', { traceparent: supplied }],
-    ['an object of buffers', { traceparent: Buffer.from(supplied) }],
-    ['a map', new Map([['traceparent', supplied]])],
-    ['a map with buffers for names', new Map([[Buffer.from('traceparent'), Buffer.from(supplied)]])],
-    ['pairs', [['traceparent', Buffer.from(supplied)]] as [string, Buffer][]],
-    ['one object per header', [{ other: 'x' }, { traceparent: supplied }]],
+    ['an object with string values', { traceparent: supplied }],
+    ['an object with Buffer values', { traceparent: Buffer.from(supplied) }],
+    ['a Map', new Map([['traceparent', supplied]])],
+    ['a Map with Buffer keys', new Map([[Buffer.from('traceparent'), Buffer.from(supplied)]])],
+    ['[name, value] pairs', [['traceparent', Buffer.from(supplied)]] as [string, Buffer][]],
+    ['an array with one object per header', [{ other: 'x' }, { traceparent: supplied }]],
     [
-      'pairs with a repeated, identical traceparent',
+      '[name, value] pairs that contain the same traceparent twice',
       [
         ['traceparent', supplied],
         ['traceparent', supplied],

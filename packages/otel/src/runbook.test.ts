@@ -52,12 +52,12 @@ function after(cause: string): Promise<Collected> {
 }
 
 describe('docs/reference/runbook.md', () => {
-  test('every cause of failure that the page lists has a fault-injection scenario in this file, and vice versa', () => {
+  test('every cause of failure that the page lists has a fault-injection scenario, and vice versa', () => {
     expect([...new Set(rows.map(({ cause }) => cause))].sort()).toEqual(Object.keys(causes).sort());
   });
 
   test.each(rows.map((row) => [row.section, row.cause, row] as const))(
-    'for the section “%s”, injecting the fault “%s” produces the metric values that the page lists, which a healthy service does not produce',
+    'section “%s”, cause “%s”: the metrics show the listed symptoms when the test injects that fault, but not in a healthy service',
     async (_section, cause, { evidence }) => {
       expect(evidence.length).toBeGreaterThan(0);
       expect(evidence[0]!.stays0, 'the first piece must be something to see').toBe(false);

@@ -49,7 +49,7 @@ test('a deduplicator’s background queries to Postgres run with tracing suppres
   expect([...suppressed]).toEqual([true]);
 });
 
-test('the request that adds an event to the outbox, the relay’s send and the consumer’s handler share one trace, and the relay’s polling is not traced', async () => {
+test('an outbox event’s send and process spans join the trace of the request that added the event, and the relay’s polling is not traced', async () => {
   const { telemetry, tracerProvider, spans } = observed();
   const tracer = tracerProvider.getTracer('service');
   const suppressed = new Set<boolean>();

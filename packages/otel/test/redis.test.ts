@@ -8,7 +8,7 @@ import { everySpan, linksTo, observed, useContexts } from '../src/testkit/observ
 
 useContexts();
 
-test('when a consumer claims the next event in Redis before the current event has finished, a duplicate’s span still links to the span of its first copy', async () => {
+test('a duplicate’s span links to the original event’s span, even when the consumer claims idempotency keys in Redis one event ahead', async () => {
   await using service = await startRedis({ own: true });
   const redis = new Redis(service.url);
   onTestFinished(() => redis.disconnect());

@@ -49,7 +49,7 @@ describe('the recordExceptions option', () => {
     expect(() => createTelemetry({ recordExceptions: 'yes' as never })).toThrow(/recordExceptions/);
   });
 
-  test('with an asynchronous redact function, the span gets the redacted exception, dated at the time of the failure', async () => {
+  test('when the consumer’s redact function is asynchronous, the span gets the redacted exception with the timestamp of the failure', async () => {
     const { ended } = await consumed({ recordExceptions: true }, ({ wait }) => async (text, error) => {
       await wait(100);
       return redact(text, error);
@@ -77,7 +77,7 @@ describe('the recordExceptions option', () => {
     expect(textOf(ended)).not.toContain('account');
   });
 
-  test('when the redact function never resolves, closing the consumer ends the span without the error’s text', async () => {
+  test('when the consumer’s redact function never resolves, closing the consumer ends the failed attempt’s span without the error’s text', async () => {
     const { ended } = await consumed({ recordExceptions: true }, () => () => new Promise(() => {}));
     expect(ended.map(({ status, events }) => [status.message, events])).toEqual([['RangeError', []]]);
   });
@@ -95,7 +95,7 @@ describe('the recordExceptions option', () => {
     expect(withText.map(({ attributes }) => attributes['kafka.offset'])).toEqual([1, 1]);
   });
 
-  test('when a consumer passes no redact function to the telemetry hooks, a failed attempt’s span records no exception, even with recordExceptions: true', () => {
+  test('even with recordExceptions: true, the telemetry records no exception for a consumer that passes no redact function to the onConsumerStarted hook', () => {
     const { telemetry, spans } = observed({ recordExceptions: true });
     const health = () => ({ state: 'running', canHandle: true, partitions: [] });
     const message = { topic: 'payments', partition: 0, offset: 0n, key: null, value: null, headers: [] };

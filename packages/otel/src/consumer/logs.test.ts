@@ -47,7 +47,7 @@ const handle: ConsumerOptions['handle'] = ({ offset }, { attempt }) => (offset =
 const handleBatch: ConsumerOptions['handleBatch'] = (messages, context) =>
   Promise.all(messages.map(async (message) => handle(message, context)));
 
-describe('the span that is active when the consumer logs', () => {
+describe('correlating a consumer’s logs with traces', () => {
   test.each<[string, () => Partial<ConsumerOptions>]>([
     ['in order', () => ({ handle })],
     ['concurrently by record key', () => ({ handle, concurrency: 3 })],
@@ -56,14 +56,17 @@ describe('the span that is active when the consumer logs', () => {
       'in deduplicated batches',
       () => ({ handleBatch, dedup: createDeduplicator({ store: memoryStore(), namespace: 'ledger' }) }),
     ],
-  ])('when events are handled %s, a handler’s failure is logged in the failed attempt’s span', async (_, optionsOf) => {
-    const { attemptsOf, traced } = await linesOf(optionsOf);
-    expect(attemptsOf('SENDONCE_CONSUMER_TROUBLE')).toEqual(['1/1']);
-    // A hook that ran in the span would inherit its sampling decision and baggage.
-    expect(attemptsOf('message-failed')).toEqual([null, null]);
-    expect([...traced].filter((what) => !/batch-repeated|^SENDONCE_/.test(what))).toEqual([]);
-    expect(attemptsOf('trouble-ended')).toEqual([null]);
-  });
+  ])(
+    'when the consumer handles events %s, the failed attempt’s span is active while a handler’s failure is logged',
+    async (_, optionsOf) => {
+      const { attemptsOf, traced } = await linesOf(optionsOf);
+      expect(attemptsOf('SENDONCE_CONSUMER_TROUBLE')).toEqual(['1/1']);
+      // A hook that ran in the span would inherit its sampling decision and baggage.
+      expect(attemptsOf('message-failed')).toEqual([null, null]);
+      expect([...traced].filter((what) => !/batch-repeated|^SENDONCE_/.test(what))).toEqual([]);
+      expect(attemptsOf('trouble-ended')).toEqual([null]);
+    },
+  );
 
   test('with holdKeys: true, each failure is logged in the failed attempt’s span', async () => {
     const { attemptsOf } = await linesOf(() => ({ handle, holdKeys: true }));
@@ -82,7 +85,7 @@ describe('the span that is active when the consumer logs', () => {
     expect(attemptsOf('SENDONCE_CONSUMER_TROUBLE')).toEqual(['0/1']);
   });
 
-  test('when onFailure itself throws, the failure is logged in the failed attempt’s span', async () => {
+  test('even when onFailure throws too, the consumer logs the event’s failure in the failed attempt’s span', async () => {
     const { attemptsOf } = await linesOf(() => ({ handle, onFailure: fail }));
     expect(attemptsOf('SENDONCE_CONSUMER_TROUBLE')).toEqual(['1/1']);
   });

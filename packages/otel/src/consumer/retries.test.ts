@@ -31,15 +31,15 @@ const throughTopic = ({ producer }: GroupFixture): Partial<ConsumerOptions> => (
   onFailure: retryTopicsThenDeadLetter({ producer, topic: 'failed', delays: [{ topic: 'retry', afterMs: 1_000 }] }),
 });
 const forms: [string, (fixture: GroupFixture) => Partial<ConsumerOptions>][] = [
-  ['in order', () => ({ handle })],
-  ['concurrently by record key', () => ({ handle, concurrency: 4 })],
-  ['with holdKeys', () => ({ handle, holdKeys: true })],
-  ['through a retry topic', throughTopic],
+  ['one event at a time', () => ({ handle })],
+  ['concurrency: 4', () => ({ handle, concurrency: 4 })],
+  ['holdKeys: true', () => ({ handle, holdKeys: true })],
+  ['a retry topic', throughTopic],
 ];
 
-describe('a busy topic on which rootSpansPerSecond leaves most events untraced', () => {
+describe('on a busy topic where rootSpansPerSecond leaves most events untraced', () => {
   test.each(forms)(
-    'a retry is still traced, with the error type of its untraced first attempt (consuming %s)',
+    'an event’s retry gets a span that shows the error type of the untraced first attempt (consumer set-up: %s)',
     async (_, optionsOf) => {
       const spans = await busy(optionsOf);
       expect(spans).toMatchObject([retry, retry, retry]);
@@ -48,20 +48,20 @@ describe('a busy topic on which rootSpansPerSecond leaves most events untraced',
   );
 
   test.each(forms)(
-    'with recordExceptions: true, a retry’s span also has the error message of the event’s untraced first attempt (consuming %s)',
+    'with recordExceptions: true, a retry’s span shows the error message of the untraced first attempt (consumer set-up: %s)',
     async (_, optionsOf) => {
       const spans = await busy(optionsOf, { recordExceptions: true });
       expect(spans).toMatchObject(Array(3).fill({ 'sendonce.previous_error.message': 'no such account' }));
     },
   );
 
-  test('when recordExceptions is a function, the span of an event from a retry topic omits the earlier attempt’s error text, which is in the record’s headers', async () => {
+  test('when recordExceptions is a function, the telemetry does not copy the error message from a retry-topic record’s headers to the retry’s span', async () => {
     const spans = await busy(throughTopic, { recordExceptions: () => 'Hidden' });
     expect(spans).toMatchObject([retry, retry, retry]);
     expect(JSON.stringify(spans)).not.toContain('no such account');
   });
 
-  test('when a batch is retried because a few of its events failed, each failed event’s retry is traced, since the other events do not use up the tracing limit', async () => {
+  test('when a few events fail in a batch handler, the retry of each failed event gets a span', async () => {
     const spans = await busy(() => ({
       handleBatch: (messages, context) => void messages.map((message) => handle(message, context)),
     }));
@@ -79,7 +79,7 @@ describe('a busy topic on which rootSpansPerSecond leaves most events untraced',
   });
 });
 
-test('when a consumer has retried an event without trace headers, the next event’s span starts its own trace, and has no sendonce.retried attribute', async () => {
+test('when events have no trace headers, the event after a retried one starts its own trace and is not marked sendonce.retried', async () => {
   const { telemetry, spans } = observed();
   await inGroup(telemetry, async ({ producer, consume, wait }) => {
     await producer.sendBatch(['50', '51'].map((key) => ({ topic: 'payments', partition: 0, key, value: '1' })));
@@ -99,7 +99,7 @@ describe('failureInHeaders, which reads why an event was sent to a retry topic,'
     [{ 'delayed-error': 'error: duplicate key', 'delayed-error-code': '23505' }, '23505', 'duplicate key'],
     [{ 'delayed-error': 'Ann: no funds', 'delayed-error-code': 'user 7' }, '_OTHER', 'Ann: no funds'],
     [{ 'delayed-error': 'RangeError', 'delayed-error-code': null }, 'RangeError', 'RangeError'],
-  ])('reads the headers %j as the error type %s', (headers, type, text) => {
+  ])('given the headers %j, returns the error type “%s”', (headers, type, text) => {
     expect(failureInHeaders({ ...message, headers }, true)).toEqual({ type, message: text });
   });
 

@@ -8,7 +8,7 @@ function seriesOf(tally: Tally) {
   return series;
 }
 
-describe('metric cardinality limits', () => {
+describe('metric labels and their cardinality limits', () => {
   test('topics beyond the limit on distinct topic labels all get the label _other', () => {
     const topics = new BoundedLabel(2);
     expect(['a', 'b', 'c', 'a', 'd'].map((topic) => topics.of(topic))).toEqual(['a', 'b', '_other', 'a', '_other']);

@@ -59,7 +59,7 @@ describe('send metrics', () => {
     expect(points('sendonce.producer.batch.attempt_count')[0]!.value).toMatchObject({ count: 1, sum: 1 });
   });
 
-  test('when a send fails, the sent.messages counter counts the record with its error.type, and record.errors counts it with its delivery status', async () => {
+  test('a failed record counts in sent.messages, labelled with error.type, and in record.errors, labelled with the delivery status', async () => {
     const { producer, runtime, cluster, collect } = await bench({ producer: { deliveryTimeoutMs: 2_500 } });
     cluster.faults.loseRequest({ times: Number.POSITIVE_INFINITY });
     watch(producer.send(payment));
@@ -72,7 +72,7 @@ describe('send metrics', () => {
     expect(sum('sendonce.producer.resolutions', { 'sendonce.reason': 'delivery-timeout' })).toBe(1);
   });
 
-  test('records that are rejected before they enter a batch are counted as errors too', async () => {
+  test('a record that the producer rejects before batching counts as an error in both sent.messages and record.errors', async () => {
     const { producer, runtime, collect } = await bench({
       producer: { bufferMemory: 4_096, maxRequestSize: 4_096, batchSize: 4_096 },
     });

@@ -76,7 +76,7 @@ test('when a send times out waiting for a producer pool to create a producer, th
   expect(spans.one('send payments').duration).toEqual([0, 500e6]);
 });
 
-test('a producer pool counts one error for each send that is invalid, is aborted or meets a closed pool, and none for a failed partitionFor()', async () => {
+test('each send that a producer pool rejects counts once in the record.errors metric, but a failed partitionFor() does not count', async () => {
   const { pool, runtime, spans, collect } = coldPool(neverCreates);
   expect(() => pool.enqueue(payment)).toThrow('No producer is ready');
   watch(pool.send({ ...payment, value: 7 as never }));

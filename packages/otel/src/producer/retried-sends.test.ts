@@ -22,7 +22,7 @@ async function warm(options: Parameters<typeof bench>[0] = {}): Promise<Bench> {
 }
 
 describe('the spans of retried sends', () => {
-  test('when a batch is retried, each record’s send span shows the errors that caused the retries, the sequence number, the producer epoch and the trace ID of the attempt spans', async () => {
+  test('every send span of a retried batch shows the batch’s retry errors, base sequence number, producer epoch and trace ID', async () => {
     const all = await warm();
     all.cluster.faults.injectError(6, {}); // NOT_LEADER_OR_FOLLOWER
     all.cluster.faults.loseReply({ nth: 2, times: 2 });
@@ -65,7 +65,7 @@ describe('the spans of retried sends', () => {
     expect(await costOf('c', 'd')).toEqual(batchAndTwoSends);
   });
 
-  test('C8: when a send reaches its delivery timeout with a retry in flight, the attempt counts on its span and on its error both include that retry', async () => {
+  test('C8: when a send times out with a retry in flight, both the span and the error include that retry in the number of attempts', async () => {
     const all = await warm({ producer: { deliveryTimeoutMs: 1_600 } });
     all.cluster.faults.loseReply({ times: 2 });
     const sent = watch(inSpan(all.tracerProvider, 'late', () => all.producer.send(payment)));
@@ -112,7 +112,7 @@ describe('C9: producer epoch bumps in traces', () => {
     expect(all.telemetry.openSpans).toBe(0);
   });
 
-  test('when an epoch bump delays a partition’s sends or changes their sequence numbers, their spans show the bump’s reason, and the spans of sends to another partition do not', async () => {
+  test('an epoch bump’s reason appears on the spans of the sends that the bump delayed or renumbered, but not on those for another partition', async () => {
     const all = await bench({ cluster: { topics: { payments: {}, refunds: {} } }, producer: { batchSize: 1_024 } });
     request(all, 'warm-up');
     await all.runtime.advance(100);
@@ -138,7 +138,7 @@ describe('C9: producer epoch bumps in traces', () => {
     expect(all.spans.named('epoch_bump payments')).toEqual([]);
   });
 
-  test('a send that gets a new sequence number in an epoch bump has the bump’s reason on its span, even if the send times out before its next attempt', async () => {
+  test('when a send times out after an epoch bump changed its sequence number, the send span shows the bump’s reason', async () => {
     const backoff = { retryBackoffMs: 2_000, retryBackoffMaxMs: 2_000 };
     const all = await warm({ producer: { deliveryTimeoutMs: 1_200, ...backoff } });
     all.cluster.faults.injectError(45, { times: 2 }); // OUT_OF_ORDER_SEQUENCE_NUMBER
@@ -150,7 +150,7 @@ describe('C9: producer epoch bumps in traces', () => {
     });
   });
 
-  test('when a send times out without causing an epoch bump, a later, unrelated bump adds no epoch_bump span to its trace', async () => {
+  test('a timed-out send’s trace gets no epoch_bump span for a later bump that the timeout did not cause', async () => {
     const all = await warm({ producer: { deliveryTimeoutMs: 1_600 } });
     all.cluster.faults.loseReply();
     all.cluster.faults.delay({ nth: 2 }, { replyMs: 800 });

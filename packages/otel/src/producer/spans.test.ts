@@ -121,7 +121,7 @@ describe('spans of a send', () => {
     ]);
   });
 
-  test('the first attempt’s span starts when the attempt did, although the span is created only after its failure', async () => {
+  test('the first attempt’s span, which is created only once that attempt has failed, is backdated to the attempt’s start', async () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench();
     cluster.faults.loseRequest();
     watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
@@ -196,7 +196,7 @@ describe('spans of a send', () => {
     }
   });
 
-  test('a record that is rejected before it enters a batch has a failed span with the error type', async () => {
+  test('a record that the producer rejects before batching gets a failed send span with the error type', async () => {
     const { producer, spans, tracerProvider } = await bench({ producer: { maxRequestSize: 1_000 } });
     const sent = watch(
       inSpan(tracerProvider, 'POST /pay', () => producer.send({ ...payment, value: 'x'.repeat(2_000) })),
@@ -208,7 +208,7 @@ describe('spans of a send', () => {
     expect(span.attributes['error.type']).toBe('RECORD_TOO_LARGE');
   });
 
-  test('sendBatch and enqueue have a span for each record', async () => {
+  test('each record passed to sendBatch() or enqueue() gets its own send span', async () => {
     const { producer, runtime, spans, tracerProvider } = await bench();
     inSpan(tracerProvider, 'job', () => {
       watch(producer.sendBatch([payment, payment]));

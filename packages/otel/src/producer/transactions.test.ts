@@ -103,7 +103,7 @@ describe('spans of transactions', () => {
     expect(hasFailed(spans.one('send payments'))).toBe(false);
   });
 
-  test('a transaction gets no span in an unsampled trace, or outside any trace when rootSpansPerSecond is 0', async () => {
+  test('with rootSpansPerSecond: 0, a transaction that runs outside a sampled trace gets no span', async () => {
     const { run, spans, telemetry } = await bench({ rootSpansPerSecond: 0 });
     await context.with(unsampledContext(), () => run((tx) => tx.send(payment)));
     await run((tx) => tx.send(payment));

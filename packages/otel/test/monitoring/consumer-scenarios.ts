@@ -40,7 +40,7 @@ export const consumerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceMessagesSkipped'],
     panels: { 'Dead letters and skipped messages': [null, 3] },
   },
-  'the coordinator removes a member': {
+  'the group coordinator removes a consumer from its group': {
     async burst(process) {
       const consumer = await startConsumer(process);
       await process.world.wait(10_000);
@@ -68,12 +68,12 @@ export const consumerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceCallsUnsettled'],
     panels: {},
   },
-  'the store is unavailable': {
+  'the deduplication store is unavailable': {
     burst: ['Store unavailable'],
     alerts: ['SendonceDedupStoreErrors'],
     panels: { 'Store errors': [1] },
   },
-  'an idempotency key is reused': {
+  'an idempotency key is reused for different content': {
     burst: ['Key conflict'],
     alerts: ['SendonceDedupConflicts'],
     panels: { 'Messages by outcome': [perSecond(1)] },
@@ -93,7 +93,7 @@ export const consumerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceConsumerBlocked', 'SendonceConsumerLagGrowing'],
     panels: { Lag: [[1_150, 1_200]], Partitions: [2, 1, 0] },
   },
-  'a backlog is worked off': {
+  'a consumer catches up on a backlog': {
     start: (process) => startConsumer(process, { handle: () => process.world.wait(1_500) }),
     begin: (world) => sendFromOutside(world, Array(2_600).fill({ ...payment, partition: 0 })),
     alerts: [],
@@ -116,7 +116,7 @@ export const consumerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceKeysWaiting', 'SendonceWaitingMessageOld'],
     panels: { 'Waiting keys': [1], 'Oldest waiting message': [[13 * 3_600, 14 * 3_600]] },
   },
-  'a member keeps joining and leaving': {
+  'a consumer keeps joining and leaving its group': {
     async start(process) {
       const { world } = process;
       await startConsumer(process);
@@ -129,7 +129,7 @@ export const consumerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceRebalancesFrequent'],
     panels: { Rebalances: [[4, 10]] },
   },
-  'a sender sends each event twice': {
+  'a producer sends each event twice': {
     async start(process) {
       const { world } = process;
       await startConsumer(process, { dedup: deduplicator(process) });

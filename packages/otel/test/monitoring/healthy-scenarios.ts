@@ -26,7 +26,7 @@ export const healthyScenarios: Readonly<Record<string, Scenario>> = {
       'Queue time, p99': [[1e-6, 0.005]],
     },
   },
-  'an election takes forty seconds': {
+  'a leader election takes forty seconds': {
     async start(process) {
       const producer = await startProducer(process);
       process.repeat(2_000, () => producer.send({ ...payment, partition: 0 }));
@@ -38,7 +38,7 @@ export const healthyScenarios: Readonly<Record<string, Scenario>> = {
     alerts: [],
     panels: { 'Records sent': [about(0.5)] },
   },
-  'transactions commit': {
+  'Kafka transactions commit': {
     async start({ world, telemetry, own, repeat }) {
       const producer = own(
         await createProducer({ ...connected(world), transactionalId: 'billing', hooks: telemetry.producerHooks }),

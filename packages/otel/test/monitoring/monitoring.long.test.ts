@@ -30,7 +30,7 @@ async function expectToHold(series: readonly InputSeries[], checks: readonly Che
 }
 
 test.each(Object.entries(scenarios))(
-  'when %s, the Prometheus alerts and dashboard panels that the test scenario lists react, and no other alert fires',
+  'in the scenario “%s”, Prometheus fires exactly the expected alerts, and the dashboard shows the expected values',
   async (_name, scenario) => {
     const recordings = await play(scenario, db);
     await expectToHold(
@@ -48,7 +48,7 @@ const deadLetterAlertsAt = (minute: number, value: number): Check => ({
   exp_samples: [{ labels: '{}', value }],
 });
 
-test('when the exporter writes no target_info metric, the SendonceDeadLetters alert still fires only for new dead letters, across a restart and a failed scrape', async () => {
+test('even without a target_info metric, the SendonceDeadLetters alert fires only for new dead letters, not for a restart or a failed scrape', async () => {
   // Prometheus writes `up` for each scrape that succeeds, as the exporter writes `target_info`.
   const recordings = (await play(scenarios['events are dead-lettered']!, db)).map(({ address, scrapes }) => ({
     address,
@@ -63,7 +63,7 @@ test('when the exporter writes no target_info metric, the SendonceDeadLetters al
   ]);
 }, 300_000);
 
-test('SendonceDeadLetters does not fire again for one process’s old dead letters when a second process starts with the same instance label', async () => {
+test('the SendonceDeadLetters alert does not fire again for old dead letters when a second process starts with the same instance label', async () => {
   const [idle, failed] = await play(scenarios['events are dead-lettered']!, db);
   const sibling = { address: failed!.address, scrapes: new Map([...idle!.scrapes].filter(([minute]) => minute >= 20)) };
   await expectToHold(seriesOf([failed!, sibling], sameAddress), [

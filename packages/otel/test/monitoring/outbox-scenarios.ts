@@ -8,7 +8,7 @@ export const outboxScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceOutboxStopped'],
     panels: { Relays: [0, 0] },
   },
-  'one row is refused, and another’s topic is missing': {
+  'one outbox event has an invalid partition, and another’s topic is missing': {
     start: startRelay,
     async begin(world) {
       await addRow(world, { ...payment, partition: 9 });

@@ -6,7 +6,7 @@ const notEnoughReplicasAfterAppend = 20;
 const duplicateSequenceNumber = 46;
 
 export const producerScenarios: Readonly<Record<string, Scenario>> = {
-  'a leader moves': {
+  'a partition’s leader changes': {
     burst: ['Leader change'],
     alerts: [],
     panels: {
@@ -20,7 +20,7 @@ export const producerScenarios: Readonly<Record<string, Scenario>> = {
       'Producer IDs': [1, null],
     },
   },
-  'the producer recovers by itself': {
+  'the producer recovers from transient faults': {
     burst: [
       'Replicas lag after the append',
       'Oversized batches',
@@ -36,12 +36,12 @@ export const producerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceRecordsFailed'],
     panels: { 'Records failed': [1], 'Delivery status unknown': [1], Errors: [1], 'sendonce:error_ratio:rate5m': [1] },
   },
-  'the buffer is exhausted': {
+  'the producer’s buffer is full': {
     burst: ['Buffer exhausted'],
     alerts: ['SendonceRecordsFailed'],
     panels: { 'Rejected: buffer full': [1] },
   },
-  'a record fails without a callback': {
+  'a record that was enqueued without a callback fails': {
     burst: ['Unhandled failures'],
     alerts: ['SendonceRecordsFailed', 'SendonceUnheardFailures'],
     panels: { 'Unhandled failures': [1], 'Delivery status unknown': [0] },
@@ -51,17 +51,17 @@ export const producerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceDataLossSuspected', 'SendonceSequenceErrors'],
     panels: { 'Data loss suspected': [1], 'Sequence errors': [2], 'Epoch bumps': [1], Resolutions: [1] },
   },
-  'three sequence gaps stay below the threshold for epoch bumps': {
+  'sequence gaps cause three epoch bumps, too few for the epoch bump alert': {
     burst: Array<string>(3).fill('Sequence gap after a timeout'),
     alerts: ['SendonceRecordsFailed'],
     panels: { 'Epoch bumps': [3] },
   },
-  'four sequence gaps exceed the threshold for epoch bumps': {
+  'sequence gaps cause four epoch bumps, enough for the epoch bump alert': {
     burst: Array<string>(4).fill('Sequence gap after a timeout'),
     alerts: ['SendonceRecordsFailed', 'SendonceEpochBumps'],
     panels: { 'Epoch bumps': [4] },
   },
-  'a proxy repeats a request': {
+  'a proxy repeats a Produce request': {
     async burst(process) {
       const producer = await startProducer(process);
       process.world.cluster.faults.injectError(duplicateSequenceNumber, {}, { when: 'after' });
@@ -88,18 +88,18 @@ export const producerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: ['SendonceProducerStopped', 'SendonceRecordsFailed', 'SendonceSequenceErrors'],
     panels: { 'Producers stopped': [1] },
   },
-  'a commit gets no response': {
+  'a Kafka transaction’s commit gets no response': {
     burst: ['No commit response'],
     alerts: ['SendonceTransactionsUnknown'],
     panels: { Transactions: [perSecond(1)], 'Not committed': [1] },
   },
   'records have old timestamps': { burst: ['Old timestamps'], alerts: ['SendonceRetriesUnprotected'], panels: {} },
-  'each request has its own producer': {
+  'the application creates a producer for each request': {
     burst: ['One producer per request'],
     alerts: ['SendonceProducerChurn'],
     panels: { Producers: [null, 12] },
   },
-  'a process keeps many producers': {
+  'a process keeps many producers open': {
     start: (process) => Promise.all(Array.from({ length: 12 }, () => startProducer(process))),
     alerts: [],
     panels: { Producers: [12, null] },
@@ -122,7 +122,7 @@ export const producerScenarios: Readonly<Record<string, Scenario>> = {
       ],
     },
   },
-  'a quiet topic retries each batch': {
+  'the producer retries each batch of a low-traffic topic': {
     async start(process) {
       const producer = await startProducer(process);
       process.repeat(10_000, () => {
@@ -133,7 +133,7 @@ export const producerScenarios: Readonly<Record<string, Scenario>> = {
     alerts: [],
     panels: { 'Retry ratio': [about(0.5), about(0.5)] },
   },
-  'a broker takes 40 seconds, and the buffer fills': {
+  'a broker takes 40 seconds to respond, and the producer’s buffer fills': {
     async start(process) {
       const { world } = process;
       const transport = world.cluster.transport();
