@@ -66,8 +66,8 @@ function hold(key: string): Held {
   return { inHandler, finish, done };
 }
 
-describe('D8: while the Postgres store rotates its tables to expire old idempotency keys', () => {
-  it('when consumer A claims an idempotency key before a rotation and consumer B claims it during the rotation, B waits for A and reports a duplicate', async () => {
+describe('D8: the Postgres store’s table rotation, which expires old idempotency keys', () => {
+  it('a claim made during a rotation waits for an open claim of the same key from before the rotation, and the effect happens once', async () => {
     const before = hold('a');
     await before.inHandler.opened;
     await letTimePass();
@@ -80,7 +80,7 @@ describe('D8: while the Postgres store rotates its tables to expire old idempote
     expect(await effects()).toBe(1);
   });
 
-  it('when consumer A claims an idempotency key during a rotation and consumer B claims it after the rotation, B waits for A and reports a duplicate', async () => {
+  it('a claim made after a rotation waits for an open claim of the same key made during the rotation, and the effect happens once', async () => {
     await letTimePass();
     expect(await store.maintain()).toBe('overlap-begun');
     const before = hold('a');
@@ -108,7 +108,7 @@ describe('D8: while the Postgres store rotates its tables to expire old idempote
       expect((await consumer().process(messageOf(key), () => undefined)).status).toBe('duplicate');
   });
 
-  it('when a consumer’s host drops off the network in the middle of a rotation step, another consumer completes that step', async () => {
+  it('when a consumer drops off the network while it holds the rotation’s table lock, another consumer finishes the rotation', async () => {
     await letTimePass();
     expect(await store.maintain()).toBe('overlap-begun');
     await using host = await startVanishingHost([Number(new URL(service.url).port)]);
@@ -139,7 +139,7 @@ describe('D8: while the Postgres store rotates its tables to expire old idempote
     expect(step).toBe('advanced');
   });
 
-  it('a consumer that still writes to both the old and the new table sees a duplicate when another consumer has claimed the key in the new table alone', async () => {
+  it('during a rotation, a consumer reports a duplicate even if the key is only in the new table', async () => {
     await letTimePass();
     await store.maintain();
     const inOverlap = consumer();
@@ -173,7 +173,7 @@ describe('D8: while the Postgres store rotates its tables to expire old idempote
     expect(steps).toEqual([...rotation, ...rotation]);
   });
 
-  it('when either the database’s clock or the consumer’s clock jumps, but not both, the store still rotates only when a rotation is due', async () => {
+  it('the store starts a rotation only when it is due by both the database’s clock and the consumer’s clock', async () => {
     const dedup = consumer();
     await dedup.process(messageOf('a'), () => undefined);
     const week = 604_800_000;
@@ -201,7 +201,7 @@ describe('D8: while the Postgres store rotates its tables to expire old idempote
     ]);
   });
 
-  it('the store claims idempotency keys without a sequential scan, even if Postgres planned the queries while the tables were empty', async () => {
+  it('claims use the index throughout two rotations, even though Postgres planned their queries for empty tables', async () => {
     const dedup = consumer();
     const batch = (from: number) => Array.from({ length: 100 }, (_, index) => messageOf(`k${from + index}`));
     for (let generation = 0; generation < 2; generation++) {

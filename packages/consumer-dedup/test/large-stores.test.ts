@@ -15,7 +15,7 @@ async function search(store: DedupStore, namespace: string, hasTopicTenants = fa
   return (await store.findLegacyKeys!({ namespace, retentionMs: 3_600_000, scopedKey, decide: true, signal })).keys;
 }
 
-describe('the search of a large Postgres store for idempotency keys in the first release’s format (format 1, without a topic prefix)', () => {
+describe('detecting legacy idempotency keys (those without a topic prefix) in Postgres', () => {
   let postgres: PostgresService;
   let tables = 0;
   beforeAll(async () => {
@@ -39,7 +39,7 @@ describe('the search of a large Postgres store for idempotency keys in the first
   const ofTenants = (count: number) => Array.from({ length: count }, (_, index) => `orders/shop-${index}/1`);
 
   it.for(['!', 'orders', 'orders/', 'orders/0', 'orders/shop-10', 'orders0', 'orders/\\\0\xff', '\xff'])(
-    'finds the format 1 key %j among keys that have topic and tenant prefixes',
+    'the store finds one legacy key among keys with topic and tenant prefixes (legacy key: %j)',
     async (key) => {
       const { pool, table, store, add } = await open();
       await add('ledger', ['//1', 'orders//1', 'orders//\xff', 'orders/\\\xff/1', 'refunds//1', ...ofTenants(5)]);
@@ -51,7 +51,7 @@ describe('the search of a large Postgres store for idempotency keys in the first
   );
 
   it.for(['a', 'a/b/c'])(
-    'reports the format 1 key %j in a namespace that has it, but not in an empty namespace of the same table',
+    'the store reports a legacy key for its own namespace, but not for an empty namespace in the same table (key: %j)',
     async (key) => {
       const { store, add } = await open();
       for (const namespace of ['audit', 'ledger']) await add(namespace, [key]);
@@ -59,7 +59,7 @@ describe('the search of a large Postgres store for idempotency keys in the first
     },
   );
 
-  it('finds format 1 keys that two consumer groups have written since the last search, as after a rollback to the first release', async () => {
+  it('the store finds legacy keys that were written since it last checked, as after a downgrade of sendonce', async () => {
     const { pool, table, store, add } = await open();
     expect(await search(store, 'ledger')).toBe('absent');
     for (const namespace of ['audit', 'ledger']) await add(namespace, ['a']);
@@ -67,7 +67,7 @@ describe('the search of a large Postgres store for idempotency keys in the first
     expect(await search(store, 'ledger')).toBe('present');
   });
 
-  it("finds the unprefixed keys that a consumer group wrote with scope: 'namespace', even when another namespace has many tenants", async () => {
+  it("the store finds a legacy key written with scope: 'namespace', even when another namespace has many tenants", async () => {
     const { store, add } = await open();
     await add('audit', ofTenants(500));
     await search(store, 'audit', true);
@@ -76,23 +76,23 @@ describe('the search of a large Postgres store for idempotency keys in the first
     expect(await search(store, 'ledger')).toBe('present');
   });
 
-  it('finds a format 1 key that sorts after the keys of many tenants', async () => {
+  it('the store finds a legacy key that sorts after the keys of 500 tenants', async () => {
     const { store, add } = await open();
     await add('ledger', [...ofTenants(500), 'payment-1']);
     expect(await search(store, 'ledger', true)).toBe('present');
   });
 
   it.for([
-    ['the first release has set the tables up', "versions VALUES (1, now() - interval '1 day')"],
-    ['the previous search found such a key', "surveys VALUES ('ledger', true, now() - interval '1 day')"],
-  ])('when %s, finds the format 1 key “orders/x” among 500 current keys that look similar', async ([, row]) => {
+    ['sendonce’s first release created the tables', "versions VALUES (1, now() - interval '1 day')"],
+    ['the previous check found legacy keys', "surveys VALUES ('ledger', true, now() - interval '1 day')"],
+  ])('when %s, the store finds one legacy key among 500 similar prefixed keys', async ([, row]) => {
     const { pool, table, store, add } = await open();
     await add('ledger', [...ofTenants(500), 'orders/x']);
     await pool.query(`INSERT INTO ${table}_${row}`);
     expect(await search(store, 'ledger', true)).toBe('present');
   });
 
-  it('does not make later claims scan the whole table, or change the query planner settings that handlers see', async () => {
+  it('after the store has checked for legacy keys, claims do not scan the table, and handlers see unchanged query planner settings', async () => {
     const { pool, table, store } = await open();
     await using dedup = createDeduplicator({ store, namespace: 'ledger' });
     await pool.query(`VACUUM ANALYZE ${table}_keys_0`);
@@ -109,7 +109,7 @@ describe('the search of a large Postgres store for idempotency keys in the first
   });
 });
 
-describe('the search of a large Redis store for idempotency keys in the first release’s format (format 1, without a topic prefix)', () => {
+describe('detecting legacy idempotency keys (those without a topic prefix) in a large Redis database', () => {
   async function open() {
     const server = await startRedis({ own: true });
     const client = new Redis(server.url);
@@ -121,14 +121,14 @@ describe('the search of a large Redis store for idempotency keys in the first re
     return { client, store: redisStore({ client }) };
   }
 
-  it('finds a single format 1 key, even after another namespace’s search found none', async () => {
+  it('the store finds a namespace’s only legacy key, even after it found none in another namespace', async () => {
     const { client, store } = await open();
     await client.set('sendonce:bücher\0a', 'D');
     expect([await search(store, 'audit'), await search(store, 'bücher')]).toEqual(['absent', 'present']);
   });
 
   it.for(['+script', '-script'])(
-    'works for a Redis user who may not run PEXPIRE, whether or not SCRIPT is allowed (ACL rule: %s)',
+    'the store can report that there are no legacy keys even if the Redis user may not run PEXPIRE (other ACL rule: %s)',
     async (rule) => {
       const { client, store } = await open();
       await client.acl('SETUSER', 'default', '-pexpire', rule);
@@ -136,7 +136,7 @@ describe('the search of a large Redis store for idempotency keys in the first re
     },
   );
 
-  it("after a group changes scope from 'namespace' to 'topic', the deduplicator still skips its handled events, even if the store had earlier searched another group’s keys", async () => {
+  it("after scope changes from 'namespace' to 'topic', the deduplicator skips an already handled event, even if an earlier check found no legacy keys", async () => {
     const { store } = await open();
     await search(store, 'audit');
     const handledWith: string[] = [];
@@ -147,7 +147,7 @@ describe('the search of a large Redis store for idempotency keys in the first re
     expect([handledWith, await search(store, 'ledger')]).toEqual([['namespace'], 'present']);
   });
 
-  it('finds a newly written format 1 key if an earlier search saw the first release’s Lua script in Redis, even after SCRIPT FLUSH', async () => {
+  it('once the store has seen the Lua script of sendonce’s first release in Redis, it finds newly written legacy keys, even after SCRIPT FLUSH', async () => {
     const { client, store } = await open();
     await search(store, 'audit');
     const script = await readFile(new URL('fixtures/format-1-claim.json', import.meta.url), 'utf8');

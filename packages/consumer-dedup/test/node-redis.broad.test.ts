@@ -15,7 +15,7 @@ it('when a node-redis client and an ioredis client have the same keyPrefix, thei
   expect(await deduplicatorOf(closing(new Redis(redis.url))).process(['a'])).toEqual(['processed']);
 });
 
-it('given an unconnected node-redis client, the store’s ping() fails with advice to call connect(), and the store works after that call', async () => {
+it('given an unconnected node-redis client, the store’s ping() rejects with advice to call connect(), and events are processed once the client connects', async () => {
   await using redis = await startRedis({ own: true });
   const client = closing(createClient({ url: redis.url }).on('error', () => {}));
   const { store, process } = deduplicatorOf(client);
@@ -37,7 +37,7 @@ it('after a Redis failover, the store connects to the new primary with the user 
   await client.disconnect();
 });
 
-it('the store closes the extra connection that it opened after a failover when the application’s node-redis client disconnects for good', async () => {
+it('when the application’s node-redis client disconnects for good, the store closes the extra connection that it opened after a failover', async () => {
   await using redis = await startManagedRedis();
   const client = await nodeRedis(createClient, { socket: { reconnectStrategy: false } })(redis.url);
   await redis.promote('demoted').then(redis.moveAddress);

@@ -117,16 +117,16 @@ const recipes: Readonly<Record<string, Bridge<HandlerClient>>> = {
 
 const bridges: Readonly<Record<string, Bridge<pg.PoolClient>>> = {
   ...recipes,
-  'Drizzle on the bare client': (client, work) => work(drizzleOrm(drizzle(client))),
+  'Drizzle without transactionPool()': (client, work) => work(drizzleOrm(drizzle(client))),
 };
 
 const decline = (): Promise<never> => Promise.reject(new Error('declined'));
 
-describe.each(Object.entries(bridges))('D3: a handler that writes through %s', (_, bridge) => {
+describe.each(Object.entries(bridges))('D3: when a handler writes through %s', (_, bridge) => {
   const bookWith = (work: (orm: Orm, leg: (name: string) => Leg) => Promise<unknown>) =>
     book(ledger, ({ client, run }) => bridge(client, (orm) => work(orm, (leg) => ({ run, leg }))));
 
-  it('commits its two writes together with the idempotency key, or commits nothing if it throws between them', async () => {
+  it('the store commits both of the handler’s writes with the idempotency key, or nothing if the handler throws between the writes', async () => {
     const pay = (between: () => unknown) =>
       bookWith(async (orm, leg) => {
         await orm.transaction((tx) => tx.write(leg('debit')));
@@ -137,7 +137,7 @@ describe.each(Object.entries(bridges))('D3: a handler that writes through %s', (
     expect(await pay(() => undefined)).toEqual(committed('credit', 'debit'));
   });
 
-  it('keeps its other writes when an inner transaction fails', async () => {
+  it('a failed inner transaction does not undo the handler’s other writes', async () => {
     const booked = await bookWith(async (orm, leg) => {
       await orm.write(leg('debit'));
       await expect(orm.transaction((tx) => tx.write(leg('fee')).then(decline))).rejects.toThrow('declined');
@@ -147,12 +147,12 @@ describe.each(Object.entries(bridges))('D3: a handler that writes through %s', (
     expect(booked).toEqual(committed('credit', 'debit'));
   });
 
-  it('commits its concurrent writes together', async () => {
+  it('the store commits the handler’s concurrent writes together', async () => {
     const booked = await bookWith((orm, leg) => Promise.all([orm.write(leg('debit')), orm.write(leg('credit'))]));
     expect(booked).toEqual(committed('credit', 'debit'));
   });
 
-  it('commits its writes even when a concurrent handler fails and is rolled back', async () => {
+  it('the store commits the handler’s writes even though a concurrent handler throws and is rolled back', async () => {
     const bothWrote = latch();
     let written = 0;
     const pay = (end: () => unknown) =>
@@ -169,7 +169,7 @@ describe.each(Object.entries(bridges))('D3: a handler that writes through %s', (
     ]);
   });
 
-  it('fails with STORE_UNAVAILABLE and commits nothing if the connection dies between two writes', async () => {
+  it('a connection lost between two writes fails the event with STORE_UNAVAILABLE, and nothing is committed', async () => {
     const booked = await bookWith((orm, leg) =>
       orm.transaction(async (tx) => {
         await tx.write(leg('debit'));
@@ -180,7 +180,7 @@ describe.each(Object.entries(bridges))('D3: a handler that writes through %s', (
     expect(booked).toEqual(nothing('store: STORE_UNAVAILABLE'));
   });
 
-  it('is run again after a serialization failure', async () => {
+  it('the deduplicator runs the handler again after a serialization failure', async () => {
     let calls = 0;
     const booked = await bookWith((orm, leg) =>
       orm.transaction(async (tx) => {
@@ -191,7 +191,7 @@ describe.each(Object.entries(bridges))('D3: a handler that writes through %s', (
     expect([booked, calls]).toEqual([committed('debit'), 2]);
   });
 
-  it('cannot write after it has returned', async () => {
+  it('a write made after the handler has returned rejects, because the transaction has ended', async () => {
     const late: (() => Promise<unknown>)[] = [];
     await bookWith(async (orm, leg) => late.push(() => orm.write(leg('late'))));
     const error = (await late[0]!().catch((caught: unknown) => caught)) as Error;
@@ -199,8 +199,8 @@ describe.each(Object.entries(bridges))('D3: a handler that writes through %s', (
   });
 });
 
-describe.each(Object.entries(recipes))('D3: a handler that writes through %s on PGlite', (_, recipe) => {
-  it('commits its writes together with the idempotency key, except for those of an inner transaction that failed', async () => {
+describe.each(Object.entries(recipes))('D3: when a handler writes through %s on PGlite', (_, recipe) => {
+  it('the store commits the handler’s writes with the idempotency key, but not the writes of a failed inner transaction', async () => {
     const pay = (end: () => unknown) =>
       book(liteLedger, ({ client, run }) =>
         recipe(client, async (orm) => {
@@ -225,15 +225,15 @@ describe('PGlite compared with pg', () => {
     '2024-02-29 10:00+02'::timestamptz AS instant, '{"a":[1]}'::jsonb AS json, '{a,"b c"}'::text[] AS texts`;
   const readings: Readonly<Record<string, (client: HandlerClient) => Promise<unknown>>> = {
     // Drizzle returns times as the server's text, which depends on its time zone.
-    Drizzle: async (client) =>
+    'values read through Drizzle': async (client) =>
       (
         (await drizzle(transactionPool(client)).execute(
           `SET LOCAL TimeZone = 'UTC'; ${select}`,
         )) as unknown as pg.QueryResult[]
       )[1]!.rows,
-    Kysely: async (client) => (await sql.raw(select).execute(kyselyOf(client))).rows,
-    Prisma: (client) => withPrisma(prisma, client, async (tx) => tx.$queryRawUnsafe(`${select}`)),
-    parameters: async (client) => {
+    'values read through Kysely': async (client) => (await sql.raw(select).execute(kyselyOf(client))).rows,
+    'values read through Prisma': (client) => withPrisma(prisma, client, async (tx) => tx.$queryRawUnsafe(`${select}`)),
+    'query parameters': async (client) => {
       const date = new Date(2024, 1, 29, 10);
       const values = [date, date, Buffer.from([0, 255]), { a: 1 }, '{"b":2}', [['a"\\', null]], 'true', 2n ** 60n];
       const text =
@@ -251,7 +251,7 @@ describe('PGlite compared with pg', () => {
   };
 
   it.each(Object.entries(readings))(
-    'a handler’s queries give the same results on both (checked for %s)',
+    'a handler’s queries give the same results on both (compared: %s)',
     async (_, read) => {
       const results: unknown[] = [];
       const handle = async ({ client }: { client: HandlerClient }) => results.push(await read(client));
@@ -274,7 +274,7 @@ describe('D3: the ORM adapters for the handler’s transaction', () => {
     expect(booked).toEqual(committed('credit', 'debit'));
   });
 
-  it('when an ORM on transactionPool() rolls back an inner transaction, and that would also undo a write made outside it, the event fails with TRANSACTION_MISUSED', async () => {
+  it('with transactionPool(), the event fails with TRANSACTION_MISUSED if rolling back an inner transaction would also undo a write from outside that transaction', async () => {
     const booked = await book(ledger, async ({ client, run }) => {
       const db = drizzleOrm(drizzle(transactionPool(client)));
       const failing = db.transaction(async (tx) => {
@@ -321,7 +321,7 @@ describe('D3: the ORM adapters for the handler’s transaction', () => {
     expect(booked).toEqual(nothing('handler: declined'));
   });
 
-  it('an adapter throws when given the wrong client: withPrisma() a Prisma client not built on prismaPool(), or transactionPool() a connection that is not the handler’s', async () => {
+  it('withPrisma() rejects a Prisma client that is not built on prismaPool(), and transactionPool() rejects a connection that is not the handler’s', async () => {
     const plain = new generated.PrismaClient({ adapter: new PrismaPg(pool) });
     const booked = await book(ledger, ({ client, run }) =>
       withPrisma(plain, client, (tx) => tx.leg.create({ data: { run, leg: 'debit' } })),

@@ -89,7 +89,7 @@ it('processes that run ensureSchema() at the same time all succeed, and leave a 
   expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
 });
 
-it('when handlers occupy their whole share of the pg pool, the store’s withTransaction() still gets a connection', async () => {
+it('when handlers hold every pool connection that they are allowed to use, the store’s withTransaction() can get a reserved connection', async () => {
   const own = new pg.Pool({ connectionString: service.url, max: 2 });
   const store = postgresStore({ pool: own });
   const [entered, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
@@ -104,9 +104,9 @@ it('when handlers occupy their whole share of the pg pool, the store’s withTra
   await own.end();
 });
 
-describe('when the database is unavailable', () => {
+describe('Postgres outages and exhausted pools', () => {
   it.each(['idle', 'checked out'])(
-    'if Postgres drops a pool connection that is %s, the Node process does not crash, and the store still works',
+    'if Postgres drops a pool connection, the Node process does not crash, and the store’s next transaction succeeds (connection state: %s)',
     async (state) => {
       const own = new pg.Pool({ connectionString: service.url });
       const store = postgresStore({ pool: own });
@@ -122,7 +122,7 @@ describe('when the database is unavailable', () => {
     },
   );
 
-  it('D6: the event fails with STORE_UNAVAILABLE without running the handler, and is processed once the database is back', async () => {
+  it('D6: while the database is down, an event fails with STORE_UNAVAILABLE without running the handler, and is processed once the database is back', async () => {
     const name = uniqueName('down');
     const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: name });
     await service.stop();
@@ -248,7 +248,7 @@ describe('a pg pool that the store shares with the handlers’ own queries', () 
     [2, {}, 1],
     [10, { reservedConnections: 6 }, 4],
   ])(
-    'D6: when two stores share a pool of %i connections (store options: %j), at most %i handlers run at once, and every event is processed',
+    'D6: two stores on one pool limit their combined concurrency, so every event is processed (pool size: %i; store options: %j; concurrent handlers: %i)',
     async (max, options, most) => {
       expect(await crowd(max, options, most)).toEqual([new Set(['processed']), most]);
     },
@@ -333,7 +333,7 @@ describe('when a handler’s Postgres transaction is idle', () => {
     ['during the store’s keep-alive query', 300],
     ['after the store has given up on the connection', 1_200],
   ])(
-    'D6: if the database stops responding, a query that the handler sends %s fails instead of hanging',
+    'D6: if the database stops responding, the handler’s next query rejects instead of hanging (query sent: %s)',
     async (_, afterMs) => {
       await using host = await startVanishingHost([Number(new URL(service.url).port)]);
       const behind = new URL(service.url);
@@ -586,7 +586,7 @@ describe('the Postgres store’s tables', () => {
     }
   });
 
-  it('table names that need quoting or include a schema work', async () => {
+  it('the store keeps idempotency keys and offsets in tables whose names need quoting or include a schema', async () => {
     await pool.query('CREATE SCHEMA "Order"');
     for (const table of ['Select', 'Order.user', 'x'.repeat(50)]) {
       const store = postgresStore({ pool, table });

@@ -27,7 +27,7 @@ function setUp(keyPrefix = '', options: Partial<RedisStoreOptions> = {}) {
   return { client, store, namespace, claim, lease };
 }
 
-it('D4: when the Redis store releases a claim whose handler never ran, the event’s next claim counts as attempt 1, and repeating the old release does not cancel the new claim', async () => {
+it('D4: the Redis store does not count an attempt for a claim released before its handler ran, and ignores repeats of that release', async () => {
   const { store, namespace, claim, lease } = setUp();
   const unused = await lease();
   for (const _ of [1, 2]) await store.releaseUnused!(namespace, unused);
@@ -38,14 +38,14 @@ it('D4: when the Redis store releases a claim whose handler never ran, the event
   expect(await claim()).toMatchObject({ state: 'held' });
 });
 
-it('with unprefixedKeys: true and an ioredis keyPrefix, when the store releases a claim whose handler never ran, the event’s next claim counts as attempt 1', async () => {
+it('with unprefixedKeys: true and an ioredis keyPrefix, the store does not count an attempt for a claim released before its handler ran', async () => {
   const { store, namespace, lease } = setUp('app:', { unprefixedKeys: true });
   await store.releaseUnused!(namespace, await lease());
   expect(await lease()).toMatchObject({ attempt: 1 });
 });
 
 it.each(['before', 'after'])(
-  'when a note, such as a trace ID, is attached to an idempotency key %s its event is marked as done, the Redis store keeps the note, the handler’s result and the key’s expiry',
+  'the Redis store’s replaceNote() attaches text to an idempotency key without losing the key’s stored result or expiry (called %s complete())',
   async (when) => {
     const { client, store, namespace, claim, lease } = setUp();
     const stale = await lease();

@@ -140,7 +140,7 @@ it('after a failover, the store reaches a slow new Redis primary even though its
   expect(await failover.call('SET', 'key', 'value')).toBe('OK');
 });
 
-it('when the connection that the store opened after a failover breaks, the store uses the application’s Redis client again', async () => {
+it('if the store loses the connection that it opened after a failover, it goes back to the application’s Redis client', async () => {
   const client = connect();
   const { failover } = await failoverClientOf(client);
   await failOver('demoted');

@@ -28,8 +28,8 @@ function reasonOf(outcome: Outcome): string {
   return outcome.status === 'failed' ? `failed: ${outcome.reason}` : outcome.status;
 }
 
-describe('when Redis is unavailable', () => {
-  it('D6: the event fails with STORE_UNAVAILABLE without running the handler', async () => {
+describe('Redis outages and lost Lua scripts', () => {
+  it('D6: while Redis is unavailable, an event fails with STORE_UNAVAILABLE without running the handler', async () => {
     const dedup = createDeduplicator({
       store: redisStore({ client }),
       namespace: uniqueName('down'),
@@ -74,7 +74,7 @@ describe('when Redis is unavailable', () => {
     expect((error as StoreUnavailableError).commit).toBe('unknown');
   });
 
-  it('the store sends its scripts again after Redis has forgotten them', async () => {
+  it('after SCRIPT FLUSH, the store sends its scripts again and detects a duplicate', async () => {
     const dedup = createDeduplicator({ store: redisStore({ client }), namespace: uniqueName('scripts') });
     await dedup.process(messageOf('a'), () => client.script('FLUSH'));
     await client.script('FLUSH');
@@ -92,7 +92,7 @@ const requests = (keys: readonly string[]): ClaimRequest[] =>
 
 describe('D4: when Redis’s clock jumps ahead', () => {
   it.each([[['a']], [['a', 'b', 'c']]])(
-    'a consumer does not take over another consumer’s lease until the lease has expired by the local clock as well as by Redis’s (idempotency keys: %j)',
+    'a consumer takes over a lease only once the lease has also expired by that consumer’s own clock (leased keys: %j)',
     async (keys) => {
       const times = { leaseMs: 100, retentionMs: 60_000 };
       const namespace = uniqueName('leap');
@@ -112,14 +112,14 @@ describe('D4: when Redis’s clock jumps ahead', () => {
   );
 });
 
-describe('D4: leases that end unexpectedly far in the future, as after Redis’s clock was set back', () => {
+describe('D4: when a lease in Redis has more time left than a competing consumer’s leaseMs', () => {
   const times = { leaseMs: 500, retentionMs: 60_000 };
 
   it.each([
     ['alone', ['a'], 17],
     ['together with others', ['a', 'b', 'c'], 10],
   ])(
-    'if an idempotency key was claimed %s while Redis’s clock was an hour ahead, a competing claim waits only leaseMs for the abandoned lease, not an hour',
+    'the competitor waits only leaseMs if the cause is that Redis’s clock was set back (key claimed: %s)',
     async (_, keys, leaseEndsAt) => {
       await client.flushall();
       const store = await openStore(client);
@@ -138,7 +138,7 @@ describe('D4: leases that end unexpectedly far in the future, as after Redis’s
     },
   );
 
-  it('a consumer with a short leaseMs does not shorten the lease of a consumer that asked for a longer one', async () => {
+  it('the competitor does not shorten the lease if its owner asked for a longer leaseMs', async () => {
     const store = await openStore(client);
     const namespace = uniqueName('longer');
     for (const keys of [['a'], ['b', 'c']]) {
@@ -172,7 +172,7 @@ describe('D4: when Redis is emptied while a handler runs', () => {
 });
 
 describe('Redis permissions, eviction and memory', () => {
-  it('D6: when the Redis user has a wrong password or lacks permissions, events fail with STORE_SETUP, and the error does not contain the password', async () => {
+  it('D6: a wrong password or missing permissions fail the event with a STORE_SETUP error that does not reveal the password', async () => {
     await client.call('ACL', 'SETUSER', 'reader', 'on', '>swordfish', '~*', '+@read', '+ping', '+info');
     const { port } = new URL(service.url);
     for (const user of ['reader:swordfish', 'reader:swordfish-too']) {
@@ -244,7 +244,7 @@ describe('clock skew and frozen consumers with the Redis store', () => {
     expect(reasonOf(later)).toBe('duplicate');
   });
 
-  it("D4, R2: when a consumer freezes until its lease expires and another consumer processes the event, the first consumer’s attempt fails with 'lease-lost'", async () => {
+  it("D4, R2: a frozen consumer’s attempt fails with 'lease-lost' if another consumer has meanwhile taken over the expired lease", async () => {
     const name = uniqueName('frozen');
     const worker = join(import.meta.dirname, 'slow-worker.ts');
     const child = spawn(process.execPath, ['--conditions=@sendonce/source', worker, service.url, name], {

@@ -32,14 +32,14 @@ const statesOf = async (store: LeaseStore, namespace: string, keys: readonly str
 const histories: [string, number, (namespace: string, keys: readonly string[]) => Promise<unknown>][] = [
   ['new', 1, async () => {}],
   [
-    'released one by one',
+    'claimed singly, then released',
     1,
     async (namespace, keys) => {
       for (const key of keys) await rival.release(namespace, await claimAll(rival, namespace, [key]));
     },
   ],
   [
-    'released from a shared lease',
+    'claimed in a batch, then released',
     3,
     async (namespace, keys) => rival.release(namespace, await claimAll(rival, namespace, [...keys, 'other'])),
   ],
@@ -89,7 +89,7 @@ async function expectToHold(store: LeaseStore, namespace: string, leases: (Lease
 
 describe('D4: when ioredis resends a claim because Redis’s response was lost', () => {
   it.each(cases)(
-    'the consumer still gets its leases (idempotency keys: $keys; their earlier state: $history; response lost at Redis call $nth of the claim)',
+    'the consumer gets its leases (idempotency keys: $keys; their earlier state: $history; number of the lost response: $nth)',
     async ({ history, prepare, keys, nth }) => {
       const { proxy, store } = await behindProxy();
       const namespace = uniqueName('resent');
@@ -120,7 +120,7 @@ describe('D4: when ioredis resends a claim because Redis’s response was lost',
   });
 
   it.each([[['a']], [['a', 'b']]])(
-    'the resent claim does not take the idempotency keys %j back from a consumer that has taken them over meanwhile',
+    'the resent claim does not take idempotency keys back from a consumer that has taken them over meanwhile (keys: %j)',
     async (keys) => {
       const namespace = uniqueName('overtaken');
       let rivals: Awaited<ReturnType<typeof claimAll>> | undefined;
@@ -146,7 +146,7 @@ describe('D4: when ioredis resends a claim because Redis’s response was lost',
 
 describe('D4: with a Redis client that does not resend lost commands', () => {
   it.each(cases)(
-    'after a claim fails because its response was lost, the consumer can claim the same idempotency keys again at once (keys: $keys; their earlier state: $history; response lost at Redis call $nth of the claim)',
+    'after a claim’s response is lost, the consumer can claim the same idempotency keys again at once (keys: $keys; their earlier state: $history; number of the lost response: $nth)',
     async ({ prepare, keys, nth }) => {
       const { proxy, store } = await behindProxy({ maxRetriesPerRequest: 0 });
       const namespace = uniqueName('failed');
@@ -159,7 +159,7 @@ describe('D4: with a Redis client that does not resend lost commands', () => {
   );
 
   it.each([[['a']], [['a', 'b']]])(
-    'after a request to release the idempotency keys %j is lost, the consumer can claim them again at once',
+    'after a request to release idempotency keys is lost, the consumer can claim them again at once (keys: %j)',
     async (keys) => {
       const { proxy, store } = await behindProxy({ maxRetriesPerRequest: 0 });
       const namespace = uniqueName('unreleased');
@@ -172,7 +172,7 @@ describe('D4: with a Redis client that does not resend lost commands', () => {
 });
 
 it.each([[['a']], [['a', 'b']]])(
-  'D4: when the Redis store cleans up after its failed claim of the idempotency keys %j, it does not release the leases that another consumer has taken on them since',
+  'D4: when the Redis store cleans up after a failed claim, it does not release another consumer’s leases on the same idempotency keys (keys: %j)',
   async (keys) => {
     const { proxy, store } = await behindProxy({ maxRetriesPerRequest: 0 });
     const namespace = uniqueName('others');

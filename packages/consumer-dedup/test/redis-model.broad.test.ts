@@ -172,7 +172,7 @@ describe('the Redis store compared with the memory store', () => {
   }, 120_000);
 });
 
-describe('D8: when a batch’s idempotency keys are claimed in Redis under one shared lease', () => {
+describe('D8: one Redis lease on all idempotency keys of a batch', () => {
   const LEASE_MS = 60_000;
   const request = (key: string): ClaimRequest => ({
     key: Buffer.from(key),
@@ -243,7 +243,7 @@ describe('D8: when a batch’s idempotency keys are claimed in Redis under one s
     expect(await store.complete(namespace, leases, testRetentionMs)).toEqual([true, false, true]);
   });
 
-  it('if Redis loses some of the keys and a second consumer claims them, the first consumer cannot get them back by renewing its lease', async () => {
+  it('the lease’s owner cannot renew keys that a second consumer claimed after Redis lost them', async () => {
     const { store, namespace, leases, keys } = await claimed(LEASE_MS);
     await client.del(keys[0]!, keys[1]!);
     const longer = { leaseMs: LEASE_MS, retentionMs: 10 * testRetentionMs };
@@ -263,7 +263,7 @@ describe('D8: when a batch’s idempotency keys are claimed in Redis under one s
     expect(await store.renew(namespace, renewed, LEASE_MS)).toEqual([true, true]);
   });
 
-  it('if Redis loses the shared lease, its owner cannot mark the keys as done, and exactly one competing consumer can claim each key', async () => {
+  it('if Redis loses the lease, the owner cannot mark the keys as done, and exactly one competitor can claim each key', async () => {
     await client.flushall();
     const { store, namespace, leases } = await claimed(LEASE_MS);
     await client.del(...(await leaseRecords()));
@@ -275,7 +275,7 @@ describe('D8: when a batch’s idempotency keys are claimed in Redis under one s
     }
   });
 
-  it('D2: if the lease’s owner marks the keys as done while a second consumer is trying to claim them, the second consumer gets the stored handler results', async () => {
+  it('D2: if the owner marks the keys as done during a competitor’s claim, the competitor gets the stored handler results', async () => {
     const { store, namespace, leases } = await claimed(LEASE_MS);
     let calls = 0;
     const meeting = await openStore({
@@ -300,7 +300,7 @@ describe('D8: when a batch’s idempotency keys are claimed in Redis under one s
     ]);
   });
 
-  it('when a consumer crashes halfway through claiming a failed batch’s keys again, the store does not count that as an attempt', async () => {
+  it('the store does not count an attempt when a consumer crashes halfway through claiming a released batch', async () => {
     const { store, namespace, leases } = await claimed(LEASE_MS);
     await store.release(namespace, leases);
     let calls = 0;

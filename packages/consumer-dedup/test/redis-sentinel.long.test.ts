@@ -55,7 +55,7 @@ describe('D4: Redis with Sentinel', () => {
     expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('duplicate');
   });
 
-  it("when a failover loses unreplicated writes, a second consumer handles both finished and running events again, and the first consumer’s running event fails with 'lease-lost'", async () => {
+  it("when a failover loses unreplicated idempotency keys, a second consumer handles their events again, and the first consumer’s unfinished attempt fails with 'lease-lost'", async () => {
     const [one, other] = await Promise.all([consumer(), consumer()]);
     await service.cutReplication();
     const marked = messageOf('marked');

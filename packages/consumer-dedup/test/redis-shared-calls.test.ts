@@ -99,7 +99,7 @@ describe('combining concurrent store requests into one Lua script call on a stan
     expect(calls.map(({ keys }) => keys.length)).toEqual([32, 32]);
   });
 
-  it('when there is only one claim to send, the store sends it within the same tick, in the caller’s async context', async () => {
+  it('the store sends a lone claim within the same tick, in the caller’s async context', async () => {
     const { claim, calls } = await observe();
     const claiming = caller.run('a', () => claim('a'));
     await new Promise((resolve) => process.nextTick(resolve));
@@ -184,33 +184,33 @@ describe('combining concurrent store requests into one Lua script call on a stan
     ]);
   });
 
-  it('the store’s startup check of whether Redis is sharded leaves no Redis keys behind', async () => {
+  it('the store leaves no Redis keys behind when it checks at startup whether requests can be combined', async () => {
     await observe();
     expect(await direct.keys('*placement*')).toEqual([]);
   });
 });
 
 describe('D4: a sharded Redis reached through a non-Cluster client', () => {
-  it('the deduplicator handles each event once, without splitting batches, on a one-shard cluster that rejects scripts with several Redis keys', async () => {
+  it('the deduplicator handles each event once on a one-shard cluster that rejects multi-key scripts', async () => {
     await using cluster = await startRedisCluster({ shards: 1 });
     const client = new Redis(cluster.nodes[0]!);
     onTestFinished(() => client.disconnect());
     await expectOneEffectEach(redisStore({ client }));
   });
 
-  it('the deduplicator handles each event once, without splitting batches, behind a proxy that poses as a standalone server and routes each script by its first Redis key', async () => {
+  it('the deduplicator handles each event once behind a proxy that routes each script by its first Redis key', async () => {
     const { store, calls } = await observe(byFirstKey);
     await expectOneEffectEach(store);
     expect(calls.filter(({ keys }) => keys.length > 1)).toEqual([]);
   });
 
-  it('the deduplicator handles each event once, without splitting batches, if Redis starts to reject scripts with several keys after the store has opened', async () => {
+  it('the deduplicator handles each event once if Redis starts to reject multi-key scripts after the store has opened', async () => {
     const { store, server } = await observe();
     server.route = refusingSeveralKeys;
     await expectOneEffectEach(store);
   });
 
-  it('the deduplicator handles each event once, without splitting batches, if a proxy gains a shard while the store is idle', async () => {
+  it('the deduplicator handles each event once if a Redis proxy gains a shard while the store is idle', async () => {
     vi.useFakeTimers({ toFake: ['performance'] });
     onTestFinished(() => void vi.useRealTimers());
     const { store, server } = await observe();
@@ -252,8 +252,8 @@ it('D4: when the Redis store combines several claims into one Lua script call, e
   expect(await Promise.all(leases.map(mark))).toEqual([true, true, true, true]);
 });
 
-describe('the store’s check of whether Redis is sharded', () => {
-  it('does not keep the store from opening while Redis pauses writes, as in a failover', async () => {
+describe('checking whether Redis is sharded', () => {
+  it('the store opens even while Redis pauses writes, as in a failover', async () => {
     const client = new Redis(service.url);
     onTestFinished(() => client.disconnect());
     const store = redisStore({ client });
@@ -262,7 +262,7 @@ describe('the store’s check of whether Redis is sharded', () => {
     await expectOneEffectEach(store);
   });
 
-  it('does not overflow a node-redis client with commandsQueueMaxLength: 10, either at startup or when it is repeated after two idle minutes', async () => {
+  it('the store stays within node-redis’s commandsQueueMaxLength of 10, both at startup and when it checks again after two idle minutes', async () => {
     const client = await createRedis({ url: service.url, commandsQueueMaxLength: 10 }).connect();
     onTestFinished(() => client.destroy());
     vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] });

@@ -110,69 +110,69 @@ describe.each([
   ['Postgres', inPostgres],
   ['Redis', inRedis(() => redis)],
   ['Redis Cluster', inRedis(() => cluster)],
-])(
-  'upgrading a %s store (idempotency keys have a topic prefix in format 2, and none in the first release’s format 1)',
-  (_, open) => {
-    const payment = storedMessages[0]!;
-    /** Names keys as the release of format 1 does. */
-    const format1: Options = { scope: 'namespace' };
-    const format2: Options = { legacyKeys: false };
+])('upgrading a %s store (legacy idempotency keys have no topic prefix)', (_, open) => {
+  const payment = storedMessages[0]!;
+  /** Names keys as the release of format 1 does. */
+  const format1: Options = { scope: 'namespace' };
+  const format2: Options = { legacyKeys: false };
 
-    describe.each([1, 2] as const)('with keys that an earlier release stored in format %i', (format) => {
-      it('the deduplicator reports each event that the earlier release handled as a duplicate, with its stored result, and keeps any stored offsets', async () => {
-        const { store } = await open(format);
-        await expectReplayToCount(store);
-        if (store.kind === 'lease') return;
-        await using dedup = ledger(store, { commitOffsets: true });
-        expect(await dedup.offsets(['payments'])).toMatchObject([{ partition: 0, nextOffset: 15n }]);
-      });
-
-      it('the deduplicator still detects duplicates and conflicts, and treats the same idempotency key in another topic or tenant as a new event', async () => {
-        const { store } = await open(format);
-        const later = { ...payment, offset: 100 };
-        expect(await run(store, later)).toBe('duplicate');
-        expect(await run(store, { ...later, value: '{ "to": "anna", "amount": 0 }' })).toBe('duplicate');
-        expect(await run(store, { ...later, topic: 'retry' }, { originalTopics: { retry: 'payments' } })).toBe(
-          'duplicate',
-        );
-        expect(await run(store, { ...later, value: 'other' })).toBe('conflict');
-        expect(await run(store, { ...payment, topic: 'refunds' })).toBe('processed');
-        expect(await run(store, { ...payment, topic: 'refunds' })).toBe('duplicate');
-        expect(await run(store, later, { tenant: () => 'ben' })).toBe('processed');
-        const blank = { ...storedMessages[14]!, offset: 101 };
-        expect(await run(store, blank, { onMissingKey: 'use-position' })).toBe('processed');
-      });
+  describe.each([1, 2] as const)('with an earlier release’s data (storage version: %i)', (format) => {
+    it('the deduplicator reports already handled events as duplicates with their stored results, and keeps any stored offsets', async () => {
+      const { store } = await open(format);
+      await expectReplayToCount(store);
+      if (store.kind === 'lease') return;
+      await using dedup = ledger(store, { commitOffsets: true });
+      expect(await dedup.offsets(['payments'])).toMatchObject([{ partition: 0, nextOffset: 15n }]);
     });
 
-    it('when the store has no format 1 keys, the deduplicator writes each new key in just one format', async () => {
-      const { store, count } = await open(2);
-      const before = await count();
-      await run(store, messageOf('a'));
-      expect(await count()).toBe(before + 1);
+    it('the deduplicator tells duplicates and conflicts from new events that reuse a key in another topic or tenant', async () => {
+      const { store } = await open(format);
+      const later = { ...payment, offset: 100 };
+      expect(await run(store, later)).toBe('duplicate');
+      expect(await run(store, { ...later, value: '{ "to": "anna", "amount": 0 }' })).toBe('duplicate');
+      expect(await run(store, { ...later, topic: 'retry' }, { originalTopics: { retry: 'payments' } })).toBe(
+        'duplicate',
+      );
+      expect(await run(store, { ...later, value: 'other' })).toBe('conflict');
+      expect(await run(store, { ...payment, topic: 'refunds' })).toBe('processed');
+      expect(await run(store, { ...payment, topic: 'refunds' })).toBe('duplicate');
+      expect(await run(store, later, { tenant: () => 'ben' })).toBe('processed');
+      const blank = { ...storedMessages[14]!, offset: 101 };
+      expect(await run(store, blank, { onMissingKey: 'use-position' })).toBe('processed');
     });
+  });
 
-    it('while the deduplicator writes both formats, it still treats the same idempotency key in different topics or tenants as different events', async () => {
-      const { store } = await open(1);
-      const inTopic = (topic: string, key: string) => ({ ...messageOf(key), topic });
-      const batch = [
-        inTopic('payments', 'a'),
-        inTopic('refunds', 'a'),
-        inTopic('payments', 'refunds//b'),
-        inTopic('refunds', 'b'),
-      ];
-      await using dedup = ledger(store);
-      expect(statuses(await dedup.processBatch(batch, nothing))).toEqual(Array(4).fill('processed'));
-      expect(statuses(await dedup.processBatch(batch, nothing))).toEqual(Array(4).fill('duplicate'));
-      expect(await run(store, inTopic('payments', 'refunds//c'))).toBe('processed');
-      expect(await run(store, inTopic('refunds', 'c'))).toBe('processed');
-      for (const tenant of ['anna', 'ben'])
-        expect(await run(store, messageOf('d'), { tenant: () => tenant })).toBe('processed');
-    });
+  it('when the store has no legacy keys, the deduplicator writes no legacy copy of a new key', async () => {
+    const { store, count } = await open(2);
+    const before = await count();
+    await run(store, messageOf('a'));
+    expect(await count()).toBe(before + 1);
+  });
 
-    it.each([
-      ['format 1', format1],
-      ['format 2', format2],
-    ])('an upgraded consumer and one that uses only %s see each other’s claims and results', async (_, earlier) => {
+  it('while the deduplicator also writes legacy keys, it treats the same key in different topics or tenants as different events', async () => {
+    const { store } = await open(1);
+    const inTopic = (topic: string, key: string) => ({ ...messageOf(key), topic });
+    const batch = [
+      inTopic('payments', 'a'),
+      inTopic('refunds', 'a'),
+      inTopic('payments', 'refunds//b'),
+      inTopic('refunds', 'b'),
+    ];
+    await using dedup = ledger(store);
+    expect(statuses(await dedup.processBatch(batch, nothing))).toEqual(Array(4).fill('processed'));
+    expect(statuses(await dedup.processBatch(batch, nothing))).toEqual(Array(4).fill('duplicate'));
+    expect(await run(store, inTopic('payments', 'refunds//c'))).toBe('processed');
+    expect(await run(store, inTopic('refunds', 'c'))).toBe('processed');
+    for (const tenant of ['anna', 'ben'])
+      expect(await run(store, messageOf('d'), { tenant: () => tenant })).toBe('processed');
+  });
+
+  it.each([
+    ['legacy keys', format1],
+    ['prefixed keys', format2],
+  ])(
+    'an upgraded consumer and an older consumer see each other’s claims and results (the older consumer uses: %s)',
+    async (_, earlier) => {
       const { store } = await open(1);
       const report = { onInProgress: 'report' } as const;
       for (const [key, holder, other] of [
@@ -196,29 +196,29 @@ describe.each([
           first: { result: 'first' },
         });
       }
-    });
+    },
+  );
 
-    it('the deduplicator releases a failed event’s claim in both formats, so that a consumer of either format can process the event', async () => {
-      const { store } = await open(1);
-      await using dedup = ledger(store);
-      const failing = () => Promise.reject(new Error('declined'));
-      await dedup.processBatch([messageOf('a'), messageOf('b')], failing, { isolate: 'message' });
-      expect([await run(store, messageOf('a'), format1), await run(store, messageOf('b'), format2)]).toEqual([
-        'processed',
-        'processed',
-      ]);
-    });
+  it('the deduplicator releases both the legacy key and the prefixed key of a failed event, so consumers of either kind can process the event', async () => {
+    const { store } = await open(1);
+    await using dedup = ledger(store);
+    const failing = () => Promise.reject(new Error('declined'));
+    await dedup.processBatch([messageOf('a'), messageOf('b')], failing, { isolate: 'message' });
+    expect([await run(store, messageOf('a'), format1), await run(store, messageOf('b'), format2)]).toEqual([
+      'processed',
+      'processed',
+    ]);
+  });
 
-    it('when this release writes format 1 keys itself (legacyKeys: true), the store does not mistake them for an earlier release’s keys', async () => {
-      const { store } = await open(null);
-      await using dedup = ledger(store, { legacyKeys: true });
-      await dedup.process(messageOf('a'), nothing);
-      await dedup.processBatch([messageOf('b'), messageOf('c')], nothing);
-      const query = { retentionMs: 60_000, scopedKey: '^[a-z]*//', decide: true, signal: new AbortController().signal };
-      expect(await store.findLegacyKeys!({ ...query, namespace: 'ledger' })).toMatchObject({ keys: 'absent' });
-    });
-  },
-);
+  it('the store does not mistake keys written with legacyKeys: true for an earlier release’s keys', async () => {
+    const { store } = await open(null);
+    await using dedup = ledger(store, { legacyKeys: true });
+    await dedup.process(messageOf('a'), nothing);
+    await dedup.processBatch([messageOf('b'), messageOf('c')], nothing);
+    const query = { retentionMs: 60_000, scopedKey: '^[a-z]*//', decide: true, signal: new AbortController().signal };
+    expect(await store.findLegacyKeys!({ ...query, namespace: 'ledger' })).toMatchObject({ keys: 'absent' });
+  });
+});
 
 it('when sendonce’s first release created the Postgres tables, the deduplicator writes idempotency keys in that release’s format too, even if the tables are empty', async () => {
   await pool.query((await read('..', 'migrations', 'postgres', '001.sql')).replaceAll('sendonce_dedup', 'empty'));
@@ -248,7 +248,7 @@ describe.each<[string, () => Redis | Cluster]>([
     expect(await count()).toBe(3);
   });
 
-  it('when the current release of sendonce uses the server and the oldest release then handles an event there, a newly created deduplicator recognises that event as a duplicate', async () => {
+  it('the deduplicator skips an event that sendonce’s first release handled during a temporary downgrade', async () => {
     const { store } = await inRedis(clientOf)(null);
     await run(store, messageOf('a'));
     await useWithFormat1();
@@ -256,7 +256,7 @@ describe.each<[string, () => Redis | Cluster]>([
     expect(await run(store, messageOf('b'))).toBe('duplicate');
   });
 
-  it('if sendonce’s first release has used the server but not this namespace, the deduplicator writes idempotency keys in both the old and the current format, and drops the old format after 1,000 events', async () => {
+  it('if sendonce’s first release has used the server, the deduplicator also writes idempotency keys in that release’s format, but stops after 1,000 events', async () => {
     const client = clientOf();
     const prefix = await restore(client, null);
     await useWithFormat1();
@@ -273,7 +273,7 @@ describe.each<[string, () => Redis | Cluster]>([
   });
 });
 
-it('when an ACL denies the SCRIPT command, which the Redis store uses to detect consumers running sendonce’s first release, the store writes a new idempotency key in both the old and the current format', async () => {
+it('when an ACL denies SCRIPT, the Redis store cannot rule out consumers on sendonce’s first release, so it also writes idempotency keys in that release’s format', async () => {
   await redis.call('ACL', 'SETUSER', 'no-script', 'on', 'nopass', '~*', '+@all', '-script');
   const restricted = closing(new Redis(redisUrl, { username: 'no-script', password: 'any' }));
   const { store, count } = await inRedis(() => restricted)(null);
@@ -297,7 +297,7 @@ describe.each<[string, () => Redis | Cluster, (options: object) => RedisClient]>
 ])('a Redis store with %s', (name, plain, connect) => {
   const batch = [messageOf('a'), messageOf(Buffer.of(255, 1)), messageOf(Buffer.of(254, 1))];
 
-  it('keeps applications with different values of keyPrefix apart', async () => {
+  it('does not share idempotency keys between clients with different values of keyPrefix', async () => {
     const prefix = await restore(plain(), null);
     const seen = async (client: RedisClient) => {
       await using dedup = ledger(redisStore({ client, prefix }));
@@ -312,7 +312,7 @@ describe.each<[string, () => Redis | Cluster, (options: object) => RedisClient]>
   });
 
   it.each([1, 2] as const)(
-    'still recognises idempotency keys that an earlier release stored without the ioredis keyPrefix, and warns about them (storage format %i)',
+    'recognises idempotency keys that an earlier release stored without the ioredis keyPrefix, and warns about them (storage version: %i)',
     async (format) => {
       const prefix = await restore(plain(), format);
       const store = redisStore({ client: connect({ keyPrefix: 'one:' }), prefix });
@@ -334,7 +334,7 @@ describe.each<[string, () => Redis | Cluster, (options: object) => RedisClient]>
     },
   );
 
-  it('works with the ioredis option stringNumbers', async () => {
+  it('detects duplicates, and renews and releases claims, when the ioredis option stringNumbers is set', async () => {
     const store = redisStore({ client: connect({ stringNumbers: true }), prefix: await restore(plain(), null) });
     await using dedup = ledger(store);
     expect((await dedup.process(batch[1]!, nothing)).status).toBe('processed');

@@ -19,7 +19,7 @@ const pay = ({ producer }: GroupFixture, digit: string, headers: Record<string, 
   });
 
 describe('consumer spans', () => {
-  test('when an event without trace headers fails, the spans of its attempts and of its dead-letter send share one new trace, separate from the trace that created the consumer', async () => {
+  test('when an event without trace headers fails, its attempts and its dead-letter send share one new trace', async () => {
     const { telemetry, spans, tracerProvider } = observed();
     await inGroup(telemetry, async ({ producer, produce, consume, wait }) => {
       await producer.send({ topic: 'payments', value: '1' });
@@ -88,7 +88,7 @@ describe('consumer spans', () => {
   );
 
   test.each(['concurrency', 'batches', 'transactions'])(
-    'when a consumer uses %s, it sends each dead letter in the trace of the event that failed',
+    'the consumer sends each dead letter in the trace of the event that failed (consumer uses: %s)',
     async (form) => {
       const { telemetry, spans } = observed();
       await inGroup(telemetry, async (fixture) => {
@@ -157,7 +157,7 @@ describe('consumer spans', () => {
     expect(telemetry.openSpans).toBe(0);
   });
 
-  test('the span of a handler that is still running when the consumer closes is ended as failed', async () => {
+  test('if the consumer closes while a handler is running, telemetry ends the handler’s span with an error status', async () => {
     const { telemetry, spans } = observed();
     await inGroup(telemetry, async (fixture) => {
       await pay(fixture, '1');
@@ -256,7 +256,7 @@ describe('consumer metrics', () => {
     ]);
   });
 
-  test('when 50 held keys each have a different error code, one gauge counts all 50 in only 21 series, and another shows the oldest held key’s age', async () => {
+  test('the held-key gauges count every held key and show the oldest one’s age, even when there are more error codes than the series limit allows', async () => {
     const all = observed();
     const waitingKeys = Array.from({ length: 50 }, (_, index) => ({
       code: `E${index}`,

@@ -104,7 +104,7 @@ describe('deduplicator spans', () => {
     expect(linksTo(duplicate!, first!)).toBe(true);
   });
 
-  test('a duplicate’s span has no link to the first copy’s span unless a valid, sampled trace context was stored with the idempotency key', async () => {
+  test('a duplicate’s span does not link to the first copy’s span if that copy’s trace context is unsampled or invalid', async () => {
     const { dedup, spans } = bench();
     await dedup.process(message('a', { headers: { traceparent: traceparent.replace(/01$/, '00') } }), async () => {});
     await dedup.process(message('a'), async () => {});
@@ -305,7 +305,7 @@ describe('deduplicator telemetry', () => {
     expect(handled).toBe(1);
   });
 
-  test('when an event has no trace headers, creates no span for it if process() is called inside an unsampled trace', async () => {
+  test('creates no span when process() is called inside an unsampled trace for an event without trace headers', async () => {
     const { dedup, spans } = bench();
     const carried = withBaggage(unsampledContext(), { tenant: 'blue' });
     const plain = { ...message('a'), headers: { 'idempotency-key': 'a' } };
