@@ -39,7 +39,7 @@ describe('the idempotency-key header', () => {
     ['the headers are name-value pairs', [['Idempotency-key', 'a']]],
     ['each header is its own object', [{ other: 'b' }, { 'Idempotency-Key': 'a' }]],
     ['the lower-case header is also present but blank', { 'idempotency-key': ' ', 'Idempotency-Key': 'a' }],
-    ['two spellings are present, of which the lower-case one wins', { 'Idempotency-Key': 'b', 'idempotency-key': 'a' }],
+    ['two spellings are present (the lower-case one wins)', { 'Idempotency-Key': 'b', 'idempotency-key': 'a' }],
   ])('the deduplicator finds the header in any letter case, when %s', async (_, headers) => {
     expect((await last({}, { headers })).key).toEqual(Buffer.from('a'));
   });
@@ -66,10 +66,10 @@ describe('reading the idempotency key from a JSON value', () => {
   const text = '{"id":1234567890123456789}';
 
   it.each([
-    ['a byte order mark', Buffer.from(`\ufeff${text}`)],
-    ['a byte order mark in text', `\ufeff${text}`],
+    ['a byte order mark (in a Buffer)', Buffer.from(`\ufeff${text}`)],
+    ['a byte order mark (in a string)', `\ufeff${text}`],
     ['UTF-16 encoding', Buffer.from(`\ufeff${text}`, 'utf16le')],
-    ['a schema registry frame', framed(text)],
+    ['a schema-registry prefix', framed(text)],
   ])('a copy of an event is still recognised as a duplicate when its value has %s', async (_, value) => {
     const outcome = await last(byId, { value: text }, { value });
     expect(outcome).toMatchObject({ status: 'duplicate', key: Buffer.from('1234567890123456789') });
@@ -108,7 +108,7 @@ describe('comparing two values with the same idempotency key', () => {
   });
 
   it.each([undefined, 'trace', 'n'.repeat(256)])(
-    'when the onMessage hook returned a `note` for the first event, the duplicate’s outcome contains that note unchanged',
+    'a duplicate’s outcome contains the unchanged `note`, if any, that the onMessage hook returned for the first copy',
     async (note) => {
       const outcome = await second('{ }', '{ }', { hooks: { onMessage: () => ({ note }) } });
       expect(outcome).toMatchObject({ status: 'duplicate', first: { note: note ?? null } });

@@ -46,7 +46,7 @@ function readerOf(options: PostgresStoreOptions & { pool?: pg.Pool; namespace?: 
   return { dedup, namespace, at, checkpoint, process, stored, lose };
 }
 
-it('when a consumer defers offset writes with createCheckpoint(), Postgres gets a partition’s first offset at once, and later ones only when the consumer calls checkpoint.store()', async () => {
+it('when offset writes are deferred, the Postgres store writes a partition’s first offset at once, and later offsets only when the consumer flushes them', async () => {
   const { dedup, at, process, checkpoint, stored } = readerOf();
   expect(await process(0, 1, 2, 5)).toBe('pppp');
   await dedup.processBatch([messageOf(6), messageOf(7, 'key 0'), messageOf(8)], () => {}, { at });
@@ -106,7 +106,7 @@ it('after a Postgres failover loses an event’s transaction, the next event fai
   expect(await process(3)).toBe('STORE_BEHIND');
 });
 
-it('even when offset writes are deferred, the deduplicator writes the offset at once for a duplicate, and for the first event after a skipped event, a seek or an idle interval', async () => {
+it('the deduplicator does not defer the offset write of a duplicate, nor of the first event after an interruption such as a seek', async () => {
   const { at, process, checkpoint, stored } = readerOf();
   expect(await process(0, 1, messageOf(2, 'key 0'))).toBe('ppd');
   expect(await stored()).toBe(3n);
@@ -122,7 +122,7 @@ it('even when offset writes are deferred, the deduplicator writes the offset at 
   expect(await stored()).toBe(9n);
 });
 
-it('when a consumer saves its deferred offsets while an event is still being handled, the following save includes that event’s offset', async () => {
+it('when a consumer flushes its deferred offset writes while an event is being handled, the next flush stores that event’s offset', async () => {
   const { dedup, at, process, checkpoint, stored } = readerOf();
   await process(0);
   for (const offset of [1, 2, 3]) {
@@ -138,7 +138,7 @@ it.each([
   ['the new owner has stored a lower offset after a log truncation', { reader: 'b' }, [messageOf(1, 'new')], 2n],
   ['the topic was recreated', { topicId: 'two' }, [messageOf(0, 'new')], 1n],
 ])(
-  'when a consumer writes a deferred offset for a partition that it no longer owns, the stored offset does not change if %s',
+  'a deferred offset write by a partition’s former owner has no effect if %s',
   async (_, changes, messages, expected) => {
     const stale = readerOf();
     await stale.process(0, 1, 2, 3);
@@ -151,7 +151,7 @@ it.each([
   },
 );
 
-it('the Postgres store writes the deferred offsets of several partitions in one synchronous commit, but skips a partition if Postgres has lost the idempotency key of its last event', async () => {
+it('the Postgres store writes several partitions’ deferred offsets in one synchronous commit, leaving out any partition whose last transaction Postgres has lost', async () => {
   const table = 'together';
   await postgresStore({ pool, table }).ensureSchema();
   const { dedup, at } = readerOf({ table });
@@ -225,7 +225,7 @@ it('when offset writes are deferred and a handler asks for serializable isolatio
   expect(await stored()).toBe(4n);
 });
 
-it('when the schema lacks the SQL function that detects lost transactions, the Postgres store writes the offset in every transaction, even if the consumer asks to defer offset writes', async () => {
+it('the Postgres store does not defer offset writes if the schema lacks the SQL function that detects transactions lost in a failover', async () => {
   const table = 'five';
   await postgresStore({ pool, table }).ensureSchema();
   await pool.query('DROP FUNCTION five_v6_has_key');
@@ -240,7 +240,7 @@ it('a consumer cannot defer offset writes when retentionMs is so short that idem
   expect(dedup.createCheckpoint).toBeUndefined();
 });
 
-it('when offset writes are deferred and a database restore removes the SQL function that detects lost transactions, the running consumer’s next event fails with STORE_BEHIND', async () => {
+it('when a database restore removes the SQL function that deferred offset writes need, a running consumer’s next event fails with STORE_BEHIND', async () => {
   const table = 'restored';
   await postgresStore({ pool, table }).ensureSchema();
   const { process, checkpoint } = readerOf({ table });

@@ -27,7 +27,7 @@ let namespaces = 0;
 const messageOf = (key: string, offset: number) => ({ offset, value: key, headers: { 'idempotency-key': key } });
 
 describe.each(['Postgres', 'PgBouncer'])(
-  'sending the next event’s claim together with the current event’s COMMIT, on %s',
+  'on %s, where the store can send offsets and the next event’s claim with a COMMIT',
   (target) => {
     let pool: pg.Pool;
     /** Has one slot for handlers. */
@@ -76,7 +76,7 @@ describe.each(['Postgres', 'PgBouncer'])(
       return { dedup, namespace, process, stored };
     }
 
-    it('D3: when events are handled back to back, the store needs two round trips for each new event, including its offset, and one for each duplicate', async () => {
+    it('D3: among consecutive events, each new event takes two round trips, and each duplicate takes one', async () => {
       const { process, stored } = await setUp();
       const keys = [...'abbcd'];
       let statuses = '';
@@ -91,7 +91,7 @@ describe.each(['Postgres', 'PgBouncer'])(
       [1n, 'processed', [2n, 8n]],
       [5n, 'STORE_BEHIND', [1n]],
     ])(
-      "when a partition’s stored offset is 1 and the consumer expects %s, a batch that spans this and another partition has the outcome '%s'",
+      'processBatch() checks a stored offset of 1 against expectedOffset even if the batch spans two partitions (expectedOffset: %s, outcome: %s)',
       async (expected, result, offsets) => {
         const { dedup } = await setUp();
         const messages = [
@@ -134,10 +134,10 @@ describe.each(['Postgres', 'PgBouncer'])(
     });
 
     it.each([
-      ['a swallowed SQL error', 'SELECT 1 / 0'],
-      ['a deferred constraint violation', 'INSERT INTO effects SELECT * FROM effects'],
+      ['swallows an SQL error', 'SELECT 1 / 0'],
+      ['violates a deferred constraint', 'INSERT INTO effects SELECT * FROM effects'],
     ])(
-      'D7: when a handler causes %s, the store commits neither the event, its offset nor the next event’s claim',
+      'D7: when a handler %s, the store commits neither the event, its offset nor the next event’s claim',
       async (_, sql) => {
         const { process, stored } = await setUp();
         const outcome = await process('a', 0, 'b', sql);
@@ -163,7 +163,7 @@ describe.each(['Postgres', 'PgBouncer'])(
       expect(await stored()).toEqual(['a', 1n]);
     });
 
-    it('the store sends the COMMIT without the next claim once it has used one connection for too long, so that the connection returns to the pool', async () => {
+    it('the store sends a COMMIT without the next claim once it has held one pool connection for too long', async () => {
       const { process } = await setUp();
       await process('a', 0, 'b');
       vi.advanceTimersByTime(target === 'Postgres' ? 1_000 : 50);
@@ -172,7 +172,7 @@ describe.each(['Postgres', 'PgBouncer'])(
     });
 
     it.each(['acquire', 'release'] as const)(
-      "the connection pool still emits '%s' to its listeners once for each handled event",
+      "the connection pool’s '%s' listeners are called once for each handled event",
       async (event) => {
         const { process } = await setUp();
         const listener = vi.fn();
@@ -194,7 +194,7 @@ describe.each(['Postgres', 'PgBouncer'])(
       const statusesOf = async (outcomes: Promise<{ status: string }>[]) =>
         (await Promise.all(outcomes)).map(({ status }) => status[0]).join('');
 
-      it('D3: the store handles the events in order of arrival, with two round trips for each new event, and skips a duplicate', async () => {
+      it('D3: each new event takes two round trips, and each duplicate takes one', async () => {
         const { all, stored } = await setUpWaiting();
         expect(await statusesOf(all('abbcd'))).toBe('ppdpp');
         expect(requests).toHaveLength(1 + 4 * 2 + 1);
@@ -208,7 +208,7 @@ describe.each(['Postgres', 'PgBouncer'])(
         expect((await stored())[0]).toBe('bc');
       });
 
-      it('D2: an event whose idempotency key another consumer has claimed does not delay the commit of the event before it', async () => {
+      it('D2: an event commits without delay even if another consumer has claimed the next event', async () => {
         const { all, stored, namespace } = await setUpWaiting();
         const other = createDeduplicator({ store: postgresStore({ pool }), namespace });
         const [entered, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];

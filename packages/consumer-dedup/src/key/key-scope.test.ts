@@ -37,7 +37,7 @@ describe('D1: the scope of an idempotency key', () => {
     expect(await statuses({ scope: 'namespace' }, [{}, { topic: 'refunds' }])).toEqual(['processed', 'duplicate']);
   });
 
-  it('when the originalTopics option maps a retry or dead-letter topic to an original topic, a copy of an event in either topic is a duplicate', async () => {
+  it('an event in a retry or dead-letter topic is deduplicated as an event of the original topic that the originalTopics option gives', async () => {
     const originalTopics = { 'payments.retry': 'payments', failed: { header: 'original-topic' } };
     const deadLettered = (original: string) => ({ topic: 'failed', headers: { 'original-topic': original } });
     const messages = [
@@ -70,7 +70,7 @@ describe('D1: the scope of an idempotency key', () => {
     expect(await statuses({ originalTopics }, [forged, {}])).toEqual(['processed', 'processed']);
   });
 
-  it('when the originalTopics option says that a header names a dead letter’s original topic, an event without that header fails', async () => {
+  it('a dead letter that lacks the header configured in originalTopics fails with an error that names the header', async () => {
     const originalTopics = { failed: { header: 'original-topic' } };
     expect(await statuses({ originalTopics }, [{ topic: 'failed' }])).toEqual([
       expect.stringMatching(/"original-topic" does not name exactly one original topic/),
@@ -98,12 +98,12 @@ describe('D1: with the tenant option', () => {
     ]);
   });
 
-  it('an event without a tenant fails', async () => {
+  it('an event without a tenant fails with an error that says so', async () => {
     expect(await statuses({ tenant }, [{}])).toEqual([expect.stringMatching(/has no tenant/)]);
   });
 });
 
-it('D1: an event in a dead-letter topic, or in that topic’s retry topic, has its idempotency key stored under the original topic', () => {
+it('D1: the deduplicator stores a dead letter’s idempotency key under the original topic, even after the dead letter has moved to a retry topic', () => {
   const headers = { 'parked-topic': 'payments', 'delayed-topic': 'failed' };
   for (const original of ['payments', { header: 'parked-topic' }]) {
     const scope = createKeyScope({ scope: 'topic', tenant: undefined, originalTopics: { failed: original } });

@@ -41,7 +41,7 @@ describe('D1: reading an event’s idempotency key', () => {
     expect(() => header({ headers: { 'idempotency-key': ['a', 'b'] } })).toThrow(KeyError);
   });
 
-  it('jsonPointer reads the idempotency key from a JSON value, and finds none if its path does not exist', () => {
+  it('the jsonPointer option reads the idempotency key from a JSON value, and finds none if the value lacks that field', () => {
     const read = createKeyReader({ jsonPointer: '/payment/~1id~0/1' });
     expect(read({ value: Buffer.from('{"payment":{"/id~":["a","b"]}}') })).toEqual(Buffer.from('b'));
     expect(read({ value: '{"payment":{}}' })).toBe(null);
@@ -66,7 +66,7 @@ describe('D1: reading an event’s idempotency key', () => {
 
 describe('D1: values that cannot be turned into an unambiguous idempotency key', () => {
   it.each([
-    ['an integer past 2^53, which JSON.parse has rounded', JSON.parse('12345678901234567890')],
+    ['an integer above 2^53', JSON.parse('12345678901234567890')],
     ['a fraction', 1.5],
     ['a lone surrogate', 'a\ud800'],
     ['a boolean', true],
@@ -110,14 +110,14 @@ describe('D1: the form in which idempotency keys are stored', () => {
     expect(long).not.toEqual(byFunction(`${'x'.repeat(maxPlainKeyBytes)}y`));
   });
 
-  it('an application’s idempotency key does not collide with an identical-looking one that sendonce derived from a hash or a record’s position', () => {
+  it('an application’s idempotency key never collides with one that sendonce generates from a hash or an offset, even if their bytes are equal', () => {
     const hashed = byFunction('x'.repeat(1000))!;
     expect(byFunction(hashed)).not.toEqual(hashed);
     const position = positionKey({ topic: 't', partition: 1, offset: 2n });
     expect(byFunction(position)).not.toEqual(position);
   });
 
-  it('two different idempotency keys are never stored as the same bytes, while a string and its UTF-8 Buffer are', () => {
+  it('different idempotency keys are stored as different bytes, and a string is stored as the same bytes as its UTF-8 Buffer', () => {
     const keys = fc.oneof(
       fc.string({ unit: 'binary', minLength: 1, maxLength: 400 }).filter((key) => byFunction(key) !== null),
       fc.constantFrom('sha256:', 'position:'),
@@ -130,7 +130,7 @@ describe('D1: the form in which idempotency keys are stored', () => {
     );
   });
 
-  it('deriving an idempotency key from a record’s position throws a KeyError if the partition is unknown', () => {
+  it('deriving an idempotency key from a record’s topic, partition and offset throws a KeyError if the partition is unknown', () => {
     expect(() => positionKey({ topic: 't', partition: null, offset: 2n })).toThrow(KeyError);
   });
 });

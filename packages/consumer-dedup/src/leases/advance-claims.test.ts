@@ -43,7 +43,7 @@ function setUp(options: Partial<DeduplicatorOptions<LeaseStore>> = {}) {
   return { dedup, rival: createDeduplicator({ ...common, store: keys }), requests, failing, clock };
 }
 
-describe('claiming the next event’s idempotency key in advance, while the current event is being marked as done', () => {
+describe('claiming the next event’s idempotency key in advance', () => {
   it('when the next event arrives, the deduplicator uses the advance claim instead of claiming again', async () => {
     const { dedup, requests } = setUp();
     await dedup.process(a, nothing, beforeB);
@@ -72,7 +72,7 @@ describe('claiming the next event’s idempotency key in advance, while the curr
     ['offset', { ...b, offset: 9n }],
     ['record key', { ...b, key: 'other' }],
   ])(
-    'D2: the deduplicator releases the advance claim and claims again if the event that arrives differs from the expected one in its %s',
+    'D2: the deduplicator releases the advance claim and claims again if the next event arrives with an unexpected %s',
     async (_, message) => {
       const { dedup, requests } = setUp();
       await dedup.process(a, nothing, beforeB);
@@ -81,7 +81,7 @@ describe('claiming the next event’s idempotency key in advance, while the curr
     },
   );
 
-  it('D4: the deduplicator releases the advance claim and claims again if half of the lease has passed while the event loop was blocked', async () => {
+  it('D4: the deduplicator releases the advance claim and claims again if half of leaseMs has passed before the next event arrives', async () => {
     const { dedup, requests } = setUp();
     await dedup.process(a, nothing, beforeB);
     vi.spyOn(performance, 'now').mockReturnValue(performance.now() + leaseMs / 2);
@@ -90,7 +90,7 @@ describe('claiming the next event’s idempotency key in advance, while the curr
   });
 
   it.each(['claim b', 'note b'])(
-    'the next event, b, is still processed if the store request "%s" fails once',
+    'the deduplicator processes the next event even if a store request for that event fails once (failing request: "%s")',
     async (request) => {
       const { dedup, failing } = setUp({ hooks: { onMessage: () => ({ note: 'trace' }) } });
       failing.add(request);

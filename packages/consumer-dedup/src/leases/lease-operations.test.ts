@@ -46,7 +46,7 @@ function forgetful() {
 }
 
 describe('D4: when the store loses a claim while the handler runs', () => {
-  it('the deduplicator still marks the event as done if no other consumer has claimed it, calls onClaimsForgotten and warns', async () => {
+  it('if no other consumer has claimed the event, the deduplicator marks it as done, warns and calls onClaimsForgotten', async () => {
     const { consumer, forget, forgotten, logged } = forgetful();
     const messages = ['a', 'b'].map((key) => messageOf(key));
     const outcomes = await consumer({ keepResult: true }).processBatch(messages, async () => {

@@ -31,7 +31,7 @@ function setUp(options: Partial<DeduplicatorOptions<ReturnType<typeof memoryStor
 }
 
 test.each(['batch', 'message'] as const)(
-  "when a batch handler never calls markDone() and throws at the same event on four deliveries, the earlier events are handled only twice, and the onBatchRepeated hook is called once (isolate: '%s')",
+  "when a batch handler without markDone() calls keeps throwing at one event, the events before that one are handled only twice in four deliveries (isolate: '%s')",
   async (isolate) => {
     const { dedup, repeated, warnings } = setUp();
     const sent: string[] = [];
@@ -49,7 +49,7 @@ test.each(['batch', 'message'] as const)(
   },
 );
 
-test('when a batch handler throws after several unawaited markDone() calls, those events are stored as processed, with their results, in one request', async () => {
+test('the deduplicator stores the results of several unawaited markDone() calls in one request, even if the batch handler then throws', async () => {
   const { dedup, store, repeated } = setUp({ keepResult: true });
   const complete = vi.spyOn(store, 'complete');
   const outcomes = await dedup.processBatch(messages('a', 'b', 'c'), (fresh, { markDone }) => {
@@ -105,7 +105,7 @@ test.each([
   ['batch', ['before'], [['before'], ['v1'], ['other', 'v2']]],
   ['message', ['before', 'other'], [['before', 'other'], ['v1'], ['v2']]],
 ] as const)(
-  "with isolate: '%s', while another consumer has claimed an event of the batch, a later event with the same record key waits for that event",
+  "while one event of a batch is claimed elsewhere, processBatch() holds back later events with the same record key (isolate: '%s')",
   async (isolate, early, all) => {
     const { dedup } = setUp();
     const [isHeld, isEarlyDone] = [latch(), latch()];
@@ -131,7 +131,7 @@ test.each([
   },
 );
 
-test("with onInProgress: 'report', when an event of a batch is already claimed, processBatch() reports it and the later events as 'in-progress', and leaves the later ones unclaimed", async () => {
+test("with onInProgress: 'report', processBatch() stops at an event that is already claimed, and reports that event and all later ones as 'in-progress'", async () => {
   const { dedup } = setUp({ onInProgress: 'report' });
   let outcomes: string[] = [];
   await dedup.process(message('v1'), async () => {

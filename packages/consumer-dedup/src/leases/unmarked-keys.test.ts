@@ -68,15 +68,15 @@ function setUp(options: Partial<DeduplicatorOptions<LeaseStore>> = {}) {
   };
 }
 
-describe('retrying an event whose handler finished, but which could not be marked as done in the store', () => {
+describe('retrying a handled event that the store failed to mark as done', () => {
   const processed = { status: 'processed', result: 'sent a', attempt: 1 };
 
   it.each([
-    ['its lease still lasts', 'request', 0],
-    ['its lease has expired', 'request', 2 * leaseMs],
+    ['the lease has not expired', 'request', 0],
+    ['the lease has expired', 'request', 2 * leaseMs],
     ['only the store’s response was lost', 'response', 0],
   ] as const)(
-    'D4: process() marks the event as done and reports it as processed, without rerunning the handler, if %s',
+    'D4: when %s, process() reports the event as processed without rerunning the handler',
     async (_, lost, laterMs) => {
       const { state, dedup, rival, effect, effects, reported, logged, duringOutage } = setUp({ keepResult: true });
       for (let tries = 0; tries < 2; tries++) {
@@ -107,7 +107,7 @@ describe('retrying an event whose handler finished, but which could not be marke
     ['succeeds', () => {}, 'duplicate'],
     ['fails', () => Promise.reject(new Error('no')), 'processed'],
   ])(
-    "D4: when another consumer has taken the claim over, process() reports 'in-progress', and does not rerun the handler after that consumer %s",
+    'D4: process() does not rerun the handler when another consumer takes the claim over and then %s',
     async (_, end, status) => {
       const { state, dedup, rival, effect, effects, duringOutage } = setUp();
       await duringOutage(() => dedup.process(messageOf('a'), effect));
@@ -120,7 +120,7 @@ describe('retrying an event whose handler finished, but which could not be marke
     },
   );
 
-  it('D4: when another consumer takes the claim over and then fails, the waiting retry marks the event as done without rerunning the handler', async () => {
+  it('D4: processBatch() waits while another consumer holds the claim and, when that consumer fails, marks the event as done without rerunning the handler', async () => {
     const { state, dedup, rival, effect, effects, duringOutage } = setUp({ waitMs: 60_000 });
     await duringOutage(() => dedup.process(messageOf('a'), effect));
     state.nowMs += 2 * leaseMs;
@@ -155,7 +155,7 @@ describe('retrying an event whose handler finished, but which could not be marke
     expect([effects, state.nowMs]).toEqual([['a'], 0]);
   });
 
-  it('process() does not rerun the handler, but reports a duplicate instead of the handler’s result, if that result contained a function', async () => {
+  it('if the handler’s result contained a function, process() reports a duplicate and does not rerun the handler', async () => {
     const { dedup, effect, effects, duringOutage } = setUp();
     const handler = (message: TestMessage) => ({ text: effect(message), close() {} });
     await duringOutage(() => dedup.process(messageOf('a'), handler));
@@ -217,27 +217,29 @@ describe('retrying a batch whose handled events could not be marked as done in t
   });
 });
 
-describe('when a handled event could not be marked as done, and its idempotency key arrives again other than by a retry', () => {
+describe('after the store failed to mark a handled event as done', () => {
   const first = { ...at, topicId: 'old', pass: {} };
   const others = [
-    ['a copy at another offset', messageOf('a', { offset: 7n }), first, 'duplicate'],
-    ['an event with another payload', messageOf('a', { value: 'other' }), first, 'conflict'],
+    ['a copy of the event at another offset', messageOf('a', { offset: 7n }), first, 'duplicate'],
+    [
+      'an event with the same idempotency key but another payload',
+      messageOf('a', { value: 'other' }),
+      first,
+      'conflict',
+    ],
     ['the same record read again after a seek', messageOf('a'), { ...first, pass: {} }, 'duplicate'],
-    ['a record of a recreated topic', messageOf('a'), { ...first, topicId: 'new' }, 'duplicate'],
+    ['a copy of the event in a recreated topic', messageOf('a'), { ...first, topicId: 'new' }, 'duplicate'],
   ] as const;
 
-  it.each(others)(
-    'D2: process() skips the handler for %s, as if the first event had been marked as done',
-    async (_, message, where, status) => {
-      const { dedup, effect, effects, duringOutage } = setUp();
-      await duringOutage(() => dedup.process(messageOf('a'), effect, first));
-      expect(await dedup.process(message, effect, where)).toMatchObject({ status, first: { source: { offset: 0n } } });
-      expect(effects).toEqual(['a']);
-    },
-  );
+  it.each(others)('D2: process() skips the handler for %s', async (_, message, where, status) => {
+    const { dedup, effect, effects, duringOutage } = setUp();
+    await duringOutage(() => dedup.process(messageOf('a'), effect, first));
+    expect(await dedup.process(message, effect, where)).toMatchObject({ status, first: { source: { offset: 0n } } });
+    expect(effects).toEqual(['a']);
+  });
 
   it.each(others)(
-    'D2: process() runs the handler for %s if the store has been emptied meanwhile',
+    'D2: if the store has since lost all its data, process() runs the handler for %s',
     async (_, message, where) => {
       const { dedup, effect, effects, flush, duringOutage } = setUp();
       await duringOutage(() => dedup.process(messageOf('a'), effect, first));
@@ -265,7 +267,7 @@ describe('the in-memory list of handled events that could not be marked as done 
     expect([...'abc'].map((key) => stateOf(keys, key))).toEqual(['forgotten', 'whole', 'whole']);
   });
 
-  it('drops oversized handler results and the oldest ones to stay within maxResultBytes, but keeps their idempotency keys', () => {
+  it('stays within maxResultBytes by dropping old or oversized handler results, but keeps every idempotency key', () => {
     const keys = new UnmarkedKeys(60_000, { maxKeys: 10, maxResultBytes: 1_000 });
     add(keys, 'a', undefined);
     add(keys, 'b', 1, 'x'.repeat(300));
@@ -286,7 +288,7 @@ describe('the in-memory list of handled events that could not be marked as done 
   });
 });
 
-it('D4: when a store outage aborts a batch handler’s signal and the handler returns early, the retry skips only the events that were passed to markDone()', async () => {
+it('D4: when a batch handler returns early because of a store outage, the retry skips only the events that the handler passed to markDone()', async () => {
   const { dedup, effect, effectOfEach, effects, flush, duringOutage } = setUp({ leaseMs: 300 });
   await duringOutage(() =>
     dedup.processBatch(batchOf('abc'), async ([first], { signal, markDone }) => {

@@ -7,11 +7,11 @@ const first = { processedAt: new Date(0), source, note: null, result: undefined 
 const error = new Error('failed');
 
 it.each<[string, 'committed' | 'dead-lettered' | 'retried', Outcome]>([
-  ['a processed message', 'committed', { status: 'processed', key, result: 1, attempt: 1 }],
+  ['a processed event', 'committed', { status: 'processed', key, result: 1, attempt: 1 }],
   ['a duplicate', 'committed', { status: 'duplicate', key, first }],
   ['a conflict', 'dead-lettered', conflict(key, first)],
-  ['a message without an idempotency key', 'dead-lettered', { status: 'failed', key: null, reason: 'message', error }],
-  ['a message that another consumer is handling', 'retried', inProgress(key)],
+  ['an event without an idempotency key', 'dead-lettered', { status: 'failed', key: null, reason: 'message', error }],
+  ['an event that another consumer is handling', 'retried', inProgress(key)],
   ['a failure of the handler', 'retried', { status: 'failed', key, reason: 'handler', error }],
   ['a failure of the store', 'retried', { status: 'failed', key, reason: 'store', error }],
 ])(
@@ -24,7 +24,7 @@ it.each<[string, 'committed' | 'dead-lettered' | 'retried', Outcome]>([
   },
 );
 
-it('a conflict has the status conflict, and an event that another consumer is handling has the status in-progress', () => {
+it('an outcome’s status is "conflict" for a conflict, and "in-progress" for an event that another consumer is handling', () => {
   expect([conflict(key, first).status, inProgress(key).status]).toEqual(['conflict', 'in-progress']);
 });
 
@@ -33,7 +33,7 @@ it.each([
   [{ topic: 'payments', partition: null, offset: null }, 'processed (payments-?, offset ?);'],
   [{ topic: null, partition: null, offset: null }, 'processed;'],
 ])(
-  'a conflict’s error message names the topic, partition and offset of the event that was handled first, as far as they are known (case %#)',
+  'a conflict’s error message says where the first event with that idempotency key came from, as far as known (case %#)',
   (source, text) => {
     expect(conflict(key, { ...first, source }).error.message).toContain(text);
   },

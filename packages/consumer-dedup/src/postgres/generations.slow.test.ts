@@ -4,8 +4,8 @@ import { generationTables, lockOf, nextStep, phaseOf, spareTable, tablesInUse } 
 
 const epochs = fc.integer({ min: 0, max: 100_000 });
 
-describe('D8: the rotation of the three Postgres tables of idempotency keys, by which old keys expire', () => {
-  it('at each rotation step, consumers write to one or two of the tables and only read another, in a cycle of six steps', () => {
+describe('D8: the Postgres store expires idempotency keys by reusing three tables in a six-step cycle', () => {
+  it('at each step, consumers write to one or two tables, and use one other table only for reading', () => {
     expect([0, 1, 2, 3, 4, 5, 6].map(tablesInUse)).toEqual([
       { written: [0], read: 2 },
       { written: [0, 1], read: 2 },
@@ -17,7 +17,7 @@ describe('D8: the rotation of the three Postgres tables of idempotency keys, by 
     ]);
   });
 
-  it('consumers that are one rotation step apart write to a common table, so its unique index detects duplicates between them', () => {
+  it('consumers that are one step apart write to a common table, whose unique index detects duplicates between them', () => {
     fc.assert(
       fc.property(epochs, (epoch) => {
         const now = tablesInUse(epoch).written;
@@ -27,7 +27,7 @@ describe('D8: the rotation of the three Postgres tables of idempotency keys, by 
     );
   });
 
-  it('rotation steps n and n + 2 use the same lock, so they cannot overlap, while steps n and n + 1 use different locks', () => {
+  it('steps n and n + 2 use the same lock, while consecutive steps use different locks', () => {
     fc.assert(
       fc.property(epochs, (epoch) => {
         expect(lockOf(epoch + 2)).toBe(lockOf(epoch));
@@ -36,7 +36,7 @@ describe('D8: the rotation of the three Postgres tables of idempotency keys, by 
     );
   });
 
-  it('the newest table that consumers write to at one rotation step is still checked for duplicates during the next three steps', () => {
+  it('consumers keep checking a step’s newest table for duplicates during the next three steps', () => {
     fc.assert(
       fc.property(epochs, (epoch) => {
         const newest = tablesInUse(epoch).written.at(-1)!;
@@ -48,7 +48,7 @@ describe('D8: the rotation of the three Postgres tables of idempotency keys, by 
     );
   });
 
-  it('maintenance empties only the table that is unused at the current rotation step and written to at the next', () => {
+  it('the store empties only the table that is unused at the current step and written to at the next', () => {
     fc.assert(
       fc.property(epochs, (half) => {
         const epoch = 2 * half;
@@ -62,7 +62,7 @@ describe('D8: the rotation of the three Postgres tables of idempotency keys, by 
     );
   });
 
-  it('rotation steps that are a whole number of cycles apart use the same tables', () => {
+  it('steps that are a whole number of cycles apart use the same tables', () => {
     fc.assert(
       fc.property(epochs, (epoch) => {
         expect(tablesInUse(phaseOf(epoch))).toEqual(tablesInUse(epoch));
@@ -70,7 +70,7 @@ describe('D8: the rotation of the three Postgres tables of idempotency keys, by 
     );
   });
 
-  it('maintenance finishes a rotation that has begun, and begins a new one only when the unused table is empty and retentionMs has passed', () => {
+  it('the store starts writing to the next table only when that table is empty and retentionMs has passed', () => {
     const state = { epoch: 4, spareDirty: false, ageMs: 999, retentionMs: 1000 };
     expect(nextStep(state)).toBe('none');
     expect(nextStep({ ...state, ageMs: 1000 })).toBe('begin-overlap');

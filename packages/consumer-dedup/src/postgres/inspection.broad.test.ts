@@ -30,7 +30,7 @@ async function damaged(sql: string): Promise<void> {
 }
 
 describe('ensureSchema()', () => {
-  it('raises the schema version that inspectSchema() reports from 0 to the latest, and inspectSchema() works in a read-only session', async () => {
+  it('raises the schema version from 0 to the latest, as inspectSchema() reports even in a read-only session', async () => {
     const versions = { requiredVersion: 3, latestVersion: schemaVersion };
     expect(await open().inspectSchema!()).toEqual({ ...versions, version: 0, missing: [], retentionMs: null });
     await damaged('SELECT 1');

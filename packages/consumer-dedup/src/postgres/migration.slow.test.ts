@@ -93,7 +93,7 @@ it.each([2, 3, 4])(
   },
 );
 
-it('when its Postgres role may not create the table that detects groups sharing a namespace (migration 4), a deduplicator warns once, still handles events, and uses the table once it exists', async () => {
+it('a deduplicator whose Postgres role may not apply a missing optional migration warns once and handles events anyway', async () => {
   for (const version of [2, 3]) await run(version, 'three');
   await db.exec(
     'CREATE ROLE reader; GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA public TO reader; SET ROLE reader',
@@ -121,15 +121,15 @@ it('when its Postgres role may not create the table that detects groups sharing 
 });
 
 it.each([
-  ['without migration 5', 'four', 4, ''],
+  ['the optional schema migration 5 has not been applied', 'four', 4, ''],
   [
-    'without the right to call the functions of migration 5',
+    'the role may not call the functions of the optional schema migration 5',
     'revoked',
     5,
     'REVOKE ALL ON FUNCTION revoked_v5_claim FROM PUBLIC',
   ],
 ])(
-  '%s, a deduplicator whose Postgres role does not own the tables still handles events and stores offsets',
+  'a deduplicator with a non-owner Postgres role handles events and stores offsets even if %s',
   async (_, table, last, sql) => {
     for (let version = 2; version <= last; version++) await run(version, table);
     await db.exec(
@@ -207,13 +207,13 @@ it('when its Postgres role does not own the tables, ensureSchema() skips optiona
   expect((await versionsOf('owned')).at(-1)).toBe(schemaVersion);
 });
 
-it('the store works with tables that a later release has migrated further', async () => {
+it('a deduplicator processes events even if a later sendonce release has migrated the tables to a newer schema version', async () => {
   await pgliteStore({ db, table: 'later' }).ensureSchema();
   await db.exec(`INSERT INTO later_versions (version) VALUES (${schemaVersion + 1})`);
   expect((await ledgerOn('later').process(messageOf('a'), () => undefined)).status).toBe('processed');
 });
 
-it('after the first release’s tables are migrated, their idempotency keys are kept, and consumers of both releases skip each other’s events', async () => {
+it('after ensureSchema() migrates the tables of sendonce’s first release, old and new consumers recognise each other’s handled events as duplicates', async () => {
   await run(1, 'first');
   const claimAsBefore = async (key: string): Promise<unknown> => {
     const sql = `SELECT "first_claim_0"(0, '1000', 'ledger', ARRAY['${key}']::bytea[], ARRAY[NULL]::bytea[], ARRAY['payments'], ARRAY[0], ARRAY[0]::int8[], ARRAY[NULL]::text[]) AS claim`;

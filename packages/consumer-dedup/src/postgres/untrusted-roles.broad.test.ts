@@ -95,7 +95,11 @@ describe('an untrusted role that may create objects in the store’s schema', ()
   });
 
   it.each([
-    ['its own functions and operators beside PostgreSQL’s', () => traps(), 'SET search_path = public, pg_catalog'],
+    [
+      'functions and operators that shadow Postgres’s built-in ones',
+      () => traps(),
+      'SET search_path = public, pg_catalog',
+    ],
     ['overloads of the store’s functions', () => overloads, ''],
     ['temporary types and tables on a connection that the consumer reuses', () => leftBehind, ''],
   ])('cannot get its SQL run with the consumer’s privileges by creating %s', async (_, attack, searchPath) => {

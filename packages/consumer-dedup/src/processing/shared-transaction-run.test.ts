@@ -68,11 +68,11 @@ it.each([false, true])(
 );
 
 it.each([
-  ['a conflict with an already stored event', 'a old=2 b'],
-  ['a conflict with an earlier message', 'a a=2 b'],
-  ['an event without an idempotency key', 'a =1 b'],
+  ['conflicts with an already stored event', 'a old=2 b'],
+  ['conflicts with an earlier event of that transaction', 'a a=2 b'],
+  ['has no idempotency key', 'a =1 b'],
 ])(
-  'D2: when events share a transaction and one of them is %s, the deduplicator commits only the events before that one, and releases the claims of the later ones',
+  'D2: when an event in a shared transaction %s, the deduplicator commits only the preceding events',
   async (_, keys) => {
     const { share, stored } = setUp({ legacyKeys: true });
     await share('old');
@@ -123,7 +123,7 @@ it.each([
 );
 
 it.each([false, true])(
-  'when several events share a transaction, the onMessage hook sees each event and its outcome once, and the store saves the `note` that the hook returns (first attempt fails: %s)',
+  'in a shared transaction, the deduplicator calls the onMessage hook once per event and stores the `note` that the hook returns (first attempt fails: %s)',
   async (fails) => {
     const events: string[] = [];
     const { share, calls } = setUp({
@@ -173,7 +173,7 @@ it.each([
   },
 );
 
-it('a handler whose inner transaction fails still commits in the same shared transaction as the other events', async () => {
+it('events commit together in their shared transaction even if their handlers roll back a failed inner transaction', async () => {
   const { share, stored } = setUp();
   await share('a b', (_, client) => client.exec('BEGIN; SELECT 1 / 0').catch(() => client.exec('ROLLBACK')));
   expect((await stored()).transactions).toEqual(['ab']);

@@ -113,7 +113,7 @@ describe('with a transactional store, the deduplicator', () => {
     },
   );
 
-  it('D6: passes a batch’s offsets to the store sorted by topic and partition, and attaches the caller’s `expectedOffset` only to the partition that it was given for', async () => {
+  it('D6: passes a batch’s offsets to the store sorted by topic and partition, with `expectedOffset` set only for the partition that the caller named', async () => {
     const { dedup, offsets } = setUp({ commitOffsets: true });
     const sources = [
       { topic: 'refunds', partition: 0 },
@@ -173,7 +173,7 @@ describe('shareTransaction(), which handles several events in one store transact
     expect(calls).toEqual(['claim', 'start 0', 'end 0', 'start 1', 'end 1', 'commit']);
   });
 
-  it('D6: after the consumer seeks back from offset 9 to 2, checks for lost transactions by comparing the stored offset with 2, not 9', async () => {
+  it('D6: after the consumer seeks back from offset 9 to 2, tells the store to expect offset 2, not 9', async () => {
     const { dedup, offsets } = setUp({ commitOffsets: true });
     await dedup.shareTransaction!(messagesOf('a b c').slice(2), { ...at, expectedOffset: 9n }, async ({ run }) => {
       await run(() => {});
@@ -188,7 +188,7 @@ describe('shareTransaction(), which handles several events in one store transact
     expect(maintain).toHaveBeenCalledOnce();
   });
 
-  it('when an event occurs twice in the transaction, gives the duplicate’s outcome the `note` that the onMessage hook returned for the first copy', async () => {
+  it('gives a duplicate within the transaction the `note` that the onMessage hook returned for the first copy', async () => {
     const { outcomes } = await setUp({ hooks: { onMessage: () => ({ note: 'trace' }) } }).share('a a');
     expect(outcomes).toMatchObject([{ status: 'processed' }, { status: 'duplicate', first: { note: 'trace' } }]);
   });
@@ -226,7 +226,7 @@ describe('shareTransaction(), which handles several events in one store transact
     expect(calls).toEqual(['claim', 'commit']);
   });
 
-  it('gives a handler that is rerun after a failed commit the original event, without its earlier mutations', async () => {
+  it('reruns a handler with the original event after a failed commit, even if the first run mutated the event', async () => {
     const { dedup } = setUp({}, [new Error('connection lost')]);
     const seen: string[] = [];
     let call!: SharedCall;
@@ -240,7 +240,7 @@ describe('shareTransaction(), which handles several events in one store transact
     expect(seen).toEqual(['1', '1']);
   });
 
-  it('rejects with CLOSED an attempt to run more handlers than there are claimed events, or to run one after the transaction has ended', async () => {
+  it('refuses to run a handler, with a CLOSED error, once all claimed events are handled or the transaction has ended', async () => {
     const { dedup } = setUp();
     const refused: Promise<unknown>[] = [];
     let runLater!: (handler: () => void) => Promise<SharedCall>;

@@ -29,7 +29,7 @@ it.each([
   },
 );
 
-it('when Redis denies a command in a Lua script without giving a line number, the store’s error lists all of the script’s commands; a WRONGTYPE error is not taken for a denial', () => {
+it('when Redis denies a command in a Lua script without giving a line number, the store’s error lists all of the script’s commands', () => {
   expect(missingPermission(new Error("can't run this command or subcommand"), source)).toContain('one of TIME, SET');
   expect(missingPermission(new Error('WRONGTYPE script: 1a, on @user_script:3.'), source)).toBeNull();
 });

@@ -5,8 +5,8 @@ const windowMs = 1_000;
 /** Redis's clock is this far ahead of ours. */
 const aheadMs = 5_000_000;
 
-describe('D4: the store’s estimate of the latest time that Redis’s clock can show', () => {
-  it('the estimate is unbounded until Redis first reports its time, and is then the time in the fastest response plus the time elapsed since that request', () => {
+describe('D4: the store’s upper estimate of the Redis server’s current time', () => {
+  it('is the time that Redis reported in its fastest response, plus the time elapsed since that request', () => {
     const clock = new ServerClock();
     expect(clock.latestMs(0)).toBe(Number.MAX_SAFE_INTEGER);
     // The first request is sent at 100 and reaches Redis at 400. The second is sent at 500 and reaches Redis at 510.
@@ -15,7 +15,7 @@ describe('D4: the store’s estimate of the latest time that Redis’s clock can
     expect(clock.latestMs(600)).toBe(aheadMs + 610);
   });
 
-  it('the estimate follows a forward jump of Redis’s clock only once the jump has persisted, and a backward jump at once', () => {
+  it('follows a backward jump of Redis’s clock at once, but a forward jump only after the jump has persisted', () => {
     const clock = new ServerClock();
     const observe = (nowMs: number, leapMs: number) => clock.observe(aheadMs + nowMs + leapMs, nowMs, windowMs);
     observe(0, 0);

@@ -10,7 +10,7 @@ const request = (over: Partial<ClaimRequest['source']>, rest: Partial<ClaimReque
   ...rest,
 });
 
-it('the Redis store encodes an event’s position, fingerprint and `note` as one line and decodes them unchanged, even with nulls, quotes and line feeds', () => {
+it('the Redis store encodes an event’s metadata as one line and decodes it unchanged, even if it contains nulls, quotes or line feeds', () => {
   const requests = [
     request({}),
     request({ offset: 2n ** 63n - 1n }),
