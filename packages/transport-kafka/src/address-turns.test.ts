@@ -116,13 +116,13 @@ function fail(turns: AddressTurns, name: string, ...ips: string[]): void {
 const orderOf = (turns: AddressTurns, name: string, ips: string[]): string[] =>
   (turns.begin(name).order?.(found(ips)) ?? found(ips)).map(({ address }) => address);
 
-test('when a host’s IP addresses have failed, the transport tries new addresses first and then the one that failed longest ago, whatever their order in DNS', () => {
+test('the transport tries a host’s untried IP addresses first, and then the failed ones, oldest failure first', () => {
   const turns = new AddressTurns();
   for (const ip of ['a', 'b', 'c', 'a']) fail(turns, 'kafka', ip);
   expect(orderOf(turns, 'kafka', ['a', 'c', 'new', 'b'])).toEqual(['new', 'b', 'c', 'a']);
 });
 
-test('when two concurrent connection attempts use one IP address and only one succeeds, the transport still tries that address first', () => {
+test('the transport does not count a failed connection against an IP address if a concurrent connection to that address succeeded', () => {
   const turns = new AddressTurns();
   const [spare, winner] = [turns.begin('kafka'), turns.begin('kafka')];
   spare.tried('a');
@@ -132,7 +132,7 @@ test('when two concurrent connection attempts use one IP address and only one su
   expect(orderOf(turns, 'kafka', ['a', 'b'])).toEqual(['a', 'b']);
 });
 
-test('when only a host’s last IP address works, and is slow, the transport keeps trying it last, because Node gives the last address the most time', () => {
+test('the transport keeps a host’s slow but working IP address last in the list, because Node gives the last address the most time to connect', () => {
   const turns = new AddressTurns();
   const ips = ['unreachable', 'slow'];
   const tryAll = (): AddressTurn => {

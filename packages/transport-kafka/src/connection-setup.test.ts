@@ -18,7 +18,7 @@ function transportTo({ host, port }: ScriptedBroker, options: Partial<KafkaTrans
 }
 
 test.each([
-  ['a body that is not v0', '00230100120000000200000000'],
+  ['a body that cannot be decoded as v0', '00230100120000000200000000'],
   ['an invalid version range', '002300000001001200030002'],
 ])(
   'the transport repeats ApiVersions as v0 when the broker’s UNSUPPORTED_VERSION response has %s',

@@ -34,17 +34,20 @@ test('when socketFactory ignores the `ssl` option and returns a plain TCP socket
   expect(await responseVia(({ host, port, onConnect }) => connect({ host, port }, onConnect))).toBe('hello');
 });
 
-test('connecting fails with a clear error if socketFactory returns no socket, instead of bypassing the factory', async () => {
+test('when socketFactory returns nothing, connecting fails with an error that says the factory must return a socket', async () => {
   await expect(responseVia((() => {}) as unknown as ISocketFactory)).rejects.toThrow('must return a socket');
 });
 
 test.each<[string, ISocketFactory]>([
-  ['its own options', ({ host, port, onConnect }) => connectTls({ host, port, ...ssl }, onConnect)],
-  ['the options it is given', ({ host, port, ssl, onConnect }) => connectTls({ host, port, ...ssl }, onConnect)],
+  ['its own TLS options', ({ host, port, onConnect }) => connectTls({ host, port, ...ssl }, onConnect)],
+  ['the transport’s `ssl` options', ({ host, port, ssl, onConnect }) => connectTls({ host, port, ...ssl }, onConnect)],
   [
-    'fields of the options it is given',
+    'only some of the transport’s `ssl` options',
     ({ host, port, ssl: { ciphers }, onConnect }) => connectTls({ host, port, ...ssl, ciphers }, onConnect),
   ],
-])('when socketFactory creates a TLS socket from %s, the transport adds no second TLS layer', async (_, factory) => {
-  expect(await responseVia(factory)).toBe('hello');
-});
+])(
+  'when socketFactory returns a TLS socket, the transport adds no second TLS layer (the factory uses %s)',
+  async (_, factory) => {
+    expect(await responseVia(factory)).toBe('hello');
+  },
+);

@@ -42,7 +42,7 @@ async function deadAddresses(): Promise<[string, string]> {
 }
 
 describe('createKafkaTransport', () => {
-  test('a connected transport keeps working while the function given as `brokers` fails', async () => {
+  test('a connected transport can fetch metadata even after the function given as `brokers` starts to reject', async () => {
     await using broker = await startScriptedBroker();
     broker.onRequest = ({ reply }) => reply(metadataReply(broker));
     let discover = async () => [addressOf(broker)];
@@ -173,7 +173,7 @@ describe('createKafkaTransport', () => {
     await transport.close();
   });
 
-  test('close() rejects a pending connect() at once and stops it from trying more bootstrap brokers, even if a connection attempt is slow to abort', async () => {
+  test('close() makes a pending connect() reject at once with TRANSPORT_CLOSED, and the transport tries no further bootstrap brokers', async () => {
     let tried = 0;
     const runtime = createSimulatedRuntime({ seed: 1 });
     const transport = createKafkaTransport({
@@ -242,7 +242,7 @@ describe('createKafkaTransport', () => {
     await transport.close();
   });
 
-  test('when metadata lists 120 unreachable brokers, the transport tries fewer than 50 of them, and its error message stays short', async () => {
+  test('when all 120 brokers of a cluster are unreachable, the transport gives up after trying fewer than 50, with a short NO_BROKER_REACHABLE error', async () => {
     await using rogue = await startScriptedBroker();
     const invented = Array.from({ length: 120 }, (_, i) => ({ host: '127.0.0.1', port: i + 1 }));
     rogue.onRequest = ({ reply }) => reply(metadataReply(...invented));
@@ -335,7 +335,7 @@ describe('bootstrap brokers that accept connections but never respond', () => {
     expect(seen.headStarts).toBe(9);
   });
 
-  test('when the only working broker returns a retriable error, the next request tries just one of the eight unresponsive brokers before it tries the working one again', async () => {
+  test('after a retriable error from the only working broker, the transport tries just one unresponsive broker before returning to the working one', async () => {
     await using broker = await startScriptedBroker();
     const { transport, seen } = await transportPast(8, broker);
     const coordinatorLoadInProgress = 14;

@@ -27,15 +27,15 @@ describe('transport options', () => {
     ['an empty client id', { brokers, clientId: '' }, ['clientId']],
     ['a negative timeout', { brokers, connectionTimeoutMs: -1 }, ['connectionTimeoutMs']],
     ['a timeout of NaN', { brokers, requestTimeoutMs: Number.NaN }, ['requestTimeoutMs']],
-    ['a timeout with a unit', { brokers, connectionTimeout: '1s' }, ['connectionTimeout']],
+    ['a timeout with a unit suffix', { brokers, connectionTimeout: '1s' }, ['connectionTimeout']],
     [
       'both requestTimeoutMs and requestTimeout',
       { brokers, requestTimeoutMs: 1, requestTimeout: 1 },
       ['requestTimeoutMs', 'requestTimeout'],
     ],
     ['enforceRequestTimeout: false', { brokers, enforceRequestTimeout: false }, ['enforceRequestTimeout']],
-    ['ssl of a wrong type', { brokers, ssl: 'yes' }, ['ssl']],
-    ['a promise as ssl', { brokers, ssl: Promise.resolve({}) }, ['ssl']],
+    ['an `ssl` option of the wrong type', { brokers, ssl: 'yes' }, ['ssl']],
+    ['a promise as the `ssl` option', { brokers, ssl: Promise.resolve({}) }, ['ssl']],
     [
       'credentials with a blank mechanism',
       { brokers, sasl: { mechanism: ' ', password: 'hunter2' } },
@@ -180,7 +180,7 @@ describe('transport options', () => {
   });
 });
 
-describe('options from environment files', () => {
+describe('parsing of option values', () => {
   const sasl = { mechanism: 'scram-sha-512', username: 'a', password: 'hunter2' } as const;
   const resolve = (options: object) => resolveOptions(options as KafkaTransportOptions);
 
@@ -192,7 +192,7 @@ describe('options from environment files', () => {
     'PLAINTEXT://a:9092, plaintext://b:9093/',
     'kafka://a,INTERNAL://b:9093',
     () => 'a, b:9093',
-  ])('when the `brokers` option is %j, the transport reads it as two addresses', async (brokers) => {
+  ])('the transport reads two addresses from the `brokers` option (value: %o)', async (brokers) => {
     const expected = [
       { host: 'a', port: 9092 },
       { host: 'b', port: 9093 },

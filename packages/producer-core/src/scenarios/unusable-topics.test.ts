@@ -23,8 +23,8 @@ function responseWith(request: SentRequest, isUnknown: (batch: SentBatch) => boo
 
 const silent = { info: () => {}, warn: () => {} };
 
-describe('C11: a topic that the producer has given up on as unknown', () => {
-  test('the producer fails all of that topic’s records with UNKNOWN_TOPIC, even those that wait to be resent, while other topics keep working', async () => {
+describe('C11: a deleted topic', () => {
+  test('the producer fails the topic’s records with UNKNOWN_TOPIC, even those awaiting a retry, and keeps sending to other topics', async () => {
     const transport = new ScriptedTransport({ payments: [1], other: [1] });
     const { producer, runtime } = await bench({ lingerMs: 0, retryBackoffMs: 20 }, transport);
     const warm = watch(producer.send(record('opens the gate')));
@@ -53,7 +53,7 @@ describe('C11: a topic that the producer has given up on as unknown', () => {
     expect(other.value).toBeDefined();
   });
 
-  test('the producer looks the topic up again at the next send, and notices that it was recreated with fewer partitions', async () => {
+  test('when the topic is recreated with fewer partitions, the producer assigns keyed records only to the partitions that now exist', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1, 1, 1] });
     transport.topicId = 'first';
     const { producer, runtime } = await bench({}, transport);
@@ -96,11 +96,11 @@ test('C11: a record is still stored when a restarting broker reports its topic a
   expect(sent.value).toBeDefined();
 });
 
-describe('C13: a callback that sends again after every failure', () => {
+describe('C13: an enqueue() callback that resends its record after every failure', () => {
   test.each([
     ['a topic that does not exist', { topic: 'nowhere', value: 'x' }],
     ['a partition that does not exist', { topic: 'payments', partition: 9, value: 'x' }],
-  ])('does not starve the event loop when it sends to %s', async (_, sent) => {
+  ])('does not starve the event loop when the record is for %s', async (_, sent) => {
     const { producer, runtime } = await bench({ retryBackoffMs: 50, maxBlockMs: 1_000 });
     let failures = 0;
     const again = (error: Error | null): void => {

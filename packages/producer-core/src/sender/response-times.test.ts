@@ -7,7 +7,7 @@ const backlogMsAfter = (...responseTimesMs: number[]): number => {
   return times.backlogMs;
 };
 
-describe('the estimate of a broker’s backlog, which the producer adds to lingerMs', () => {
+describe('the producer’s estimate of a broker’s queueing delay', () => {
   test('the estimate is zero until the broker has responded twice', () => {
     expect(backlogMsAfter()).toBe(0);
     expect(backlogMsAfter(30)).toBe(0);
@@ -24,7 +24,7 @@ describe('the estimate of a broker’s backlog, which the producer adds to linge
     expect(backlogMsAfter(40, 40, ...Array<number>(50).fill(10))).toBeLessThan(0.1);
   });
 
-  test('the estimate returns to zero when response times stay at the same higher level for long', () => {
+  test('the estimate falls back to almost zero after a long run of equally slow responses', () => {
     expect(backlogMsAfter(1, ...Array<number>(8_000).fill(50))).toBeLessThan(1);
   });
 });

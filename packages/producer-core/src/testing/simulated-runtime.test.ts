@@ -32,11 +32,11 @@ describe('simulated runtime', () => {
     for (const other of others) expect(other).not.toEqual(first);
   });
 
-  test('drawing a random number from one forked runtime does not change the numbers of another', async () => {
+  test('drawing a random number from one child runtime created by fork() does not change the random numbers of another child', async () => {
     expect(await tangle(7, { extraDraw: true })).toEqual(await tangle(7));
   });
 
-  test('forks with the same name share one random stream, which continues where it stopped', () => {
+  test('calling fork() again with the same name continues that name’s sequence of random numbers instead of restarting it', () => {
     const one = createSimulatedRuntime({ seed: 5 });
     const other = createSimulatedRuntime({ seed: 5 });
     const draws = [one.fork('x').random(), one.fork('x').random()];
@@ -46,7 +46,7 @@ describe('simulated runtime', () => {
     expect(one.fork('y').random()).not.toBe(draws[0]);
   });
 
-  test("tasks that are due at the same time run in an order drawn from the seed, or in scheduling order with ties: 'fifo'", async () => {
+  test("the seed decides the order of tasks that are due at the same time, unless the `ties` option is 'fifo'", async () => {
     const orders = new Set<string>();
     for (let seed = 0; seed < 60; seed++) {
       const runtime = createSimulatedRuntime({ seed });
@@ -129,7 +129,7 @@ describe('simulated runtime', () => {
     expect(seen).toEqual(['first at 1000', 'second at 1000', 'last']);
   });
 
-  test('exceeding maxSteps rejects with an error that lists the scheduled tasks', async () => {
+  test('when a simulation exceeds maxSteps, run() rejects with an error that lists the scheduled tasks', async () => {
     const runtime = createSimulatedRuntime({ seed: 1 });
     const spin = (): void => void runtime.fork('spinner').schedule(0, spin);
     spin();
@@ -167,7 +167,7 @@ describe('simulated runtime', () => {
     expect(runtime.describePending(1)).toEqual(['timer "anonymous" of the runtime due at 0 ms']);
   });
 
-  test('an error thrown by a task ends the run', async () => {
+  test('when a task throws, run() rejects with the task’s error', async () => {
     const runtime = createSimulatedRuntime({ seed: 1 });
     runtime.schedule(1, () => {
       throw new Error('broken task');
@@ -183,7 +183,7 @@ describe('simulated runtime', () => {
     await first;
   });
 
-  test('a seed that is not a whole number is refused', () => {
+  test('createSimulatedRuntime throws a RangeError unless the seed is a non-negative safe integer', () => {
     for (const seed of [-1, 1.5, Number.NaN, 2 ** 53])
       expect(() => createSimulatedRuntime({ seed })).toThrow(RangeError);
   });

@@ -42,9 +42,9 @@ describe('DeadlineLine, a list of deadlines in ascending order,', () => {
   });
 
   test.each([
-    ['in order', 0],
-    ['behind one that stays', 1],
-  ])('keeps its array bounded when thousands of deadlines are added and removed %s', (_, staying) => {
+    ['the earliest is always removed first', 0],
+    ['the earliest is never removed', 1],
+  ])('uses bounded memory when thousands of deadlines are added and removed (%s)', (_, staying) => {
     const line = new DeadlineLine();
     for (let count = 0; count < staying; count++) line.add(deadlineAt(0));
     const there: CallbackDeadline[] = [];

@@ -6,7 +6,7 @@ import { DeadlineQueue } from './deadline-queue.ts';
 
 const here = <T>(work: () => T): T => work();
 
-describe('DeadlineQueue', () => {
+describe('DeadlineQueue, which runs a producer’s deadlines on one timer', () => {
   test('when a deadline’s callback throws, the queue passes the error to onError and still runs the callbacks of later deadlines', async () => {
     const runtime = createSimulatedRuntime({ seed: 1 });
     const seen: unknown[] = [];

@@ -27,7 +27,7 @@ async function refusedStart(script: (transport: CoordinatedTransport) => void, m
   );
 }
 
-describe('calling a transactional producer’s methods at the wrong time', () => {
+describe('the lifecycle of a transaction and its producer', () => {
   test('send and sendBatch outside a transaction reject with NO_TRANSACTION', async () => {
     const { producer, transport } = await transactionBench(2);
     const error = await producer.send(payment('a') as never).catch((error: unknown) => error);
@@ -37,7 +37,7 @@ describe('calling a transactional producer’s methods at the wrong time', () =>
     expect(transport.requestNames()).toEqual([]);
   });
 
-  test('a transaction inside a transaction is refused, and the outer one continues', async () => {
+  test('a nested producer.transaction() call rejects with TRANSACTION_OPEN, and the outer transaction commits', async () => {
     const bench = await transactionBench(2);
     const inner = await run(bench, async (tx) => {
       await tx.send(payment('a'));
@@ -107,7 +107,7 @@ describe('calling a transactional producer’s methods at the wrong time', () =>
     expect(transport.requestNames()).toEqual(['Produce', 'abort']);
   });
 
-  test('when a hook calls close() while the producer is closing, it gets the same promise as the first caller of close()', async () => {
+  test('a close() call from a hook while the producer is closing returns the same promise as the first close() call', async () => {
     const closings: Promise<void>[] = [];
     const onSettled = (): void => void closings.push(bench.producer.close());
     const bench = await transactionBench(2, { hooks: { onRecord: () => ({ onSettled }) } });
@@ -167,7 +167,7 @@ describe('empty and timed-out transactions', () => {
   });
 
   test.each([1, 2] as const)(
-    'X5: transaction version %i: a transaction that is never ended is aborted at its timeout, and the producer continues',
+    'X5: transaction version %i: the producer aborts a transaction left open for transactionTimeoutMs, and can commit the next transaction',
     async (version) => {
       const bench = await transactionBench(version, { transactionTimeoutMs: 20_000 });
       const { producer, runtime, transport } = bench;
@@ -212,7 +212,7 @@ describe('empty and timed-out transactions', () => {
     expect(transport.requestNames()).toEqual(['abort']);
   });
 
-  test('a record that a timed-out transaction’s callback sends later does not enter the next transaction', async () => {
+  test('when a callback sends a record after its transaction has timed out, the record does not join the next transaction', async () => {
     const bench = await transactionBench(2, { transactionTimeoutMs: 1_000 });
     const late = Promise.withResolvers<void>();
     const first = watch(
@@ -231,7 +231,7 @@ describe('empty and timed-out transactions', () => {
   });
 });
 
-describe('a transactional producer that cannot start or is fenced', () => {
+describe('startup, authorization and fencing errors', () => {
   test('when transactionTimeoutMs exceeds the brokers’ transaction.max.timeout.ms, createProducer rejects with a ConfigError that names both settings', async () => {
     const error = await refusedStart((transport) => transport.next('InitProducerId', 'INVALID_TRANSACTION_TIMEOUT'));
     expect(error).toBeInstanceOf(ConfigError);
@@ -254,7 +254,7 @@ describe('a transactional producer that cannot start or is fenced', () => {
     await run(bench, (tx) => tx.send(payment('a')));
   });
 
-  test('when a newer process takes over its transactional ID, the producer stops with a PRODUCER_FENCED error that names the fenced epoch', async () => {
+  test('when a newer process takes over the producer’s transactional ID, the producer stops with a PRODUCER_FENCED error that names the fenced epoch', async () => {
     const bench = await transactionBench(2);
     bench.transport.next('commit', 'PRODUCER_FENCED');
     bench.transport.next('InitProducerId', 'PRODUCER_FENCED');
@@ -265,7 +265,7 @@ describe('a transactional producer that cannot start or is fenced', () => {
     await expect(bench.producer.begin()).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });
   });
 
-  test('a producer whose transaction timed out reports TRANSACTION_TIMEOUT, not PRODUCER_FENCED, if no other process has its ID', async () => {
+  test('a producer that is fenced by a transaction timeout rather than by another process reports TRANSACTION_TIMEOUT, not PRODUCER_FENCED', async () => {
     const bench = await transactionBench(1, { transactionTimeoutMs: 10_000 });
     const error = await failureOf(bench, async (tx) => {
       await tx.send(payment('a'));
@@ -291,7 +291,7 @@ describe('a transactional producer that cannot start or is fenced', () => {
     },
   );
 
-  test('when an empty transaction fails, transactionTimeoutMs passes, and the producer is then fenced, begin() rejects with PRODUCER_FENCED, not with a timeout', async () => {
+  test('when the producer is fenced long after an empty transaction failed, begin() rejects with PRODUCER_FENCED, not TRANSACTION_TIMEOUT', async () => {
     const bench = await transactionBench(1, { transactionTimeoutMs: 10_000 });
     await failureOf(bench, () => Promise.reject(new Error('no such account')));
     await bench.runtime.advance(11_000);
@@ -322,10 +322,13 @@ describe('a transactional producer that cannot start or is fenced', () => {
     [{ idempotence: false }, ['transactionalId', 'idempotence']],
     [{ transport: new ScriptedTransport() }, ['transactionalId', 'transport']],
     [{ transactionalId: undefined, transactionTimeoutMs: 1 }, ['transactionTimeoutMs', 'transactionalId']],
-  ])('createProducer rejects the conflicting options %o with a ConfigError', async (options, fields) => {
-    const given = { transport: new CoordinatedTransport(2), transactionalId: 'billing-1', ...options };
-    await expect(createProducer(given as never)).rejects.toMatchObject({ name: 'ConfigError', fields });
-  });
+  ])(
+    'createProducer rejects with a ConfigError when an option conflicts with the transactionalId setting (options: %o)',
+    async (options, fields) => {
+      const given = { transport: new CoordinatedTransport(2), transactionalId: 'billing-1', ...options };
+      await expect(createProducer(given as never)).rejects.toMatchObject({ name: 'ConfigError', fields });
+    },
+  );
 });
 
 test('X2: when close() times out while a commit is unanswered, the commit fails with COMMIT_UNKNOWN', async () => {

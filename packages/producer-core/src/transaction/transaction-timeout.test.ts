@@ -8,9 +8,9 @@ test.each([
   { wantedMs: 300_000, what: 'repeated slow responses', waitMs: 10_000 },
   { wantedMs: 60_000, what: 'pauses of the process', pauseMs: 10_000 },
   { wantedMs: 60_000, what: 'requests that time out', waitMs: 10_000, fails: true },
-  { wantedMs: 60_000, what: 'a single round of slow responses', waitMs: 10_000, rounds: 1 },
+  { wantedMs: 60_000, what: 'slow responses on only one occasion', waitMs: 10_000, rounds: 1 },
 ])(
-  'without transactionTimeoutMs, the producer chooses a transaction timeout of $wantedMs ms after $what',
+  'when transactionTimeoutMs is unset, the producer chooses a transaction timeout of $wantedMs ms after $what',
   async ({ wantedMs, waitMs = 0, pauseMs = 0, fails, rounds = 2 }) => {
     const simulated = createSimulatedRuntime({ seed: 1 });
     let pausedMs = 0;

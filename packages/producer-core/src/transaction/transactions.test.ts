@@ -19,7 +19,7 @@ function noteRequests({ transport }: TransactionBench): string[] {
   return seen;
 }
 
-describe('X4: requests to the transaction coordinator', () => {
+describe('X4: the requests that a transactional producer sends', () => {
   test('transaction version 1: AddPartitionsToTxn precedes a partition’s first batch, and transactions share an epoch', async () => {
     const bench = await transactionBench(1);
     const seen = noteRequests(bench);
@@ -143,7 +143,7 @@ describe('X1: a transaction commits all of its records or none', () => {
     [1, 'waited'],
     [2, 'waited'],
   ] as const)(
-    'transaction version %i: when the callback sent a record and %s, and that send fails, the transaction fails with TRANSACTION_ABORTED',
+    'transaction version %i: a failed send fails the transaction with TRANSACTION_ABORTED (after sending, the callback %s)',
     async (version, how) => {
       const bench = await transactionBench(version);
       bench.transport.onProduce = (request) =>
@@ -169,7 +169,7 @@ describe('X1: a transaction commits all of its records or none', () => {
     [null, { name: 'AbortError' }],
     [Object.create(null), { message: 'an object (no prototype)' }],
   ])(
-    'when a send’s signal is aborted with %o as the reason, the transaction fails with TRANSACTION_ABORTED',
+    'cancelling a send through its AbortSignal fails the transaction with TRANSACTION_ABORTED (abort reason: %o)',
     async (reason, cause) => {
       const bench = await transactionBench(2);
       const unknownTopic = { topic: 'refunds', value: 'b' };
@@ -209,7 +209,7 @@ describe('X1: a transaction commits all of its records or none', () => {
     expect(bench.transport.requestNames()).toEqual(['commit']);
   });
 
-  test('after a send fails, tx.signal aborts with its error, and the transaction’s pending and later sends fail at once', async () => {
+  test('after a send fails, tx.signal aborts with that send’s error, and the transaction’s other sends fail at once', async () => {
     const bench = await transactionBench(2);
     bench.transport.onProduce = (request) => {
       if (request.batch.partition === 0) request.refuse('TOPIC_AUTHORIZATION_FAILED');
@@ -240,20 +240,23 @@ describe('X1: a transaction commits all of its records or none', () => {
   });
 });
 
-describe('X2: EndTxn is retried, and its result never reversed', () => {
-  test.each([1, 2] as const)('transaction version %i: a commit whose response was lost is retried', async (version) => {
-    const bench = await transactionBench(version);
-    const seen = noteRequests(bench);
-    bench.transport.next('commit', 'lost', 'lost');
-    await run(bench, (tx) => tx.send(payment('a')));
-    expect(bench.transport.requestNames().slice(-3)).toEqual(['commit', 'commit', 'commit']);
-    await run(bench, (tx) => tx.send(payment('b')));
-    // An EndTxn request of the previous transaction may still arrive, and must not end this one.
-    expect(bench.transport.requestNames()).toEqual(
-      version === 1 ? ['InitProducerId', 'AddPartitionsToTxn', 'Produce', 'commit'] : ['Produce', 'commit'],
-    );
-    expect(seen.at(-1)).toMatch(/^[2-9]:0=b$/);
-  });
+describe('X2: a commit with an uncertain result', () => {
+  test.each([1, 2] as const)(
+    'transaction version %i: the producer retries a commit whose response was lost',
+    async (version) => {
+      const bench = await transactionBench(version);
+      const seen = noteRequests(bench);
+      bench.transport.next('commit', 'lost', 'lost');
+      await run(bench, (tx) => tx.send(payment('a')));
+      expect(bench.transport.requestNames().slice(-3)).toEqual(['commit', 'commit', 'commit']);
+      await run(bench, (tx) => tx.send(payment('b')));
+      // An EndTxn request of the previous transaction may still arrive, and must not end this one.
+      expect(bench.transport.requestNames()).toEqual(
+        version === 1 ? ['InitProducerId', 'AddPartitionsToTxn', 'Produce', 'commit'] : ['Produce', 'commit'],
+      );
+      expect(seen.at(-1)).toMatch(/^[2-9]:0=b$/);
+    },
+  );
 
   test.each([1, 2] as const)(
     'transaction version %i: an unanswered commit fails with COMMIT_UNKNOWN, and is retried before the next transaction begins',
@@ -278,7 +281,7 @@ describe('X2: EndTxn is retried, and its result never reversed', () => {
     },
   );
 
-  test('a commit is retried when its response has an unexpected error code', async () => {
+  test('the producer retries a commit whose response has an unexpected error code', async () => {
     const bench = await transactionBench(1);
     bench.transport.next('commit', 'UNKNOWN_SERVER_ERROR', 'INVALID_REQUIRED_ACKS');
     await run(bench, (tx) => tx.send(payment('a')));
@@ -297,7 +300,7 @@ describe('X2: EndTxn is retried, and its result never reversed', () => {
 
   // A coordinator that moves while it writes the commit also returns these errors, and its successor completes the commit.
   test.each(['lost', 'NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'UNKNOWN_SERVER_ERROR'] as const)(
-    'when the response to a commit is %s and the retry gets PRODUCER_FENCED, the commit fails with COMMIT_UNKNOWN',
+    'when the retry of a commit gets PRODUCER_FENCED, the commit fails with COMMIT_UNKNOWN (first response: %s)',
     async (first) => {
       const bench = await transactionBench(1);
       bench.transport.next('commit', first, 'PRODUCER_FENCED');
@@ -402,11 +405,7 @@ describe('X7: consumed offsets in a transaction', () => {
 
   test.each([
     ['retries if the topic exists but the coordinator does not know it yet', 'invoices', ['TxnOffsetCommit', 'commit']],
-    [
-      'aborts if the topic was deleted, since a retry could commit the offset to a recreated topic',
-      'orders',
-      ['abort'],
-    ],
+    ['aborts the transaction if the topic was deleted', 'orders', ['abort']],
   ])('when TxnOffsetCommit returns UNKNOWN_TOPIC_OR_PARTITION, the producer %s', async (_, topic, following) => {
     const bench = await transactionBench(2);
     bench.transport.next('TxnOffsetCommit', 'UNKNOWN_TOPIC_OR_PARTITION');
@@ -414,7 +413,7 @@ describe('X7: consumed offsets in a transaction', () => {
     expect(bench.transport.requestNames()).toEqual(['TxnOffsetCommit', ...following]);
   });
 
-  test('the producer commits the leaderEpoch, offsetMetadata and nextOffset passed to tx.consumed() unchanged', async () => {
+  test('TxnOffsetCommit carries the leaderEpoch, offsetMetadata and nextOffset exactly as they were passed to tx.consumed()', async () => {
     const bench = await transactionBench(2);
     await run(bench, (tx) => {
       tx.consumed({ ...group, offsetMetadata: 'note' }, [
@@ -438,7 +437,7 @@ describe('X7: consumed offsets in a transaction', () => {
     }
   });
 
-  test('when tx.consumed() gets a missing or invalid generationId or memberId, the transaction aborts, even if the callback catches the error', async () => {
+  test('calling tx.consumed() without a valid generationId and memberId aborts the transaction, even if the callback catches the error', async () => {
     const bench = await transactionBench(2);
     const records = [{ topic: 'orders', partition: 0, offset: 1n }];
     for (const incomplete of [
@@ -451,7 +450,7 @@ describe('X7: consumed offsets in a transaction', () => {
         try {
           tx.consumed(incomplete as typeof group, records);
         } catch {
-          // The work does not care.
+          // The callback swallows the error.
         }
       });
       expect(failure).toMatchObject({ code: 'TRANSACTION_ABORTED', cause: { name: 'ConfigError' } });

@@ -143,7 +143,7 @@ describe.each<[string, TlsOptions | undefined, KafkaConfig['ssl'], SocketFactory
   });
 
   test.each(waysToGiveUp)(
-    'a request that is stuck in the socket’s buffer never reaches the broker once the transport has dropped the connection because %s',
+    'after the transport drops the connection, a buffered request never reaches the broker (reason for dropping: %s)',
     async (_name, timeoutMs, giveUp) => {
       await using broker = await startScriptedBroker({ tls });
       await using path = await startPath(broker);

@@ -85,7 +85,7 @@ describe('BrokerLink, the connection to one broker', () => {
     link.close();
   });
 
-  test("T4: when a request times out, the connection is dropped, its other requests fail with sent: 'maybe', and the late response is ignored", async () => {
+  test("T4: one request’s timeout fails all requests in flight with sent: 'maybe', and the next request opens a new connection", async () => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
     const timedOut = rejection(produce(link, 'a', 100));
@@ -183,7 +183,7 @@ describe('BrokerLink, the connection to one broker', () => {
     link.close();
   });
 
-  test("a request that waits for a huge throttle time to pass times out with sent: 'no', and the next request opens a new connection", async () => {
+  test("when the broker’s throttle time outlasts a request’s timeout, the request fails with sent: 'no', and the next request opens a new connection", async () => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
     const first = produce(link, 'a');
@@ -222,7 +222,7 @@ describe('BrokerLink, the connection to one broker', () => {
 
   test.each([
     ["responds twice to an earlier request with acks: 'none'", [0, 0]],
-    ["first responds to a later request with acks: 'none'", [2]],
+    ["skips that request and responds to a later one with acks: 'none'", [2]],
   ])('a pending request fails with MALFORMED_REPLY when the broker %s', async (_, order) => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);

@@ -6,9 +6,9 @@ import { metadataReply, plainOpener, responseBytes, startScriptedBroker } from '
 
 test.each([
   ['the default socket', undefined],
-  ['a connectionOpener’s socket', plainOpener()],
+  ['a socket from the connectionOpener option', plainOpener()],
 ])(
-  'when the transport fetches over %s, later responses do not overwrite earlier records, and a small batch does not keep a large response in memory',
+  'fetched records are not overwritten by later responses, and a small batch does not keep a large response in memory (over %s)',
   async (_, connectionOpener) => {
     await using broker = await startScriptedBroker();
     const sizes = [[700_000, 100], [500_000], [10, 900_000, 20_000], [100], [300_000, 300_000], [1_000_000]];

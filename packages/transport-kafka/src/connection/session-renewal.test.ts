@@ -6,7 +6,7 @@ test.each([
   ['ten times the reauthentication threshold', 100_000, 10_000, [0.9, 0.85, 0.8]],
   ['less than the reauthentication threshold', 1_000, 10_000, [0.8, 0.75, 0.7]],
 ])(
-  'a SASL session whose lifetime is %s is renewed at a random time well before it expires',
+  'the transport renews a SASL session at a random time well before the session expires (session lifetime: %s)',
   (_, lifetimeMs, thresholdMs, shares) => {
     expect([0, 0.5, 1].map((random) => renewAfterMs(lifetimeMs, thresholdMs, random) / lifetimeMs)).toEqual(shares);
   },

@@ -62,7 +62,7 @@ function openerWith(later: ConnectionOpener['open']): ConnectionOpener & { reado
   };
 }
 
-test('T4: when a request gets no response but the broker responds on a second connection, the transport drops the first long before the request timeout', async () => {
+test('T4: the transport drops an unresponsive connection long before the request timeout if the broker responds on a second connection', async () => {
   await using broker = await startScriptedBroker();
   const link = linkTo(broker, plainOpener());
   const lost = await outcome(produce(link, 'a'));
@@ -76,7 +76,7 @@ test('T4: when a request gets no response but the broker responds on a second co
   link.close();
 });
 
-test('when a quota may be delaying a response (mayBeThrottled: true), the transport waits for the whole request timeout as long as the broker responds on other connections', async () => {
+test('when a quota may be delaying a reachable broker’s response, the transport waits for the whole request timeout', async () => {
   await using broker = await startScriptedBroker();
   const link = linkTo(broker, plainOpener(), runtimeAt(10));
   expect(await outcome(produce(link, 'a', true))).toMatchObject({ code: 'REQUEST_TIMEOUT', sent: 'maybe' });
@@ -85,7 +85,7 @@ test('when a quota may be delaying a response (mayBeThrottled: true), the transp
   link.close();
 });
 
-test('T4: when two requests on a connection get no response and a quota may be delaying the second (mayBeThrottled: true), the transport waits for the second one’s whole timeout', async () => {
+test('T4: a request that a quota may be delaying gets its whole timeout, even if an earlier request on the connection is unanswered too', async () => {
   await using broker = await startScriptedBroker();
   const link = linkTo(broker, plainOpener(), runtimeAt(10));
   const [, later] = await Promise.all([produce(link, 'a'), produce(link, 'b', true)].map(outcome));
@@ -169,7 +169,7 @@ test('during a throttle time that the broker announced, the transport opens no s
   link.close();
 });
 
-test('an internal error in a connection’s timer fails its pending requests, and the next request reconnects', async () => {
+test('an internal error in a connection’s timer fails the pending requests with CONNECTION_LOST, and the next request reconnects', async () => {
   await using broker = await startScriptedBroker();
   const cause = new Error('a bug');
   let isBroken = false;

@@ -15,7 +15,7 @@ function framesOf(...chunks: Buffer[]): string[] {
   return frames;
 }
 
-describe('FrameReader', () => {
+describe('FrameReader, which splits a socket’s bytes into length-prefixed frames,', () => {
   const texts = ['first', 'x'.repeat(100_000), 'four', 'last one'];
   const stream = Buffer.concat(texts.map(frame));
 
@@ -36,7 +36,7 @@ describe('FrameReader', () => {
     },
   );
 
-  test('a large frame gets its own buffer of exactly its length, which later frames do not overwrite', () => {
+  test('gives a large frame its own buffer of exactly the frame’s length, which later frames do not overwrite', () => {
     const kept: Buffer[] = [];
     const reader = new FrameReader((each, ownsBytes) => {
       expect(ownsBytes).toBe(each.length > 65_536);
@@ -59,7 +59,10 @@ describe('FrameReader', () => {
   test.each([
     [0x15030300, 'set `ssl`'],
     [0x48545450, 'web server'],
-  ])('recognises a TLS or HTTP server from the invalid frame length %d, and says so in the error', (length, hint) => {
-    expect(() => framesOf(int32(length))).toThrow(hint);
-  });
+  ])(
+    'throws an error with a hint when the first bytes come from a TLS or HTTP server (bytes as int32: %d, hint: "%s")',
+    (length, hint) => {
+      expect(() => framesOf(int32(length))).toThrow(hint);
+    },
+  );
 });

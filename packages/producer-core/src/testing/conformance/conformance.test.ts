@@ -9,7 +9,7 @@ test('T5: every conformance case has a unique name that begins with the IDs of i
   }
 });
 
-test('T5: when an environment lacks capabilities that a conformance case needs, selectConformanceCases lists the case as not applicable, with those capabilities', () => {
+test('T5: selectConformanceCases marks a case as not applicable if the test environment lacks capabilities for it, and lists the missing capabilities', () => {
   const none = selectConformanceCases([]);
   expect(none.applicable.length + none.notApplicable.length).toBe(conformanceCases.length);
   for (const { lacks } of none.notApplicable) expect(lacks.length).toBeGreaterThan(0);
