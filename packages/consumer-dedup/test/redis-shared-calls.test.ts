@@ -99,6 +99,40 @@ describe('combining concurrent store requests into one Lua script call on a stan
     expect(calls.map(({ keys }) => keys.length)).toEqual([32, 32]);
   });
 
+  it('with a tracing hook, each event of a partition takes one script call, and its idempotency key keeps its own trace context', async () => {
+    const { store, namespace, calls } = await observe();
+    let traces = 0;
+    const notes: unknown[] = [];
+    await using dedup = createDeduplicator({
+      store,
+      namespace,
+      legacyKeys: false,
+      hooks: { onMessage: () => ({ note: `trace-${traces++}` }), onOutcome: ({ first }) => notes.push(first?.note) },
+    });
+    const messages = keysUpTo(3).map((key) => messageOf(key));
+    const at = { topic: 'payments', partition: 0 };
+    for (const [index, message] of messages.entries())
+      await dedup.process(message, () => {}, { ...at, next: messages[index + 1] });
+    expect(calls).toHaveLength(1 + messages.length);
+    for (const message of messages) await dedup.process(message, () => {}, at);
+    expect(notes.slice(3)).toEqual(['trace-0', 'trace-1', 'trace-2']);
+  });
+
+  it('concurrent replaceNote() requests share a script call, which keeps each expiry and ignores an outdated fencing token', async () => {
+    const { store, namespace, calls, claim, leaseOf, mark, nameOf } = await observe();
+    const [a, b] = [await leaseOf('a'), await leaseOf('b')];
+    await Promise.all([a, b].map(mark));
+    calls.length = 0;
+    const request = { ...requestOf('a'), note: 'new' };
+    await Promise.all([a, { ...b, fence: b.fence - 1 }].map((lease) => store.replaceNote!(namespace, lease, request)));
+    expect(calls.map(({ keys }) => keys)).toEqual([['a', 'b']]);
+    expect([await claim('a'), await claim('b')]).toMatchObject([
+      { record: { note: 'new' } },
+      { record: { note: null } },
+    ]);
+    expect(await direct.pttl(nameOf('a'))).toBeCloseTo(times.retentionMs, -5);
+  });
+
   it('the store sends a lone claim within the same tick, in the caller’s async context', async () => {
     const { claim, calls } = await observe();
     const claiming = caller.run('a', () => claim('a'));

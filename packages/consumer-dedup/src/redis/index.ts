@@ -16,7 +16,6 @@ import type {
   LegacyKeysQuery,
   StoreWarner,
 } from '../model/store.ts';
-import { releaseUnused, replaceNote } from './advance-claims.ts';
 import { announce } from './announcements.ts';
 import { ignoredKeyPrefix, keyHead, leaseHead, type RedisClient } from './client.ts';
 import { withoutCommand } from './client-errors.ts';
@@ -99,6 +98,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   readonly #client: AdaptedClient;
   /** What the store sends its commands through. Its `callBuffer` does not add the client's `keyPrefix`. */
   readonly #plain: RedisClient;
+  readonly #leases: RedisLeases;
   readonly #placement: Placement;
   readonly #prefix: string;
   readonly #allowEviction: boolean;
@@ -122,12 +122,14 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
       : client.commands;
     const placement = new Placement(plain, keyPrefix + prefix);
     const leasesUnder = (head: string): RedisLeases => new RedisLeases(plain, head, placement);
-    super(leasesUnder(keyPrefix + prefix), leasesUnder(prefix), (namespace) => {
+    const leases = leasesUnder(keyPrefix + prefix);
+    super(leases, leasesUnder(prefix), (namespace) => {
       const use = unprefixed.get(namespace) ?? byDefault;
       return use === 'ignore' ? () => noAliases : (request) => [unprefixedAlias(request, use === 'write')];
     });
     this.#client = client;
     this.#plain = plain;
+    this.#leases = leases;
     this.#placement = placement;
     this.#prefix = prefix;
     this.#allowEviction = flag('allowEviction', options.allowEviction);
@@ -200,8 +202,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   }
 
   async releaseUnused(namespace: string, lease: Lease): Promise<void> {
-    const head = keyHead(this.#client.keyPrefix + this.#prefix, namespace);
-    const isReleased = await releaseUnused(this.#plain, head, lease).then(
+    const isReleased = await this.#leases.releaseUnused(namespace, lease).then(
       () => true,
       () => false,
     );
@@ -210,7 +211,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   }
 
   replaceNote(namespace: string, lease: Lease, request: ClaimRequest): Promise<void> {
-    return replaceNote(this.#plain, keyHead(this.#client.keyPrefix + this.#prefix, namespace), lease, request);
+    return this.#leases.replaceNote(namespace, lease, request);
   }
 
   async #findUnprefixed(query: LegacyKeysQuery): Promise<readonly string[]> {

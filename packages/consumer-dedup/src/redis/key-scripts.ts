@@ -110,6 +110,17 @@ local function mark_done(key, fence, result, retention_ms)
 end
 `;
 
+/** Defines `replace_message`, which replaces the message of a key that is held or done under `fence`, and keeps the key's expiry. */
+const replaceMessage = `
+local function replace_message(key, fence, message)
+  local value = redis.call('GET', key)
+  if not value or not string.find(value, '^[HDR]') or struct.unpack('>d', value, 2) ~= fence + 0 then return end
+  local rest = string.sub(value, string.find(value, '\\n', 34, true) + 1)
+  local left_ms = redis.call('PTTL', key)
+  if left_ms > 0 then redis.call('SET', key, string.sub(value, 1, 33) .. message .. rest, 'PX', string.format('%.0f', left_ms)) end
+end
+`;
+
 export const keyScripts = {
   /**
    * Claims one key under a lease of its own. ARGV: 1 to 4 as in `claimStart`, 5 the key's `encodeMessage` line. If the key is new, returns
@@ -121,20 +132,24 @@ ${claimAgain}
 return { first, string.char(0) .. claim_again(KEYS[1], ARGV[5]) }
 `),
   /**
-   * Does for each key, in order, what `claimAlone` or `complete` does. ARGV: 1 to 3 as in `claimStart`, 4 a letter for each key, `c` to claim
-   * or `m` to mark it, then two values for each key: a claim's ID and `encodeMessage` line, or a mark's fence and result.
+   * Does for each key, in order, what `claimAlone` (`c`), `complete` (`m`) or `replaceNote` (`n`) does. ARGV: 1 to 3 as in `claimStart`, 4
+   * that letter for each key, then two values for each key: the claim's ID or the fence, and the `encodeMessage` line or the result.
    *
    * Returns a list: the four doubles that apply to all new keys; a flag for each key, `1` if it was new or has been marked; and the result of
    * `claim_again` for each claimed key that already existed. A new key's fence is the returned one plus the key's index from 0, so that
    * fences increase from claim to claim, as with separate calls.
    */
-  claimAndMark: script(`${claimStart}${claimAgain}${markDone}
-local after_fence, tail, CLAIM = string.sub(first, 9), '-\\n' .. ARGV[1], string.byte('c')
+  claimAndMark: script(`${claimStart}${claimAgain}${markDone}${replaceMessage}
+local after_fence, tail, MARK, NOTE = string.sub(first, 9), '-\\n' .. ARGV[1], string.byte('mn', 1, 2)
 local replies, flags = { first, '' }, {}
 for index, key in ipairs(KEYS) do
   local id_or_fence, text = ARGV[2 * index + 3], ARGV[2 * index + 4]
-  if string.byte(ARGV[4], index) ~= CLAIM then
+  local kind = string.byte(ARGV[4], index)
+  if kind == MARK then
     flags[index] = mark_done(key, id_or_fence, text, ARGV[2])
+  elseif kind == NOTE then
+    replace_message(key, id_or_fence, text)
+    flags[index] = '1'
   elseif redis.call('SET', key, 'H' .. struct.pack('>d', micros) .. after_fence .. text .. id_or_fence .. tail, 'PX', ARGV[2], 'NX') then
     flags[index] = '1'
   else
@@ -234,6 +249,19 @@ return replies
    */
   release: script(`${eachHeld}
 return each_held(1, function(key) redis.call('SETRANGE', key, 0, 'F') end)
+`),
+  /** Releases a key that was claimed in advance (see leases/advance-claims.ts), and takes back its attempt. ARGV: the key's fence. */
+  releaseUnused: script(`${helpers}
+local state, fence, attempt = header(KEYS[1])
+if state == 'H' and fence == tonumber(ARGV[1]) then
+  redis.call('SETRANGE', KEYS[1], 0, 'F' .. struct.pack('>dd', fence, attempt - 1))
+  -- A key without an earlier attempt is removed, if the user may do that, because its message may have been skipped for good.
+  if attempt == 1 then redis.pcall('PEXPIRE', KEYS[1], 0) end
+end
+`),
+  /** Gives a key that was claimed in advance the note of its message. ARGV: the key's fence, and its new `encodeMessage` line. */
+  replaceNote: script(`${replaceMessage}
+replace_message(KEYS[1], ARGV[1], ARGV[2])
 `),
   /** Releases the keys that a failed claim holds under leases of their own, as opposed to a shared lease. ARGV: the claim's ID. */
   releaseClaim: script(`${helpers}${ownMark}

@@ -107,6 +107,16 @@ export class RedisLeases {
     );
   }
 
+  async releaseUnused(namespace: string, lease: Lease): Promise<void> {
+    this.#own.flush();
+    await runScript(this.#client, keyScripts.releaseUnused, this.#namesOf(namespace, [lease]), [lease.fence]);
+  }
+
+  replaceNote(namespace: string, lease: Lease, request: ClaimRequest): Promise<void> {
+    const name = this.#namesOf(namespace, [lease])[0]!;
+    return this.#own.replaceNote({ name, fence: lease.fence, message: encodeMessage(request) });
+  }
+
   #release(namespace: string, leases: readonly Lease[]): Flags {
     if (areShared(leases)) return this.#shared.release(leases);
     return this.#inCalls(leases, this.#callNumberOf, (part) => {
@@ -158,7 +168,7 @@ export class RedisLeases {
     return runScript(this.#client, script, this.#namesOf(namespace, leases), args).then(decodeFlags);
   }
 
-  async #claimOne(
+  #claimOne(
     namespace: string,
     keys: readonly ClaimRequest[],
     { leaseMs, retentionMs }: Times,
@@ -167,13 +177,13 @@ export class RedisLeases {
     const id = newClaimId();
     sent.push({ id, keys });
     const name = this.#namesOf(namespace, keys)[0]!;
-    return [await this.#own.claim({ name, retentionMs, leaseMs, id, message: encodeMessage(keys[0]!) })];
+    return this.#own.claim({ name, retentionMs, leaseMs, id, message: encodeMessage(keys[0]!) });
   }
 
-  async #markOne(namespace: string, leases: readonly Completed[], retentionMs: number): Flags {
+  #markOne(namespace: string, leases: readonly Completed[], retentionMs: number): Flags {
     const { fence, result } = leases[0]!;
     const name = this.#namesOf(namespace, leases)[0]!;
-    return [await this.#own.mark({ name, retentionMs, fence, result: encodeResult(result) })];
+    return this.#own.mark({ name, retentionMs, fence, result: encodeResult(result) });
   }
 
   async #claimTogether(

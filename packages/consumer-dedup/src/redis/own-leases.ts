@@ -9,12 +9,12 @@ import { lengthDigits } from './script.ts';
 import type { ServerClock } from './server-clock.ts';
 import { decodeClaim, decodeFlags, decodeResponse, type SharedResponse } from './value.ts';
 
-// Claims and marks of single keys, each under a lease of its own. On a standalone server, those of one tick share a script call (see
+// Claims, marks and notes of single keys, each under a lease of its own. On a standalone server, those of one tick share a script call (see
 // gathering.ts), which stores exactly what separate calls would.
 //
 // A failure belongs to its key. If Redis refuses a shared call, for example because one key has another type, each member is sent again
-// alone and gets its own result. That is safe although the call may have run in part: a claim recognises its lease by its ID, and a mark
-// is idempotent. A broken connection fails all members, as it would have failed their separate calls.
+// alone and gets its own result. That is safe although the call may have run in part: a claim recognises its lease by its ID, and marks
+// and notes are idempotent. A broken connection fails all members, as it would have failed their separate calls.
 
 type Response = DoneAnswer | LeasedAnswer | HeldAnswer | SharedResponse;
 
@@ -35,17 +35,24 @@ interface Mark {
   readonly result: string;
 }
 
-interface Waiting<Request, Result> {
+interface Note {
+  readonly name: RedisArgument;
+  readonly fence: number;
+  /** The line from `encodeMessage`. */
+  readonly message: string;
+}
+
+interface Waiting<Kind, Request, Result> {
+  /** The kind's first letter tells the shared script what to do. */
+  readonly kind: Kind;
   readonly request: Request;
   resolve(result: Result | Promise<Result>): void;
   reject(error: unknown): void;
 }
 
-type Member = Waiting<Claim, Response> | Waiting<Mark, boolean>;
+type Member = Waiting<'claim', Claim, Response[]> | Waiting<'mark', Mark, boolean[]> | Waiting<'note', Note, void>;
 
-const isClaim = (member: Member): member is Waiting<Claim, Response> => 'id' in member.request;
-
-/** Claims and marks single keys. */
+/** Claims and marks single keys. Each result is an array of one, which the store can return without a further promise. */
 export class OwnLeases {
   readonly #client: RedisClient;
   readonly #clock: ServerClock;
@@ -58,16 +65,20 @@ export class OwnLeases {
     this.#placement = placement;
   }
 
-  claim(request: Claim): Promise<Response> {
-    return new Promise((resolve, reject) => this.#add({ request, resolve, reject }));
+  claim(request: Claim): Promise<Response[]> {
+    return new Promise((resolve, reject) => this.#add({ kind: 'claim', request, resolve, reject }));
   }
 
   /** Resolves with false if the key is no longer held under the mark's fence. */
-  mark(request: Mark): Promise<boolean> {
-    return new Promise((resolve, reject) => this.#add({ request, resolve, reject }));
+  mark(request: Mark): Promise<boolean[]> {
+    return new Promise((resolve, reject) => this.#add({ kind: 'mark', request, resolve, reject }));
   }
 
-  /** Sends the claims and marks that wait for the end of the tick. Any other request calls this first, so that it keeps its place. */
+  replaceNote(request: Note): Promise<void> {
+    return new Promise((resolve, reject) => this.#add({ kind: 'note', request, resolve, reject }));
+  }
+
+  /** Sends the requests that wait for the end of the tick. Any other request calls this first, so that it keeps its place. */
   flush(): void {
     this.#gathering.flush();
   }
@@ -88,12 +99,14 @@ export class OwnLeases {
       for (const member of members) this.#sendAlone(member);
       return;
     }
-    const { retentionMs } = members[0]!.request;
-    const leaseMs = members.find(isClaim)?.request.leaseMs ?? 0;
+    const retentionMs = members.find((member) => member.kind !== 'note')?.request.retentionMs ?? 0;
+    const leaseMs = members.find((member) => member.kind === 'claim')?.request.leaseMs ?? 0;
     const end = members.findIndex(
-      (member) => member.request.retentionMs !== retentionMs || (isClaim(member) && member.request.leaseMs !== leaseMs),
+      ({ kind, request }) =>
+        (kind !== 'note' && request.retentionMs !== retentionMs) || (kind === 'claim' && request.leaseMs !== leaseMs),
     );
-    if (end === -1) this.#sendTogether(members, leaseMs).catch((error: unknown) => this.#onFailure(members, error));
+    if (end === -1)
+      this.#sendTogether(members, leaseMs, retentionMs).catch((error: unknown) => this.#onFailure(members, error));
     else for (const part of [members.slice(0, end), members.slice(end)]) this.#send(part);
   }
 
@@ -106,31 +119,34 @@ export class OwnLeases {
   }
 
   #sendAlone(member: Member): void {
-    if (isClaim(member)) member.resolve(this.#claimAlone(member.request));
-    else member.resolve(this.#markAlone(member.request));
+    if (member.kind === 'claim') member.resolve(this.#claimAlone(member.request));
+    else if (member.kind === 'mark') member.resolve(this.#markAlone(member.request));
+    else member.resolve(this.#noteAlone(member.request));
   }
 
-  async #claimAlone({ name, leaseMs, retentionMs, id, message }: Claim): Promise<Response> {
+  async #claimAlone({ name, leaseMs, retentionMs, id, message }: Claim): Promise<Response[]> {
     const sentMs = performance.now();
     const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), id, message];
     const reply = (await runScript(this.#client, keyScripts.claimAlone, [name], args)) as Buffer | [Buffer, Buffer];
     const fresh = decodeClaim(Array.isArray(reply) ? reply[0] : reply);
     this.#clock.observe(fresh.claimedAtMs, sentMs, leaseMs);
-    return Array.isArray(reply) ? decodeResponse(reply[1].subarray(1)) : fresh;
+    return [Array.isArray(reply) ? decodeResponse(reply[1].subarray(1)) : fresh];
   }
 
-  async #markAlone({ name, retentionMs, fence, result }: Mark): Promise<boolean> {
-    return decodeFlags(await runScript(this.#client, keyScripts.complete, [name], [retentionMs, fence, result]))[0]!;
+  async #markAlone({ name, retentionMs, fence, result }: Mark): Promise<boolean[]> {
+    return decodeFlags(await runScript(this.#client, keyScripts.complete, [name], [retentionMs, fence, result]));
   }
 
-  async #sendTogether(members: readonly Member[], leaseMs: number): Promise<void> {
+  async #noteAlone({ name, fence, message }: Note): Promise<void> {
+    await runScript(this.#client, keyScripts.replaceNote, [name], [fence, message]);
+  }
+
+  async #sendTogether(members: readonly Member[], leaseMs: number, retentionMs: number): Promise<void> {
     const sentMs = performance.now();
-    const kinds = members.map((member) => (isClaim(member) ? 'c' : 'm')).join('');
-    const args = [lengthDigits(leaseMs), members[0]!.request.retentionMs, this.#clock.latestMs(sentMs), kinds];
-    for (const member of members) {
-      if (isClaim(member)) args.push(member.request.id, member.request.message);
-      else args.push(member.request.fence, member.request.result);
-    }
+    const kinds = members.map(({ kind }) => kind[0]).join('');
+    const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), kinds];
+    for (const { kind, request } of members)
+      args.push(kind === 'claim' ? request.id : request.fence, kind === 'mark' ? request.result : request.message);
     const names = members.map(({ request }) => request.name);
     const reply = await runScript(this.#client, keyScripts.claimAndMark, names, args);
     const [first, succeeded, ...existing] = reply as [Buffer, Buffer, ...Buffer[]];
@@ -138,13 +154,14 @@ export class OwnLeases {
     if (leaseMs > 0) this.#clock.observe(fresh.claimedAtMs, sentMs, leaseMs);
     const flags = decodeFlags(succeeded);
     for (const [index, member] of members.entries()) {
-      if (!isClaim(member)) member.resolve(flags[index]!);
-      else member.resolve(flags[index] ? { ...fresh, fence: fresh.fence + index } : decodeLater(existing.shift()!));
+      if (member.kind === 'note') member.resolve();
+      else if (member.kind === 'mark') member.resolve([flags[index]!]);
+      else member.resolve(flags[index] ? [{ ...fresh, fence: fresh.fence + index }] : decodeLater(existing.shift()!));
     }
   }
 }
 
 /** Rejects instead of throwing, so that a value that cannot be decoded fails only its own claim. */
-async function decodeLater(response: Buffer): Promise<Response> {
-  return decodeResponse(response);
+async function decodeLater(response: Buffer): Promise<Response[]> {
+  return [decodeResponse(response)];
 }
