@@ -21,12 +21,13 @@ const withoutSockets: Plugin = {
   },
 };
 
-/** No client on the page sends admin requests, but the broker's table of requests names their codecs. */
+/** No client on the page sends admin requests, but the broker's table of requests names their codecs, and the broker their handler. */
 const withoutAdminRequests: Plugin = {
   name: 'without-admin-requests',
   load: {
-    filter: { id: /transport-memory.src.wire.served.admin\.ts$/ },
-    handler: () => 'export const servedAdminApis = [];',
+    filter: { id: /transport-memory.src.(wire.served.admin|broker.admin-requests)\.ts$/ },
+    handler: () => `export const servedAdminApis = [];
+      export function handleAdminRequest() { throw new Error('The page serves no admin requests.'); }`,
   },
 };
 
