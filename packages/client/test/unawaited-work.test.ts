@@ -31,6 +31,38 @@ it('reads that a handler defers with setImmediate are refused, and do not fail i
   expect([await legs(), warnings()]).toEqual([['a1'], ['SENDONCE_LATE_WORK']]);
 });
 
+describe.each([
+  ['Knex', openKnex],
+  ['Sequelize', openSequelize],
+  ['pg, in a process that has joined a library', openPg],
+])('work that a handler defers with process.nextTick, with %s', (_, open) => {
+  async function handleAndDefer(work) {
+    if (open === openPg) await startService(newDatabase, openKnex);
+    const service = await startService(newDatabase, open);
+    const { handle, add, legs, kafka, warnings } = service;
+    const late = Promise.withResolvers();
+    const handler = (id) => add(id, '1').then(() => process.nextTick(() => late.resolve(work(service).catch(ignore))));
+    await handle('a', handler, { attempts: 1, deadLetterTopic: 'billing.dlq' });
+    await late.promise;
+    return { rows: await legs(), deadLetters: kafka.records('billing.dlq').length, warnings: warnings() };
+  }
+
+  it('does not fail the event if it only reads', async () => {
+    const seen = await handleAndDefer(async ({ has }) => {
+      for (const leg of '123') await has('a', leg);
+    });
+    expect(seen).toEqual({ rows: ['a1'], deadLetters: 0, warnings: [] });
+  });
+
+  it('fails the event if it writes after its reads, so that the write is not lost', async () => {
+    const seen = await handleAndDefer(async ({ has, add }) => {
+      for (const leg of '12') await has('a', leg);
+      await add('a', '2');
+    });
+    expect(seen).toMatchObject({ rows: [], deadLetters: 1, warnings: expect.arrayContaining(['SENDONCE_LATE_WORK']) });
+  });
+});
+
 it('a sendonce.transaction that starts directly after its handler has returned commits by itself', async () => {
   const { sendonce, handle, add, legs, kafka } = await startService(newDatabase, openSequelize);
   const late = Promise.withResolvers();

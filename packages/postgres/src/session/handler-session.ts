@@ -72,6 +72,9 @@ export class HandlerSession implements RunnerSession {
   /** The time at which a request last started or ended. */
   #changedAtMs = performance.now();
   #closed = false;
+  /** The requests that have arrived while `admitUnawaited` waits for them. At other times it is `null`. */
+  #unawaited: Request[] | null = null;
+  #takesOnlyReads = false;
   #failure: unknown = null;
   /** The serialization failure or deadlock that a statement has met, or `null`. */
   #conflict: unknown = null;
@@ -258,15 +261,30 @@ export class HandlerSession implements RunnerSession {
 
   /**
    * Lets a library send the statement that the handler has started without awaiting it. Work that the handler has put off with a timer or
-   * `setImmediate` must stay too late, as it is with `pg`, since a chain of its reads would fail the event.
+   * `setImmediate` stays too late, as it is with `pg`.
    */
-  async admitUnawaited(): Promise<void> {
+  async admitUnawaited(timeoutMs: number): Promise<void> {
+    const wasIdle = !this.busy;
+    const requests: Request[] = [];
+    this.#unawaited = requests;
     // A `sendonce.transaction` that starts meanwhile must commit by itself. As an inner transaction, it would be left open.
-    this.isOver = !this.busy;
+    this.isOver = wasIdle;
     // The second wait is for Prisma, whose promises continue after a `process.nextTick`.
     await new Promise<void>(afterMicrotasks);
     await new Promise<void>(afterMicrotasks);
     this.isOver = false;
+    this.#unawaited = null;
+    if (wasIdle && this.busy && requests.every(mayBeRead)) await this.#finishReads(timeoutMs);
+  }
+
+  /**
+   * Lets a chain of reads run to its end. It may have been put off with `process.nextTick`, and must then not fail the event. Refusing it
+   * without a failure would hide a write at its end.
+   */
+  async #finishReads(timeoutMs: number): Promise<void> {
+    const deadlineMs = performance.now() + timeoutMs;
+    this.#takesOnlyReads = true;
+    while (this.busy && !this.hasFailed && performance.now() < deadlineMs) await this.#awaitStatements(timeoutMs);
   }
 
   /** Refuses further statements, and waits for those that the handler did not await. Never rejects. */
@@ -310,6 +328,8 @@ export class HandlerSession implements RunnerSession {
       const error = misuse('the function of a call used the transaction', 'Read before the call, and write after it');
       return Promise.reject(this.fail(error));
     }
+    if (this.#takesOnlyReads && !mayBeRead(request)) return Promise.reject(this.#lateStatement());
+    this.#unawaited?.push(request);
     const { promise, resolve, reject } = withResolvers<Result>();
     const turn = async (): Promise<void> => {
       const resuming = this.#host.resume();
@@ -415,6 +435,10 @@ function closedError(): StoreError {
 
 function hasControl(statements: readonly ParsedStatement[]): boolean {
   return statements.some(({ control }) => control !== null);
+}
+
+function mayBeRead({ statements, footprint }: Request): boolean {
+  return footprint.mayBeRead && !hasControl(statements ?? []);
 }
 
 function isRollback({ control, savepoint }: ParsedStatement): boolean {

@@ -327,7 +327,7 @@ export class Transaction<Client> implements SessionHost {
   async endHandler(isShared = false): Promise<void> {
     if (this.#suspension !== null) await this.#suspension.resume();
     const session = this.#handler?.session;
-    if (joinedLibraries.exist) await session?.admitUnawaited();
+    if (joinedLibraries.exist) await session?.admitUnawaited(this.#plan.timeouts.timeoutMs);
     const failure = await this.#closeSession();
     if (failure !== null) throw failure;
     session?.reportAfterSuccess();
