@@ -87,7 +87,7 @@ it.each([
   },
 );
 
-it('after a Postgres failover loses a committed transaction, processBatch() fails with STORE_BEHIND, and so does process() after a seek', async () => {
+it('after a Postgres failover loses a committed transaction whose offset write was deferred, the deduplicator fails later events with STORE_BEHIND, even after a forward seek', async () => {
   const { dedup, at, process, lose } = readerOf();
   await process(0, 1, 2);
   await lose(2);

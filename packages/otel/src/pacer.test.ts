@@ -33,7 +33,7 @@ describe('Pacer, which samples events down to a rate limit,', () => {
     },
   );
 
-  test('picks events at equal intervals when they arrive at a steady rate', () => {
+  test('picks every nth event when events arrive at a steady rate above the limit', () => {
     const pacer = new Pacer(1_000, 0);
     pickedPerSecond(pacer, 100, 1);
     const picks: number[] = [];

@@ -14,7 +14,7 @@ type Batch = ReturnType<typeof batch>;
 const valuesOf = (messages: Batch) => messages.map(({ value }) => value);
 
 test.each([
-  ['sorts its array in place', (messages: Batch) => valuesOf(messages.reverse())],
+  ['reorders its array in place', (messages: Batch) => valuesOf(messages.reverse())],
   ['empties its array', (messages: Batch) => valuesOf(messages.splice(0))],
   ['returns promises without Promise.all', (messages: Batch) => messages.map(async ({ value }) => value)],
 ])('each event keeps its own stored result when a batch handler %s', async (_, handle) => {

@@ -43,7 +43,7 @@ describe('C9: during sequence recovery (resending batches to learn which are sto
     expect(resolutionStep(batches({ isRefused: true }, { isRefused: true }))).toEqual({ do: 'bump' });
   });
 
-  test('after log truncation, the producer sends a never-sent batch only if a later batch was already sent', () => {
+  test('after log truncation, the producer tries every batch up to the last one that it had sent, and bumps the epoch if the broker rejects them all', () => {
     const [before, requested, after] = batches({ wasSent: false }, {}, { wasSent: false });
     for (const batch of [before!, requested!, after!]) batch.needsOwnAck = true;
     const sequenced = [before!, requested!, after!];
