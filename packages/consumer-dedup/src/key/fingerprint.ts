@@ -88,8 +88,9 @@ export function withJsonDigest(note: string | null, message: ConsumedMessage, fi
  */
 export function joinNotes(note: string, digest: string | null): string {
   if (digest === null) return note;
-  const fitting = [digest, withoutTraits(digest).trim()].find(({ length }) => note.length + length < maxNoteLength);
-  return fitting ? `${note} ${fitting}` : note;
+  const room = maxNoteLength - note.length;
+  const kept = digest.length < room ? digest : withoutTraits(digest).trim();
+  return kept !== '' && kept.length < room ? `${note} ${kept}` : note;
 }
 
 /**

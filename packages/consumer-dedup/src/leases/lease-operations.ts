@@ -175,17 +175,21 @@ export class LeaseOperations {
 
   #perform<T>(operation: StoreOperation, keys: number, request: () => Promise<T>): Promise<T> {
     const { name } = this.#store;
-    const what = `${operation} on the ${name} store`;
-    const send = async (): Promise<T> => {
-      try {
-        return await withTimeout(request(), this.#settings.storeTimeoutMs, what);
-      } catch (cause) {
-        if (cause instanceof DedupError) throw cause;
-        throw new StoreUnavailableError(`${what} failed; do not commit the offset`, { cause });
-      }
-    };
-    const isObserved = this.#settings.hooks.onStoreOperation !== undefined;
-    return isObserved ? observed(this.#settings, name, operation, keys, send) : send();
+    if (this.#settings.hooks.onStoreOperation === undefined) return this.#send(operation, request);
+    return observed(this.#settings, name, operation, keys, () => this.#send(operation, request));
+  }
+
+  #send<T>(operation: StoreOperation, request: () => Promise<T>): Promise<T> {
+    const what = `${operation} on the ${this.#store.name} store`;
+    const errorOf = (cause: unknown): DedupError =>
+      cause instanceof DedupError
+        ? cause
+        : new StoreUnavailableError(`${what} failed; do not commit the offset`, { cause });
+    try {
+      return withTimeout(request(), this.#settings.storeTimeoutMs, what, errorOf);
+    } catch (cause) {
+      return Promise.reject(errorOf(cause));
+    }
   }
 }
 

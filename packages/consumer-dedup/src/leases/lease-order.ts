@@ -37,6 +37,7 @@ export class HeldBack {
  * had its effect. It gets a handler call of its own, so that another message's failure cannot make it run yet again.
  */
 export function splitIntoHandlerCalls<T>(items: readonly T[], wasTried: (item: T) => boolean): T[][] {
+  if (items.length === 1) return [[items[0]!]];
   const calls: T[][] = [];
   let together: T[] | null = null;
   for (const item of items) {

@@ -45,6 +45,7 @@ const maxPollMs = 500;
 
 type Context = LeaseBatchContext & Partial<BatchMarks>;
 type Group = KeyGroup<unknown>;
+type Responses = Awaited<ReturnType<LeaseStore['claim']>>;
 
 interface Failure {
   readonly reason: 'handler' | 'lease-lost';
@@ -124,7 +125,15 @@ class LeaseRun {
     let sentMs = ahead?.sentMs ?? performance.now();
     const deadlineMs = performance.now() + this.#settings.waitMs;
     for (let pollMs = firstPollMs; ; pollMs = Math.min(2 * pollMs, maxPollMs)) {
-      const claims = await this.#claim(open, requested, ahead);
+      let responses: Responses;
+      try {
+        responses = await (ahead?.responses ?? this.#operations.claim(requested));
+      } catch (error) {
+        this.#failByStore(open, error);
+        return found;
+      }
+      const { due: claims, early } = this.#readResponses(open, requested, responses);
+      if (early.length > 0) await this.#releaseEarly(early);
       const lacksNote = ahead !== null && claims.length > 0 && ahead.request.note !== claims[0]!.group.note;
       const noting = lacksNote ? this.#operations.replaceNote(claims[0]!) : null;
       ahead = null;
@@ -191,24 +200,15 @@ class LeaseRun {
   }
 
   /**
-   * Claims `requested`, a subset of the groups that have no outcome yet (`open`). Resolves with the claims whose handler may run now, and
-   * releases those that must wait behind an earlier message.
+   * Reads the responses to the claim of `requested`, a subset of the groups that have no outcome yet (`open`). Returns the claims whose
+   * handler may run now (`due`), and those that must wait behind an earlier message (`early`).
    */
-  async #claim(
+  #readResponses(
     open: readonly Group[],
     requested: readonly Group[],
-    ahead: AdvanceClaim | null,
-  ): Promise<readonly LeaseClaim[]> {
-    const operations = this.#operations;
-    const settings = this.#settings;
-    const { namespace, hooks } = settings;
-    let responses: Awaited<ReturnType<LeaseStore['claim']>>;
-    try {
-      responses = await (ahead?.responses ?? operations.claim(requested));
-    } catch (error) {
-      this.#failByStore(open, error);
-      return [];
-    }
+    responses: Responses,
+  ): Record<'due' | 'early', readonly LeaseClaim[]> {
+    const { namespace, hooks } = this.#settings;
     let heldBack: HeldBack | undefined;
     const due: LeaseClaim[] = [];
     const early: LeaseClaim[] = [];
@@ -229,11 +229,13 @@ class LeaseRun {
         if (response !== null) this.#waiting = (this.#waiting ?? new Map()).set(group, response.remainingMs);
       }
     }
-    if (early.length === 0) return due;
+    return { due, early };
+  }
+
+  #releaseEarly(early: readonly LeaseClaim[]): Promise<void> {
     this.#unused ??= new Map();
     for (const { group } of early) this.#unused.set(group, (this.#unused.get(group) ?? 0) + 1);
-    await operations.release(early);
-    return due;
+    return this.#operations.release(early);
   }
 
   /** Runs the handler on the claims while their leases are renewed. Resolves with the failure that ends the whole job, or `null`. */
@@ -244,7 +246,10 @@ class LeaseRun {
         this.#unmarked.isEmpty ? claims : await this.#withoutFinished(claims),
         ({ group, lease }) => lease.attempt > 1 + (this.#unused?.get(group) ?? 0),
       );
-      const failure = await this.#invokeEach(calls, keeper.signal);
+      const { signal } = keeper;
+      // Most jobs are one handler call that is not split if it fails, so they need no loop around it.
+      const isOneCall = calls.length === 1 && this.#job.isolate === 'batch' && !signal.aborted;
+      const failure = await (isOneCall ? this.#invoke(calls[0]!, signal) : this.#invokeEach(calls, signal));
       if (failure !== null) await this.#giveUp(claims, failure);
       return failure;
     } finally {
@@ -315,8 +320,10 @@ class LeaseRun {
     try {
       const context = marks ? { fences, attempts, signal, markDone: marks.markDone } : { fences, attempts, signal };
       const returned = await callHandler(this.#job, groups, context, null, settings);
-      for (const [index, kept] of (settings.keepResult ? returned.map(encodeResult) : []).entries())
-        if (!marks?.results.has(claims[index]!)) claims[index]!.result = kept;
+      if (settings.keepResult) {
+        for (const [index, kept] of returned.map(encodeResult).entries())
+          if (!marks?.results.has(claims[index]!)) claims[index]!.result = kept;
+      }
       results = returned;
     } catch (cause) {
       failure = { reason: 'handler', cause };

@@ -7,7 +7,7 @@ import { afterMicrotasks, captureContext, outsideCallers } from '@sendonce/kafka
 // A member that stays alone is sent as if there were no gathering, in its caller's async context. A shared call belongs to no caller's trace.
 
 /** Enough to spread a call's fixed cost, and few enough that Redis works on one call while Node prepares the next. */
-const membersPerCallMax = 32;
+const membersPerCallMax = 64;
 
 /** Collects the members of the next call. */
 export class Gathering<Member> {

@@ -133,28 +133,26 @@ return { first, string.char(0) .. claim_again(KEYS[1], ARGV[5]) }
 `),
   /**
    * Does for each key, in order, what `claimAlone` (`c`), `complete` (`m`) or `replaceNote` (`n`) does. ARGV: 1 to 3 as in `claimStart`, 4
-   * that letter for each key, then two values for each key: the claim's ID or the fence, and the `encodeMessage` line or the result.
+   * that letter for each key, then one value for each key, since each argument costs both sides time. A claim's value is its `encodeMessage`
+   * line and its ID. The others have the fence, a space, and the result or the new line.
    *
    * Returns a list: the four doubles that apply to all new keys; a flag for each key, `1` if it was new or has been marked; and the result of
    * `claim_again` for each claimed key that already existed. A new key's fence is the returned one plus the key's index from 0, so that
    * fences increase from claim to claim, as with separate calls.
    */
   claimAndMark: script(`${claimStart}${claimAgain}${markDone}${replaceMessage}
-local after_fence, tail, MARK, NOTE = string.sub(first, 9), '-\\n' .. ARGV[1], string.byte('mn', 1, 2)
+local after_fence, tail, CLAIM, MARK = string.sub(first, 9), '-\\n' .. ARGV[1], string.byte('cm', 1, 2)
 local replies, flags = { first, '' }, {}
 for index, key in ipairs(KEYS) do
-  local id_or_fence, text = ARGV[2 * index + 3], ARGV[2 * index + 4]
-  local kind = string.byte(ARGV[4], index)
-  if kind == MARK then
-    flags[index] = mark_done(key, id_or_fence, text, ARGV[2])
-  elseif kind == NOTE then
-    replace_message(key, id_or_fence, text)
-    flags[index] = '1'
-  elseif redis.call('SET', key, 'H' .. struct.pack('>d', micros) .. after_fence .. text .. id_or_fence .. tail, 'PX', ARGV[2], 'NX') then
-    flags[index] = '1'
-  else
-    claim_id, flags[index] = id_or_fence, '0'
-    replies[#replies + 1] = claim_again(key, text)
+  local kind, given = string.byte(ARGV[4], index), ARGV[4 + index]
+  flags[index] = '1'
+  if kind ~= CLAIM then
+    local space = string.find(given, ' ', 1, true)
+    local fence, text = string.sub(given, 1, space - 1), string.sub(given, space + 1)
+    if kind == MARK then flags[index] = mark_done(key, fence, text, ARGV[2]) else replace_message(key, fence, text) end
+  elseif not redis.call('SET', key, 'H' .. struct.pack('>d', micros) .. after_fence .. given .. tail, 'PX', ARGV[2], 'NX') then
+    claim_id, flags[index] = string.sub(given, -${idBytes}), '0'
+    replies[#replies + 1] = claim_again(key, string.sub(given, 1, -${idBytes + 1}))
   end
   micros = micros + 1
 end

@@ -145,8 +145,10 @@ export class OwnLeases {
     const sentMs = performance.now();
     const kinds = members.map(({ kind }) => kind[0]).join('');
     const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), kinds];
-    for (const { kind, request } of members)
-      args.push(kind === 'claim' ? request.id : request.fence, kind === 'mark' ? request.result : request.message);
+    for (const { kind, request } of members) {
+      if (kind === 'claim') args.push(request.message + request.id);
+      else args.push(`${request.fence} ${kind === 'mark' ? request.result : request.message}`);
+    }
     const names = members.map(({ request }) => request.name);
     const reply = await runScript(this.#client, keyScripts.claimAndMark, names, args);
     const [first, succeeded, ...existing] = reply as [Buffer, Buffer, ...Buffer[]];

@@ -57,15 +57,14 @@ export interface Abandoned {
 /** Keys that all belong to the same shared lease. */
 type Members<Fields = unknown> = readonly (Fields & { readonly handle: SharedLeaseHandle })[];
 
-const randomBytesPerId = (idBytes * 6) >> 3;
 const idsPerDraw = 64;
-let drawn = Buffer.alloc(0);
+let drawn = '';
 
 /** Returns a random ID for a claim. Generating random bytes takes as long as claiming a key, so they are generated for many IDs at once. */
 export function newClaimId(): string {
-  if (drawn.length === 0) drawn = randomBytes(randomBytesPerId * idsPerDraw);
-  const id = drawn.toString('base64url', 0, randomBytesPerId);
-  drawn = drawn.subarray(randomBytesPerId);
+  if (drawn.length === 0) drawn = randomBytes((idsPerDraw * idBytes * 6) / 8).toString('base64url');
+  const id = drawn.slice(0, idBytes);
+  drawn = drawn.slice(idBytes);
   return id;
 }
 

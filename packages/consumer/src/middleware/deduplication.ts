@@ -47,14 +47,15 @@ function messageStep(
   calls: DedupCalls,
   report: Report,
 ): Step {
-  const process = async (delivery: Delivery): Promise<DedupOutcome> => {
+  const process = (delivery: Delivery): Promise<readonly DedupOutcome[]> => {
     const copy = copyWithDecodedValue(delivery.messages[0]!);
     const handler = (_: unknown, claim: object): Promise<void> => run(delivery, [copy], claim);
-    return (await calls.run(delivery, async (at) => [await dedup.process(copy, handler, at)]))[0]!;
+    return calls.run(delivery, async (at) => [await dedup.process(copy, handler, at)]);
   };
   return async (delivery) => {
     const message = delivery.messages[0]!;
-    const outcome = await (delivery.runShared?.((copy, claim) => run(delivery, [copy], claim)) ?? process(delivery));
+    const shared = delivery.runShared?.((copy, claim) => run(delivery, [copy], claim));
+    const outcome = shared ? await shared : (await process(delivery))[0]!;
     report(message, outcome);
     if (!isDone(outcome)) throw failureOf(outcome, message);
   };

@@ -28,7 +28,8 @@ export class MessageHeaders extends Array<readonly [name: string, value: Buffer 
 /** Builds `MessageHeaders` from pairs, faster than `MessageHeaders.from` does. */
 export function headersOf(pairs: readonly (readonly [string, Buffer | null])[]): MessageHeaders {
   const headers = new MessageHeaders();
-  for (const pair of pairs) headers.push(pair);
+  // V8 does not optimise `push` on a subclass of Array.
+  for (const pair of pairs) headers[headers.length] = pair;
   return headers;
 }
 
@@ -158,7 +159,6 @@ export function decodedCopyOf(message: DecodedMessage): ConsumerMessage {
 
 function deepCopyWith<Value>(message: ConsumerMessage, value: Value): ConsumerMessage<Value> {
   const headers = new MessageHeaders();
-  // V8 does not optimise `push` on a subclass of Array.
   for (const [name, bytes] of message.headers) headers[headers.length] = [name, copied(bytes)];
   const copy = new Message(message, copied(message.key), value, headers);
   for (const name in message)

@@ -9,17 +9,31 @@ export function setTimeoutAfterIo(delayMs: number, callback: () => void): NodeJS
   return setTimeout(() => setImmediate(callback), delayMs);
 }
 
-/** Rejects with {@link StoreUnavailableError} when `request` has not settled after `timeoutMs`; its own result is then dropped. */
-export function withTimeout<T>(request: Promise<T>, timeoutMs: number, what: string): Promise<T> {
+/**
+ * Rejects with {@link StoreUnavailableError} when `request` has not settled after `timeoutMs`; its own result is then dropped. `errorOf`
+ * replaces the request's own error, which saves the caller a further promise. It must not throw.
+ */
+export function withTimeout<T>(
+  request: Promise<T>,
+  timeoutMs: number,
+  what: string,
+  errorOf?: (cause: unknown) => unknown,
+): Promise<T> {
   return new Promise((resolve, reject) => {
     const timer = setTimeoutAfterIo(timeoutMs, () =>
       reject(new StoreUnavailableError(`${what} got no response within ${timeoutMs} ms`)),
     );
     // Node keeps one list of timers for each delay, and discards the list when its last timer is cleared, unless that timer is unreferenced.
     // So we call `unref` before clearing, which saves rebuilding the list for the next request.
-    const stop = (): void => clearTimeout(timer.unref());
-    const settled = Promise.resolve(request);
-    settled.then(stop, stop);
-    settled.then(resolve, reject);
+    Promise.resolve(request).then(
+      (response) => {
+        clearTimeout(timer.unref());
+        resolve(response);
+      },
+      (cause: unknown) => {
+        clearTimeout(timer.unref());
+        reject(errorOf === undefined ? cause : errorOf(cause));
+      },
+    );
   });
 }
