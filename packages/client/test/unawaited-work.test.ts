@@ -54,6 +54,18 @@ describe.each([
     expect(seen).toEqual({ rows: ['a1'], deadLetters: 0, warnings: [] });
   });
 
+  it('does not fail the event if it only reads in a transaction of the library', async () => {
+    const seen = await handleAndDefer(({ has, transaction }) => transaction((tx) => has('a', '1', tx)));
+    expect(seen).toEqual({ rows: ['a1'], deadLetters: 0, warnings: [] });
+  });
+
+  it('lets a sendonce.transaction after its read commit by itself', async () => {
+    const seen = await handleAndDefer(({ sendonce, has, add }) =>
+      has('a', '1').then(() => sendonce.transaction(() => add('a', '2'))),
+    );
+    expect(seen).toMatchObject({ rows: ['a1', 'a2'], deadLetters: 0 });
+  });
+
   it('fails the event if it writes after its reads, so that the write is not lost', async () => {
     const seen = await handleAndDefer(async ({ has, add }) => {
       for (const leg of '12') await has('a', leg);

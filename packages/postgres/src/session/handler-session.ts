@@ -50,7 +50,7 @@ export class HandlerSession implements RunnerSession {
    * after it validates events, to detect a rollback in between.
    */
   rollbacks = 0;
-  /** Whether the handler has ended, and left no statement to wait for. `closed` becomes true earlier, while `close` still waits for one. */
+  /** Whether the handler has ended, and left no statement running. `closed` becomes true earlier, while `close` still waits for one. */
   isOver = false;
   /** Whether the session closed with a failure, so that the handler's work does not commit. */
   isRefused = false;
@@ -272,9 +272,10 @@ export class HandlerSession implements RunnerSession {
     // The second wait is for Prisma, whose promises continue after a `process.nextTick`.
     await new Promise<void>(afterMicrotasks);
     await new Promise<void>(afterMicrotasks);
-    this.isOver = false;
     this.#unawaited = null;
-    if (wasIdle && this.busy && requests.every(mayBeRead)) await this.#finishReads(timeoutMs);
+    if (wasIdle && this.busy && requests.every(({ footprint }) => footprint.mayBeRead))
+      await this.#finishReads(timeoutMs);
+    this.isOver = false;
   }
 
   /**
@@ -328,7 +329,7 @@ export class HandlerSession implements RunnerSession {
       const error = misuse('the function of a call used the transaction', 'Read before the call, and write after it');
       return Promise.reject(this.fail(error));
     }
-    if (this.#takesOnlyReads && !mayBeRead(request)) return Promise.reject(this.#lateStatement());
+    if (this.#takesOnlyReads && !request.footprint.mayBeRead) return Promise.reject(this.#lateStatement());
     this.#unawaited?.push(request);
     const { promise, resolve, reject } = withResolvers<Result>();
     const turn = async (): Promise<void> => {
@@ -435,10 +436,6 @@ function closedError(): StoreError {
 
 function hasControl(statements: readonly ParsedStatement[]): boolean {
   return statements.some(({ control }) => control !== null);
-}
-
-function mayBeRead({ statements, footprint }: Request): boolean {
-  return footprint.mayBeRead && !hasControl(statements ?? []);
 }
 
 function isRollback({ control, savepoint }: ParsedStatement): boolean {
