@@ -22,6 +22,7 @@ test.each([
   ['8577f06d', true],
   ['4fa77225', true],
   ['b5440984', true],
+  ['aa18da1b', true],
 ])(
   'with holdKeys, each event has one outcome and each key stays in order beside members of %s',
   async (commit, holdsKeys) => {

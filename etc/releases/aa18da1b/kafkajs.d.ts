@@ -1,0 +1,2 @@
+export * from "kafkajs-original";
+export { }
