@@ -1,15 +1,16 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parseEnv } from 'node:util';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { loadEnvFile } from './env-file.ts';
 
-function variablesIn(content: string | Buffer): Record<string, string> {
+function variablesIn(content: string | Buffer, warn: (text: string) => void = expect.fail): Record<string, string> {
   const folder = mkdtempSync(join(tmpdir(), 'sendonce-env-'));
   onTestFinished(() => rmSync(folder, { recursive: true }));
   writeFileSync(join(folder, '.env'), content);
   const environment = {};
-  loadEnvFile(join(folder, '.env'), environment);
+  loadEnvFile(join(folder, '.env'), environment, warn);
   return environment;
 }
 
@@ -46,8 +47,50 @@ describe.each([
     ["A='a\\nb'", 'a\\nb'],
     ['A=`a\'"b`', 'a\'"b'],
     ['A="C:\\certs\\root.pem"', 'C:\\certs\\root.pem'],
+    ['A="a"#note', 'a'],
     ['A="a#b', '"a#b'],
   ])('reads %j, and the variable after it', (line, value) => {
     expect(variablesIn(saved(`${line}\nB=2\n`))).toEqual({ A: value, B: '2' });
   });
+
+  function load(text: string) {
+    const warnings: string[] = [];
+    return { variables: variablesIn(saved(text), (warning) => warnings.push(warning)), warnings };
+  }
+
+  it.each(['"a:1","b:2"', '"ab\\"cd"', '"ab\\"#cd"', "'it''s'", '`a` b # note', '""a""', '"a" C=3'])(
+    'cuts %s as Node does, and warns without the value',
+    (value) => {
+      const text = `# Stores\n\nexport A=${value}\nB=2\n`;
+      expect(load(text)).toEqual({
+        variables: parseEnv(text),
+        warnings: [
+          '--env-file, line 3: the text after the closing quote of A is ignored. Enclose the whole value in a kind of quote that it does not contain.',
+        ],
+      });
+    },
+  );
+
+  it.each(['A=`x1\nB=2\n# Run `npm start`', 'A="x1\nB=2\nC="3"', 'A="x1\nB=2\nC=""', 'A="x1\nB=2\nC="#fff"'])(
+    'names both lines when a quote hides later variables, as in %j',
+    (text) => {
+      expect(load(text)).toEqual({
+        variables: parseEnv(text),
+        warnings: [expect.stringMatching(/line 1: the quote that opens A closes only on line 3,/)],
+      });
+    },
+  );
+
+  it('warns of each variable that is cut', () => {
+    expect(load('a="1"x\nB="2"x').warnings.join()).toMatch(/line 1.* a is.*line 2.* B is/);
+  });
+
+  it.each(['A="x\nKEY="first\nhunter2="\nB="2"', 'URL: redis://app:hunter2@host?name="a"&db=1'])(
+    'does not print a part of a value that is read as a name, as in %j',
+    (text) => {
+      const { warnings } = load(text);
+      expect(warnings.at(-1)).toContain('a value');
+      expect(warnings.join()).not.toContain('hunter2');
+    },
+  );
 });
