@@ -113,6 +113,7 @@ it('a fake fetchJson that knows no schema compiles', () => {
     async (url, init) => JSON.parse(`${url.toString()} ${init?.body}`),
     async (_, { body } = {}) => body as never,
     (url, init) => real(url, { ...init, method: 'PUT' }),
+    (url, { body, ...rest } = {}) => real(url, { ...rest, body } as FetchJsonInit),
     (...all) => real(...all),
   ];
   expectTypeOf(fakesOf).toBeFunction();
