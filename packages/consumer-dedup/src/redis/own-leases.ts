@@ -9,12 +9,12 @@ import { lengthDigits } from './script.ts';
 import type { ServerClock } from './server-clock.ts';
 import { decodeClaim, decodeFlags, decodeResponse, type SharedResponse } from './value.ts';
 
-// Claims, marks and notes of single keys, each under a lease of its own. On a standalone server, those of one tick share a script call (see
-// gathering.ts), which stores exactly what separate calls would.
+// Claims, marks, notes and releases of unused claims, each for a single key under a lease of its own. On a standalone server, those of one
+// tick share a script call (see gathering.ts), which stores exactly what separate calls would.
 //
 // A failure belongs to its key. If Redis refuses a shared call, for example because one key has another type, each member is sent again
-// alone and gets its own result. That is safe although the call may have run in part: a claim recognises its lease by its ID, and marks
-// and notes are idempotent. A broken connection fails all members, as it would have failed their separate calls.
+// alone and gets its own result. That is safe although the call may have run in part: a claim recognises its lease by its ID, and the
+// others are idempotent. A broken connection fails all members, as it would have failed their separate calls.
 
 type Response = DoneAnswer | LeasedAnswer | HeldAnswer | SharedResponse;
 
@@ -42,6 +42,8 @@ interface Note {
   readonly message: string;
 }
 
+type Unused = Pick<Mark, 'name' | 'fence'>;
+
 interface Waiting<Kind, Request, Result> {
   /** The kind's first letter tells the shared script what to do. */
   readonly kind: Kind;
@@ -50,7 +52,11 @@ interface Waiting<Kind, Request, Result> {
   reject(error: unknown): void;
 }
 
-type Member = Waiting<'claim', Claim, Response[]> | Waiting<'mark', Mark, boolean[]> | Waiting<'note', Note, void>;
+type Member =
+  | Waiting<'claim', Claim, Response[]>
+  | Waiting<'mark', Mark, boolean[]>
+  | Waiting<'note', Note, void>
+  | Waiting<'unused', Unused, void>;
 
 /** Claims and marks single keys. Each result is an array of one, which the store can return without a further promise. */
 export class OwnLeases {
@@ -78,6 +84,10 @@ export class OwnLeases {
     return new Promise((resolve, reject) => this.#add({ kind: 'note', request, resolve, reject }));
   }
 
+  releaseUnused(request: Unused): Promise<void> {
+    return new Promise((resolve, reject) => this.#add({ kind: 'unused', request, resolve, reject }));
+  }
+
   /** Sends the requests that wait for the end of the tick. Any other request calls this first, so that it keeps its place. */
   flush(): void {
     this.#gathering.flush();
@@ -99,11 +109,13 @@ export class OwnLeases {
       for (const member of members) this.#sendAlone(member);
       return;
     }
-    const retentionMs = members.find((member) => member.kind !== 'note')?.request.retentionMs ?? 0;
+    const retentionMs =
+      members.find((member) => member.kind === 'claim' || member.kind === 'mark')?.request.retentionMs ?? 0;
     const leaseMs = members.find((member) => member.kind === 'claim')?.request.leaseMs ?? 0;
     const end = members.findIndex(
       ({ kind, request }) =>
-        (kind !== 'note' && request.retentionMs !== retentionMs) || (kind === 'claim' && request.leaseMs !== leaseMs),
+        ((kind === 'claim' || kind === 'mark') && request.retentionMs !== retentionMs) ||
+        (kind === 'claim' && request.leaseMs !== leaseMs),
     );
     if (end === -1)
       this.#sendTogether(members, leaseMs, retentionMs).catch((error: unknown) => this.#onFailure(members, error));
@@ -121,7 +133,8 @@ export class OwnLeases {
   #sendAlone(member: Member): void {
     if (member.kind === 'claim') member.resolve(this.#claimAlone(member.request));
     else if (member.kind === 'mark') member.resolve(this.#markAlone(member.request));
-    else member.resolve(this.#noteAlone(member.request));
+    else if (member.kind === 'note') member.resolve(this.#noteAlone(member.request));
+    else member.resolve(this.#releaseAlone(member.request));
   }
 
   async #claimAlone({ name, leaseMs, retentionMs, id, message }: Claim): Promise<Response[]> {
@@ -141,12 +154,17 @@ export class OwnLeases {
     await runScript(this.#client, keyScripts.replaceNote, [name], [fence, message]);
   }
 
+  async #releaseAlone({ name, fence }: Unused): Promise<void> {
+    await runScript(this.#client, keyScripts.releaseUnused, [name], [fence]);
+  }
+
   async #sendTogether(members: readonly Member[], leaseMs: number, retentionMs: number): Promise<void> {
     const sentMs = performance.now();
     const kinds = members.map(({ kind }) => kind[0]).join('');
     const args = [lengthDigits(leaseMs), retentionMs, this.#clock.latestMs(sentMs), kinds];
     for (const { kind, request } of members) {
       if (kind === 'claim') args.push(request.message + request.id);
+      else if (kind === 'unused') args.push(request.fence);
       else args.push(`${request.fence} ${kind === 'mark' ? request.result : request.message}`);
     }
     const names = members.map(({ request }) => request.name);
@@ -156,7 +174,7 @@ export class OwnLeases {
     if (leaseMs > 0) this.#clock.observe(fresh.claimedAtMs, sentMs, leaseMs);
     const flags = decodeFlags(succeeded);
     for (const [index, member] of members.entries()) {
-      if (member.kind === 'note') member.resolve();
+      if (member.kind === 'note' || member.kind === 'unused') member.resolve();
       else if (member.kind === 'mark') member.resolve([flags[index]!]);
       else member.resolve(flags[index] ? [{ ...fresh, fence: fresh.fence + index }] : decodeLater(existing.shift()!));
     }

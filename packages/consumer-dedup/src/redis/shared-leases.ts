@@ -1,7 +1,11 @@
 import { randomBytes } from 'node:crypto';
+import { allEnded } from '@sendonce/kafka-protocol/common';
 import type { DoneAnswer, HeldAnswer } from '../model/store.ts';
 import { leaseHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
+import { isReply } from './client-errors.ts';
+import { keyScripts } from './key-scripts.ts';
 import { sharedLease } from './lease-scripts.ts';
+import type { Placement } from './placement.ts';
 import { lengthDigits, type Script } from './script.ts';
 import { decodeFlags, decodeMessages, encodeResult, idBytes, type SharedResponse } from './value.ts';
 
@@ -18,6 +22,10 @@ import { decodeFlags, decodeMessages, encodeResult, idBytes, type SharedResponse
 //
 // So a duplicate costs a second round trip, and keys outlive their retention by up to one lease. On a sharded Redis, keys are claimed one
 // by one, and each has its own lease. For the record's layout, see lease-scripts.ts.
+//
+// Redis can gain shards while a shared lease is held, and then refuses every script that has both the record and a key. Servers word that
+// differently, so after any refusal the record and each key get a call of their own. A completion writes the record first, since that
+// decides against a takeover. A duplicate that comes before the key is written finds it done, but without its result.
 
 /** A lease on several keys that were claimed together, so that one write can complete or release them all. */
 interface SharedLease {
@@ -72,8 +80,10 @@ export function newClaimId(): string {
 export class SharedLeases {
   readonly #prefix: string;
   readonly #client: RedisClient;
+  readonly #placement: Placement;
 
-  constructor(client: RedisClient, prefix: string) {
+  constructor(client: RedisClient, prefix: string, placement: Placement) {
+    this.#placement = placement;
     this.#prefix = leaseHead(prefix);
     this.#client = client;
   }
@@ -108,11 +118,14 @@ export class SharedLeases {
 
   async renew(keys: Members, leaseMs: number): Promise<boolean[]> {
     const { lease } = keys[0]!.handle;
-    const flags = await this.#run(sharedLease.renew, lease, lease.keyNames, [
-      lengthDigits(leaseMs),
-      lease.keptMs,
-      lease.id,
-    ]);
+    const args = [lengthDigits(leaseMs), lease.keptMs, lease.id];
+    const flags = await this.#run(sharedLease.renew, lease, lease.keyNames, args).catch(async (error: unknown) => {
+      if (!this.#isRefusal(error)) throw error;
+      const renewals = lease.keyNames.map((_, index) =>
+        this.#runOnKey(keyScripts.renewPointer, { lease, index }, [lease.keptMs]),
+      );
+      return this.#run(sharedLease.renew, lease, [], [...args, (await allEnded(renewals)).map(Number).join('')]);
+    });
     return keys.map(({ handle }) => flags![handle.index] === true);
   }
 
@@ -123,7 +136,20 @@ export class SharedLeases {
     const indices = keys.map(({ handle }) => handle.index);
     const names = indices.map((index) => lease.keyNames[index]!);
     const args = [bytesOf(indices), retentionMs, lease.id, ...keys.map(({ result }) => encodeResult(result))];
-    return (await this.#run(sharedLease.completeEach, lease, names, args))!;
+    try {
+      return (await this.#run(sharedLease.completeEach, lease, names, args))!;
+    } catch (error) {
+      if (!this.#isRefusal(error)) throw error;
+    }
+    const record = [this.recordName(lease.id)];
+    const reply = await runScript(this.#client, sharedLease.completeRecord, record, [lease.fence, bytesOf(indices)]);
+    return allEnded(
+      keys.map(async ({ handle, result }, at) => {
+        const claim = (reply as Buffer[])[at]!;
+        if (claim.length === 0) return false;
+        return this.#runOnKey(keyScripts.completePointer, handle, [retentionMs, claim, encodeResult(result)]);
+      }),
+    );
   }
 
   async release(keys: Members): Promise<boolean[]> {
@@ -133,6 +159,14 @@ export class SharedLeases {
   /** Releases every key that the shared lease with this ID still holds. Does nothing if there is no such lease. */
   async releaseAll(id: string): Promise<void> {
     await runScript(this.#client, sharedLease.releaseAll, [this.recordName(id)], []);
+  }
+
+  #isRefusal(error: unknown): boolean {
+    return this.#placement.noteIfCrossSlot(error) || isReply(error);
+  }
+
+  async #runOnKey(script: Script, { lease, index }: SharedLeaseHandle, args: RedisArgument[]): Promise<boolean> {
+    return decodeFlags(await runScript(this.#client, script, [lease.keyNames[index]!], [index, lease.id, ...args]))[0]!;
   }
 
   #change(script: Script, keys: Members): Promise<boolean[] | null> {
