@@ -7,7 +7,8 @@ import { type RedisService, startRedis } from '@sendonce/test-services/databases
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Redis } from 'ioredis';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { createClient } from '../src/index.ts';
+import { z } from 'zod';
+import { createClient, defineTopic } from '../src/index.ts';
 
 let service: RedisService;
 beforeAll(async () => {
@@ -65,6 +66,25 @@ describe('one event at a time', () => {
     // The consumer decodes 16 events at a time, and the first of them claims its own key. Loading the scripts may add two round trips.
     expect(trips.count).toBeGreaterThanOrEqual(64);
     expect(trips.count).toBeLessThanOrEqual(64 + 64 / 16 + 2);
+  });
+
+  it.each([
+    ['an unknown type', { type: 'shipped' }],
+    ['a tombstone', null],
+  ])('an event takes at most two round trips to Redis if %s is skipped after each', async (_, skipped) => {
+    const { sendonce, redis, group } = await backlog(0);
+    const orders = defineTopic('orders', { events: { placed: z.object({}) }, tombstones: 'skip' });
+    const valueAt = (index: number) => (index % 2 === 0 ? { type: 'placed' } : skipped);
+    await sendonce.publish(
+      idsTo(64).map((id, at) => ({ topic: 'orders', key: id, idempotencyKey: id, value: valueAt(at) })),
+    );
+    const trips = countRoundTrips(redis);
+    const handle = vi.fn();
+    await sendonce.consume({ ...group, topics: [orders], unknownTypes: 'skip', handle });
+    await sendonce.idle({ timeoutMs: 30_000 });
+    expect(handle).toHaveBeenCalledTimes(32);
+    // Loading the scripts may add two round trips, and the last release one.
+    expect(trips.count).toBeLessThanOrEqual(2 * 32 + 3);
   });
 });
 
@@ -205,6 +225,27 @@ describe('an outage of Redis that outlasts storeTimeoutMs', () => {
     };
     return { redis, state, cut };
   }
+
+  it('repeats no effect in the next instance if Redis is back when the client closes', async () => {
+    const { redis, state, cut } = await behindProxy();
+    const { sendonce, kafka, group } = await backlog(1, redis);
+    const handle = vi.fn().mockImplementationOnce(cut);
+    const options = { ...group, dedup: { storeTimeoutMs: 1_000, leaseMs: 2_000 }, handle };
+    const failure = Promise.withResolvers<void>();
+    const onEvent = ({ type }: { readonly type: string }): void =>
+      void (type === 'message-failed' && failure.resolve());
+    const consumer = await sendonce.consume({ ...options, hooks: { onEvent } });
+    await failure.promise;
+    // No retry may mark the key, so the consumer stops before Redis is back.
+    await consumer.close();
+    state.isDown = false;
+    await until(() => redis.ping());
+    await sendonce.close();
+    await using next = await createClient({ kafka, redis, logger });
+    await next.consume(options);
+    await next.idle({ timeoutMs: 30_000 });
+    expect(handle).toHaveBeenCalledOnce();
+  });
 
   it.each(['handle', 'concurrency', 'handleBatch'])('repeats no effect, event or call with %s', async (form) => {
     const { redis, state, cut } = await behindProxy();

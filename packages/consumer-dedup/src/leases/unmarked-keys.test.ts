@@ -20,7 +20,7 @@ const batchOf = (keys: string): TestMessage[] =>
 
 /** A deduplicator whose store can fail to mark keys, and a rival whose requests always reach the same store. */
 function setUp(options: Partial<DeduplicatorOptions<LeaseStore>> = {}) {
-  const state = { nowMs: 0, lost: null as 'request' | 'response' | null };
+  const state = { nowMs: 0, lost: null as 'request' | 'response' | 'silently' | null };
   let keys = memoryStore({ clock: () => state.nowMs });
   const direct: LeaseStore = {
     kind: 'lease',
@@ -33,6 +33,7 @@ function setUp(options: Partial<DeduplicatorOptions<LeaseStore>> = {}) {
   };
   const complete: LeaseStore['complete'] = async (...request) => {
     if (state.lost === null) return keys.complete(...request);
+    if (state.lost === 'silently') return new Promise(() => {});
     if (state.lost === 'response') await keys.complete(...request);
     throw new Error('connection reset');
   };
@@ -300,4 +301,74 @@ it('D4: when a batch handler returns early because of a store outage, the retry 
   );
   expect(statusesOf(await dedup.processBatch(batchOf('abc'), effectOfEach))).toEqual(Array(3).fill('processed'));
   expect(effects).toEqual(['a', 'b', 'c']);
+});
+
+describe('the last try to mark handled events as done', () => {
+  async function afterOutage() {
+    const fixture = setUp({ keepResult: true });
+    await fixture.duringOutage(() => fixture.dedup.processBatch(batchOf('ab'), fixture.effectOfEach, { at }));
+    fixture.state.nowMs += 2 * leaseMs;
+    return fixture;
+  }
+
+  it.each(['close', 'releaseNext'] as const)('D4: after %s(), the next owner repeats no effect', async (end) => {
+    const { dedup, rival, effectOfEach, effects } = await afterOutage();
+    await dedup[end]!(at);
+    expect(await rival.processBatch(batchOf('ab'), effectOfEach)).toMatchObject([
+      { status: 'duplicate', first: { result: 'sent a' } },
+      { status: 'duplicate', first: { result: 'sent b' } },
+    ]);
+    expect(effects).toEqual(['a', 'b']);
+  });
+
+  it('leaves the events of other partitions to their retries', async () => {
+    const { dedup, effectOfEach } = await afterOutage();
+    await dedup.releaseNext!({ ...at, partition: 1 });
+    await dedup.process(messageOf('c'), () => {});
+    expect(statusesOf(await dedup.processBatch(batchOf('ab'), effectOfEach, { at }))).toEqual([
+      'processed',
+      'processed',
+    ]);
+  });
+
+  it('still remembers the events if the store is down when their partition is given up', async () => {
+    const { dedup, effectOfEach, effects, duringOutage } = await afterOutage();
+    await duringOutage(() => dedup.releaseNext!(at));
+    await dedup.processBatch(batchOf('ab'), effectOfEach, { at: { ...at, pass: {} } });
+    expect(effects).toEqual(['a', 'b']);
+  });
+
+  it('delays no rebalance, and close() by one storeTimeoutMs, if the store is silent', async () => {
+    const { dedup, state } = await afterOutage();
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    state.lost = 'silently';
+    await dedup.releaseNext!(at);
+    const onClosed = vi.fn();
+    void dedup
+      .close()
+      .then(() => dedup.close())
+      .then(onClosed);
+    await vi.advanceTimersByTimeAsync(90);
+    expect(onClosed).not.toHaveBeenCalled();
+    await vi.advanceTimersByTimeAsync(30);
+    expect(onClosed).toHaveBeenCalled();
+  });
+
+  it('D4: does not mark a key that another consumer has taken over', async () => {
+    const { dedup, rival } = await afterOutage();
+    const outcome = await rival.process(batchOf('a')[0]!, () => dedup.close().then(() => 'rival'));
+    expect(outcome.status).toBe('processed');
+    expect(await rival.processBatch(batchOf('ab'), () => {})).toMatchObject([
+      { first: { result: 'rival' } },
+      { first: { result: 'sent b' } },
+    ]);
+  });
+
+  it('does not bring back a key that an operator has deleted', async () => {
+    const { dedup, rival, flush } = await afterOutage();
+    flush();
+    await dedup.close();
+    expect(statusesOf(await rival.processBatch(batchOf('ab'), () => {}))).toEqual(['processed', 'processed']);
+  });
 });

@@ -11,6 +11,8 @@
  * - Any other message with the key, such as a resend, or a record that is read after a seek or from a recreated topic, is then claimed as
  *   usual. So it is reported as a duplicate or a conflict if the mark has arrived, and it runs if an operator has deleted the key.
  *
+ * No retry comes once the partition is given up or the deduplicator closes, so the marks then get a last try under their old leases.
+ *
  * An entry holds no message, and ends when its key is done, or once the key has not come again for `retentionMs`.
  */
 import { serialize } from 'node:v8';
@@ -18,7 +20,7 @@ import type { KeyGroup } from '../job/batch-plan.ts';
 import { nameOf } from '../legacy/alias.ts';
 import type { TopicPartition } from '../model/message.ts';
 import type { LeasedAnswer } from '../model/store.ts';
-import type { LeaseClaim } from './lease-operations.ts';
+import type { FinishedLease, LeaseClaim } from './lease-operations.ts';
 
 export interface UnmarkedLimits {
   /** Beyond this many keys, the oldest are forgotten, and their handlers run again. */
@@ -44,6 +46,7 @@ export interface UnmarkedKey {
 
 interface Entry {
   readonly lease: LeasedAnswer;
+  readonly source: Group['source'];
   readonly message: string;
   readonly pass: object | undefined;
   seenMs: number;
@@ -75,7 +78,13 @@ export class UnmarkedKeys {
   add({ group, lease, result: kept }: LeaseClaim, at: TopicPartition | undefined, returned: Returned): void {
     const name = nameOf(group.key);
     this.#delete(name);
-    this.#entries.set(name, { lease, message: identityOf(group, at), pass: at?.pass, seenMs: performance.now() });
+    this.#entries.set(name, {
+      lease,
+      source: group.source,
+      message: identityOf(group, at),
+      pass: at?.pass,
+      seenMs: performance.now(),
+    });
     if (this.#entries.size > this.#limits.maxKeys) this.#delete(this.#entries.keys().next().value!);
     const valueBytes = returned === null ? null : sizeOf(returned.value);
     this.#addResult(name, {
@@ -105,6 +114,17 @@ export class UnmarkedKeys {
     const { returned = null, kept = null } = this.#results.get(name) ?? {};
     const isRetry = entry.pass === at?.pass && entry.message === identityOf(group, at);
     return { lease: entry.lease, isRetry, returned, kept };
+  }
+
+  /** Returns the leases of one partition's keys, or of all. */
+  leasesOf(at?: Pick<TopicPartition, 'topic' | 'partition'>): FinishedLease[] {
+    const leases: FinishedLease[] = [];
+    for (const [name, { lease, source }] of this.#entries) {
+      if (at !== undefined && (at.topic !== source.topic || at.partition !== source.partition)) continue;
+      const result = this.#results.get(name)?.kept ?? null;
+      leases.push({ key: Buffer.from(name, 'latin1'), fence: lease.fence, handle: lease.handle, result });
+    }
+    return leases;
   }
 
   delete(key: Buffer): void {
