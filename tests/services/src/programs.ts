@@ -100,6 +100,13 @@ export const programs = {
     homebrew: 'redis',
     variable: 'REDIS_URL',
   },
+  twemproxy: {
+    names: ['nutcracker'],
+    usedFor: 'the Redis store behind twemproxy',
+    debian: ['nutcracker'],
+    homebrew: 'nutcracker',
+    long: true,
+  },
   prometheus: {
     names: ['promtool'],
     usedFor: 'alert rules and metrics',

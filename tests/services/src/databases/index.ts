@@ -11,3 +11,4 @@ export {
   startRedisCluster,
 } from './redis.ts';
 export { type RedisSentinelService, startRedisSentinel } from './redis-sentinel.ts';
+export { startTwemproxy } from './twemproxy.ts';

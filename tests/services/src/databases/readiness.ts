@@ -25,8 +25,9 @@ export function postgresIsReady(port: number): Promise<boolean> {
   return respondsWith(port, Buffer.concat([head, parameters]), 'R');
 }
 
+/** The command is sent as an array, because twemproxy takes no inline commands. */
 export function redisIsReady(port: number): Promise<boolean> {
-  return respondsWith(port, Buffer.from('PING\r\n'), '+PONG');
+  return respondsWith(port, Buffer.from('*1\r\n$4\r\nPING\r\n'), '+PONG');
 }
 
 /** MariaDB speaks first, once it has started. */
