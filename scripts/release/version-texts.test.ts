@@ -8,17 +8,20 @@ const changelogWith = (...summaries: string[]): string =>
     changesets: summaries.map((summary) => ({ summary })),
   });
 
-it('puts a dated release above the earlier ones, changed behaviour first and word for word', () => {
+it('puts a dated release above the earlier ones, security fixes and changed behaviour first and word for word', () => {
   const summaries = [
     'Deprecated: `old`.',
     'Fixed: `$`\nin keys.\n\nMore.',
     'Added: One.',
+    'Security: A leak.',
     'Changed: A default.',
     'Added:\nTwo.',
   ];
   expect(changelogWith(...summaries).split('\n\n')).toEqual([
     '# Changelog',
     '## 0.2.0 (2027-01-02)',
+    '### Security',
+    '- A leak.',
     '### Changed',
     '- A default.',
     '### Added',
