@@ -29,8 +29,8 @@ export interface PostgresService {
   stop(mode?: 'fast' | 'immediate'): Promise<void>;
   /** Starts it again on the same port with the same data. */
   start(): Promise<void>;
-  /** PgBouncer, by default in transaction mode, in front of it; ends with the server's service. Returns its URL. */
-  startPgBouncer(poolMode?: 'transaction' | 'statement'): Promise<string>;
+  /** PgBouncer, by default in transaction mode, in front of it; ends with the server's service. Returns its URL. `connectQuery` sets up its server connections. */
+  startPgBouncer(poolMode?: 'transaction' | 'statement', connectQuery?: string): Promise<string>;
   /** An asynchronous streaming standby; ends with the server's service. Needs an own server outside Docker. */
   startStandby(): Promise<PostgresStandby>;
   /** Ends everything and removes the data. */
@@ -115,8 +115,13 @@ async function startOwn({
     // The server's own names: fast is SIGINT, immediate is SIGQUIT.
     stop: (mode = 'fast') => postgres.end(mode === 'fast' ? 'SIGINT' : 'SIGQUIT'),
     start: () => postgres.start(),
-    async startPgBouncer(poolMode = 'transaction') {
-      const started = await startBouncer({ ...base, account, name: `pgbouncer-${bouncers.length}` }, port, poolMode);
+    async startPgBouncer(poolMode = 'transaction', connectQuery = '') {
+      const started = await startBouncer(
+        { ...base, account, name: `pgbouncer-${bouncers.length}` },
+        port,
+        poolMode,
+        connectQuery,
+      );
       bouncers.push(started.process);
       return started.url;
     },
@@ -208,6 +213,7 @@ async function startBouncer(
   command: Omit<ServiceCommand, 'program' | 'args' | 'isReady'>,
   postgresPort: number,
   poolMode: string,
+  connectQuery: string,
 ): Promise<{ process: ServiceProcess; url: string }> {
   const program = provideProgram(programs.pgbouncer);
   const [port] = (await pickPorts(1)) as [number];
@@ -219,7 +225,7 @@ async function startBouncer(
     settings,
     [
       '[databases]',
-      `* = host=127.0.0.1 port=${postgresPort}`,
+      `* = host=127.0.0.1 port=${postgresPort}${connectQuery && ` connect_query='${connectQuery.replaceAll("'", "''")}'`}`,
       '[pgbouncer]',
       'listen_addr = 127.0.0.1',
       `listen_port = ${port}`,

@@ -1,0 +1,48 @@
+import { joinedLibraries } from '../model/joined-libraries.ts';
+import { settingsAsJson } from '../model/setting-statements.ts';
+import { isPrivilegeRefused } from '../model/sql-state.ts';
+
+/** Libraries set these most often, and every role may read and set them. */
+const usualNames = ['search_path', 'timezone', 'statement_timeout', 'lock_timeout'];
+/** An application may generate any number of names, and every BEGIN pays for each. */
+const maxNames = 32;
+const plainName = /^[\w.$]+$/;
+
+const ofDatabase = new WeakMap<object, WatchedSettings>();
+
+/** The settings that each transaction on one pool reads with its BEGIN, because joined libraries change them (see lent-settings.ts). */
+export class WatchedSettings {
+  /** The SQL expression for their values, or `null` while none is watched. */
+  expression: string | null = null;
+  readonly #names = new Set<string>();
+  /** The settings that the pool's role may not read or set. */
+  readonly #refused = new Set<string>();
+
+  static of(database: object): WatchedSettings {
+    if (!ofDatabase.has(database)) ofDatabase.set(database, new WatchedSettings());
+    const watched = ofDatabase.get(database)!;
+    if (watched.expression === null && joinedLibraries.exist) for (const name of usualNames) watched.add(name);
+    return watched;
+  }
+
+  /** Watches a setting that the pool's role has read and set. Returns `false` if that is not possible. */
+  add(name: string): boolean {
+    if (this.#names.has(name)) return true;
+    if (this.#names.size === maxNames || !plainName.test(name) || this.isRefused(name)) return false;
+    this.expression = settingsAsJson(this.#names.add(name));
+    return true;
+  }
+
+  isRefused(name: string): boolean {
+    return this.#refused.has(name);
+  }
+
+  /** Gives up on each of `names` for which `error` shows a missing privilege, since it would fail every later transaction too. */
+  noteFailure(error: unknown, names: Iterable<string> = this.#names): void {
+    for (const name of names) {
+      if (usualNames.includes(name) || !isPrivilegeRefused(error, name)) continue;
+      this.#refused.add(name);
+      if (this.#names.delete(name)) this.expression = settingsAsJson(this.#names);
+    }
+  }
+}
