@@ -30,10 +30,10 @@ async function setUp(open) {
   const [select, kafka] = [open(database), newCluster()];
   // A transaction waits for the comparison only if the two pools have different addresses.
   const connectionString = `${database.url}?application_name=client`;
-  async function run(config, options = {}) {
+  async function run(config, options = {}, before = async (_) => {}) {
     const postgres = database.connect({ connectionString, ...config });
     const { sendonce, logs } = await start({ kafka, postgres, ...options });
-    const settings = await sendonce.transaction(() => select(selectSettings));
+    const settings = await sendonce.transaction(({ client }) => before(client).then(() => select(selectSettings)));
     await sendonce.idle();
     return { settings, warnings: logs.filter(({ code }) => code).map(({ code, message }) => `${code} ${message}`) };
   }
@@ -145,11 +145,27 @@ describe('there is no warning if', () => {
     expect((await run(config)).warnings).toEqual([]);
   });
 
+  it.each([
+    ['client', "SET LOCAL statement_timeout = '50s'"],
+    ['client', "SET LOCAL statement_timeout = '90s'"],
+    ['library', "SELECT set_config('statement_timeout', '50s', true)"],
+  ])('the handler’s %s sends %s', async (who, sql) => {
+    const { run, select } = await setUp(withConnection(openKnex, { statement_timeout: 50_000 }));
+    const { warnings } = await run({}, {}, (client) => (who === 'client' ? client.query(sql) : select(sql)));
+    expect(warnings).toEqual([]);
+  });
+
   it('the client’s pool lifts a timeout that the library has only from the database', async () => {
     const { pool, name, run } = await setUp(withConnection(openKnex, {}));
     await pool.query(`ALTER DATABASE ${name} SET statement_timeout = '50s'`);
     expect((await run({ statement_timeout: 90_000 })).warnings).toEqual([]);
   });
+});
+
+it('a lost timeout is reported although the handler has made another setting', async () => {
+  const { run } = await setUp(withConnection(openKnex, { statement_timeout: 50_000 }));
+  const { warnings } = await run({}, {}, (client) => client.query("SET LOCAL app.tenant = 'north'"));
+  expect(warnings).toEqual([expect.stringContaining('its statement_timeout is 50000 ms, but they run with none')]);
 });
 
 it('the warning names other options that differ beside a timeout, and does not show their values', async () => {

@@ -11,23 +11,23 @@ const minServerVersion = 130_000;
 const compatibility = 1;
 const hourMs = 3_600_000;
 
-/**
- * Returns the query for everything that `checkSetup` checks when the store opens. It asks only whether replicas exist, because an
- * unprivileged role cannot see their state.
- */
+/** Returns the query for the row that `checkSetup` checks when the store opens. */
 export function selectSetup({ state }: TableNames, { earlier, later }: Clocks): string {
   return `SELECT schema_version, epoch::float8 AS epoch, current_setting('server_version_num')::int4 AS server_version,
   current_setting('default_transaction_isolation') AS isolation_level,
   ${inMs(`${later} - ${earlier}`)} AS clocks_differ_ms,
-  current_setting('synchronous_standby_names') = '' AND EXISTS (
-    SELECT FROM pg_stat_get_wal_senders() AS sender
-    WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = sender.pid AND slot_type = 'logical')
-  ) AS has_late_replicas
+  current_setting('synchronous_standby_names') = '' AND has_function_privilege('pg_stat_get_wal_senders()', 'EXECUTE')
+    AND has_table_privilege('pg_replication_slots', 'SELECT')
+    AND has_function_privilege('pg_get_replication_slots()', 'EXECUTE') AS may_find_late_replicas
 FROM ${state}`;
 }
 
+/** Finds a row for each replica. It asks only whether they exist, because an unprivileged role cannot see their state. */
+export const selectReplicas = `SELECT 1 FROM pg_stat_get_wal_senders() AS sender
+WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = sender.pid AND slot_type = 'logical')`;
+
 /** Throws for a setup that cannot work, and returns warnings about weakened guarantees. */
-export function checkSetup(row: Row | undefined, { state }: TableNames): readonly string[] {
+export function checkSetup(row: Row | undefined, { state }: TableNames, hasLateReplicas: boolean): readonly string[] {
   if (row === undefined) throw new StoreSetupError(`${state} is empty; run ensureSchema() or the migration`);
   const { schema_version: version, server_version: server } = row;
   if (version !== compatibility) {
@@ -39,7 +39,7 @@ export function checkSetup(row: Row | undefined, { state }: TableNames): readonl
     throw new StoreSetupError(`PostgreSQL ${server} is too old; version 13 or later is required`);
   }
   const warnings: string[] = [];
-  if (row.has_late_replicas) {
+  if (hasLateReplicas) {
     warnings.push(
       'The database has asynchronous replicas (synchronous_standby_names is empty): a failover may lose recent effects and their keys, although Kafka has committed their offsets. Configure a synchronous standby, or rewind the group after a failover: messages whose effects survived are detected as duplicates.',
     );

@@ -17,8 +17,15 @@ import type { PostgresClient } from '../pg/pg-connection.ts';
 import type { PgDatabase } from '../pg/pg-database.ts';
 import { Attempt } from '../session/attempt.ts';
 import type { HandlerSession } from '../session/handler-session.ts';
-import type { DestinationCheck } from '../session/logical-connection.ts';
-import { settingsColumns, settingsDifference } from './pool-settings.ts';
+import type { DestinationCheck, Request } from '../session/logical-connection.ts';
+import {
+  type HandlerSettings,
+  selectTimeoutSources,
+  settingsColumns,
+  settingsDifference,
+  timeoutColumns,
+  timeouts,
+} from './pool-settings.ts';
 
 /** The part of `pg`'s pool that the destination check uses. */
 export interface JoinedPool {
@@ -51,6 +58,9 @@ const selectDestination = `${onPrimary} SELECT pg_catalog.concat(oid, ' ', datna
   ${settingsColumns}
 FROM pg_catalog.pg_database WHERE datname = pg_catalog.current_database()`;
 
+/** Runs a statement in the handler's transaction. */
+type Exec = (sql: string) => Promise<readonly Row[]>;
+
 interface Comparison {
   /** The comparison is skipped until this time, which is infinite while a late response is awaited, and once the pools match. */
   nextAtMs: number;
@@ -74,10 +84,7 @@ export function destinationCheck(session: HandlerSession, poolOf: () => JoinedPo
     if (pool === undefined || !isPg(host.database) || host.database.isPool(pool)) return undefined;
     const comparison = comparisonOf(pool, host.database);
     if (performance.now() < comparison.nextAtMs) return undefined;
-    // A checkout hook that we do not know of sends the library's first statements, so by now it has sent a setting, or is sending one.
-    const mayRepeatSettings =
-      pool.hasCheckoutHook === true || session.changesSettings || request.footprint.settings.length > 0;
-    return compare(pool, comparison, session, host.database, host.exec.bind(host), mayRepeatSettings);
+    return compare(pool, comparison, session, host.database, host.exec.bind(host), request);
   };
 }
 
@@ -97,10 +104,10 @@ async function compare(
   comparison: Comparison,
   session: HandlerSession,
   database: PgDatabase<PostgresClient>,
-  exec: (sql: string) => Promise<readonly Row[]>,
-  mayRepeatSettings: boolean,
+  exec: Exec,
+  { footprint: { settings, names } }: Request,
 ): Promise<void> {
-  comparison.pendingQuery ??= firstRow(async () => (await pool.query(selectDestination)).rows).finally(() => {
+  comparison.pendingQuery ??= destinationOf(pool).finally(() => {
     comparison.pendingQuery = null;
   });
   const { pendingQuery } = comparison;
@@ -108,9 +115,18 @@ async function compare(
   // once the handler has changed a setting, its connection no longer shows the pool's defaults, so another connection is used.
   const own = session.changesSettings
     ? firstRow(async () => (await database.script(selectDestination, waitMs))[0]!)
-    : (await exec(selectDestination))[0]!;
+    : await inSavepoint(exec, selectDestination);
+  const [current] = session.changesSettings ? await exec(`${onPrimary} SELECT ${timeoutColumns}`) : [];
+  // A checkout hook that we do not know of sends the library's first statements, so by now it has sent a setting, or is sending one.
+  const mayRepeatSettings = pool.hasCheckoutHook === true || session.changesSettings || settings.length > 0;
+  const isSettingUp = settings.length > 0 && names.length === 0;
   const judging = Promise.all([pendingQuery, own]).then(([theirs, ours]) => {
-    const problem = theirs && ours ? differenceOf(theirs, ours, pool, database, mayRepeatSettings) : unknown;
+    const ownTimeouts = timeouts.filter(
+      (name) =>
+        isSettingUp || settings.some((each) => each.name === name) || (current ?? ours)?.[name] !== ours?.[name],
+    );
+    const problem =
+      theirs && ours ? differenceOf(theirs, ours, pool, database, { mayRepeatSettings, ownTimeouts }) : unknown;
     if (problem?.isOtherDatabase) comparison.nextAtMs = 0;
     else comparison.nextAtMs = theirs && ours ? Number.POSITIVE_INFINITY : performance.now() + retryMs;
     return problem;
@@ -137,11 +153,11 @@ function differenceOf(
   ours: Row,
   pool: JoinedPool,
   database: PgDatabase<PostgresClient>,
-  mayRepeatSettings: boolean,
+  handler: HandlerSettings,
 ): Difference | null {
   if (!isSameDatabase(theirs, ours)) return { isOtherDatabase: true, text: 'it reaches another server or database' };
   return settingsDifference(
-    { row: theirs, options: pool.options?.options, setsUpSessions: pool.setsUpSessions === true, mayRepeatSettings },
+    { row: theirs, options: pool.options?.options, setsUpSessions: pool.setsUpSessions === true, ...handler },
     { row: ours, options: database.startOptions },
   );
 }
@@ -166,6 +182,22 @@ function comparisonOf(pool: object, database: object): Comparison {
   const comparison = ofPool.get(database) ?? { nextAtMs: 0, hasMismatched: false, pendingQuery: null };
   comparisons.set(pool, ofPool.set(database, comparison));
   return comparison;
+}
+
+async function destinationOf(pool: JoinedPool): Promise<Row | null> {
+  const ask = (sql: string): Promise<Row | null> => firstRow(async () => (await pool.query(sql)).rows);
+  const row = await ask(selectDestination);
+  if (row === null || timeouts.every((name) => Number(row[name]) === 0)) return row;
+  return { ...row, ...(await ask(selectTimeoutSources)) };
+}
+
+/** Resolves to a query's first row, or to `null` if Postgres refuses the query, which must not abort the handler's transaction. */
+async function inSavepoint(exec: Exec, sql: string): Promise<Row | null> {
+  const savepoint = 'SAVEPOINT sendonce_destination';
+  await exec(savepoint);
+  const [row = null] = await exec(sql).catch(() => exec(`ROLLBACK TO ${savepoint}`));
+  await exec(`RELEASE ${savepoint}`);
+  return row;
 }
 
 /** Resolves to the first row of a query on a pool, or to `null` if the query fails. */

@@ -5,34 +5,48 @@
  * built from Postgres's values: Sequelize's time zone `+05:30` is `<+05:30>-05:30` there, and a bare `+05:30` would lie west of Greenwich.
  * Postgres does not list custom settings such as `app.tenant`, so those are compared only as text in the pools' `options`.
  */
-import type { Row } from '../model/statement.ts';
+import { onPrimary, type Row } from '../model/statement.ts';
 
 /** The timeouts of a statement. Those of a transaction are left out, because in a handler they would apply to sendonce's. */
-const timeouts = ['statement_timeout', 'lock_timeout'];
+export const timeouts: readonly string[] = ['statement_timeout', 'lock_timeout'];
+
+/** A column for each timeout, in seconds. */
+export const timeoutColumns: string = timeouts
+  .map((name) => `pg_catalog.date_part('epoch', pg_catalog.current_setting('${name}')::interval)::text AS ${name}`)
+  .join(', ');
+
+/** Selects where each timeout's value comes from. A role may lack the privilege for this, so it is a query of its own. */
+export const selectTimeoutSources: string = `${onPrimary} SELECT ${timeouts.map((name) => `(SELECT source FROM pg_catalog.pg_show_all_settings() WHERE name = '${name}') AS ${name}_source`).join(', ')}`;
 
 /**
  * The columns that {@link settingsDifference} reads. One time zone has many names, so `offsets` identifies it by its offsets on 1 January
- * and 1 July. Each timeout is in milliseconds, followed by where its value comes from.
+ * and 1 July.
  */
 export const settingsColumns: string = `pg_catalog.array_to_string(pg_catalog.current_schemas(false), ', ') AS search_path,
   pg_catalog.current_setting('search_path') AS given_path, current_user::text AS role,
   pg_catalog.current_setting('TimeZone') AS timezone,
   ARRAY(SELECT pg_catalog.date_part('timezone', pg_catalog.date_trunc('year', pg_catalog.now()) + later)
     FROM pg_catalog.unnest('{0, 6 months}'::interval[]) later)::text AS offsets,
-  ${timeouts.map((name) => `(SELECT pg_catalog.concat(setting, ' ', source) FROM pg_catalog.pg_show_all_settings() WHERE name = '${name}') AS ${name}`).join(',\n  ')}`;
+  ${timeoutColumns}`;
 
 export interface PoolSettings {
-  /** A connection's values of {@link settingsColumns}. */
+  /** A connection's values of {@link settingsColumns}, and those of {@link selectTimeoutSources} if they are known. */
   readonly row: Row;
   /** The pool's `options` string. */
   readonly options: unknown;
 }
 
-export interface LibrarySettings extends PoolSettings {
-  /** Whether the library may send settings of its own on each new connection. */
-  readonly setsUpSessions: boolean;
+/** What is known of the settings that a handler makes by itself. */
+export interface HandlerSettings {
   /** Whether a timeout that SQL has set may come from a hook that runs at each checkout, and therefore in a handler too. */
   readonly mayRepeatSettings: boolean;
+  /** The timeouts that the handler has set, or may be about to set. Those of the client's pool do not matter then. */
+  readonly ownTimeouts: readonly string[];
+}
+
+export interface LibrarySettings extends PoolSettings, HandlerSettings {
+  /** Whether the library may send settings of its own on each new connection. */
+  readonly setsUpSessions: boolean;
 }
 
 export interface SettingsDifference {
@@ -46,7 +60,7 @@ export function settingsDifference(theirs: LibrarySettings, ours: PoolSettings):
   const byEffect = ['search_path', 'role', ...(theirs.setsUpSessions ? ['timezone'] : [])];
   const effectOf = ({ row }: PoolSettings, name: string): unknown => row[name === 'timezone' ? 'offsets' : name];
   const differing = byEffect.filter((name) => effectOf(theirs, name) !== effectOf(ours, name));
-  const lost = timeouts.filter((name) => isLost(name, theirs, ours));
+  const lost = timeouts.filter((name) => !theirs.ownTimeouts.includes(name) && isLost(name, theirs, ours));
   const problems = [
     ...differing.map((name) => `its ${name} is "${theirs.row[name]}", but they run with "${ours.row[name]}"`),
     ...lost.map(
@@ -66,9 +80,8 @@ export function settingsDifference(theirs: LibrarySettings, ours: PoolSettings):
   return { text: problems.join(', and ') + remedy, isOnlyTimeouts: problems.length === lost.length };
 }
 
-function timeoutOf({ row }: PoolSettings, name: string): { readonly ms: number; readonly source: string | undefined } {
-  const [ms, source] = String(row[name]).split(' ');
-  return { ms: Number(ms), source };
+function timeoutOf({ row }: PoolSettings, name: string): { readonly ms: number; readonly source: unknown } {
+  return { ms: Math.round(Number(row[name]) * 1_000), source: row[`${name}_source`] };
 }
 
 /** Whether the library has set a timeout itself, and its statements may run for longer in a handler. A timeout of 0 is none. */
