@@ -1,4 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { metadata, protocolErrorCodes, type ValueOf, zeroUuid } from '@sendonce/kafka-protocol';
 import { type ProtocolTransport, type Runtime, TransportError } from '@sendonce/producer-core/transport';
 import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/transport-kafka';
 import type { MemoryCluster } from '@sendonce/transport-memory';
@@ -23,6 +23,10 @@ export class Network {
   readonly foreign = new Map<number, MemoryCluster>();
   /** The brokers to which new connections never open. */
   readonly unreachable = new Set<number>();
+  /** The topics that each lagging broker still describes. */
+  readonly lagging = new Map<number, ValueOf<typeof metadata.response>['topics']>();
+  /** Whether metadata has topic IDs, as from Kafka 2.8 on. */
+  hasTopicIds = true;
   readonly #cluster: MemoryCluster;
   readonly #runtime: Runtime;
   readonly #brokerIds = new Map<string, number>();
@@ -74,6 +78,26 @@ export class Network {
     this.#cluster.broker(brokerId).kill();
   }
 
+  /** Makes a broker go on describing the topics as they are now. It stays listed, and serves other requests as usual. */
+  async lag(brokerId: number): Promise<void> {
+    const transport = this.#cluster.transport();
+    const { body } = await transport.request(null, metadata, { topics: null }, { timeoutMs: 5_000, connection: 'lag' });
+    this.lagging.set(brokerId, body.topics);
+    await transport.close();
+  }
+
+  #responseOf(brokerId: number, request: Buffer, response: Buffer): Buffer {
+    const outdated = this.lagging.get(brokerId);
+    if (request.readInt16BE(4) !== metadata.key || (outdated === undefined && this.hasTopicIds)) return response;
+    const version = request.readInt16BE(6);
+    const { body } = metadata.decodeResponse(version, response.subarray(4));
+    const errorCode = protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
+    const topics = body.topics
+      .map(({ name }) => (outdated ?? body.topics).find((each) => each.name === name) ?? { name, errorCode })
+      .map((topic) => (this.hasTopicIds ? topic : { ...topic, topicId: zeroUuid }));
+    return Buffer.concat(metadata.encodeResponse(version, request.readInt32BE(8), { ...body, topics }));
+  }
+
   #open(brokerId: number): SimulatedSocket {
     const isKilled = this.#cluster.broker(brokerId).state === 'killed';
     if (isKilled && !this.#cutOff.has(brokerId))
@@ -99,8 +123,7 @@ export class Network {
     onFrame(back, (frame) => {
       const index = pending.findIndex((request) => request.readInt32BE(8) === frame.readInt32BE(4));
       if (index < 0) return;
-      pending.splice(index, 1);
-      front.write(frame);
+      front.write(this.#responseOf(brokerId, pending.splice(index, 1)[0]!, frame));
     });
     front.on('close', () => back.destroy());
     back.on('close', () => {
