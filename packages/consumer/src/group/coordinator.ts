@@ -38,6 +38,8 @@ export class Coordinator {
   readonly #requests: RequestWatch;
   readonly #timeoutMs: number | undefined;
   readonly #connection: string;
+  /** The broker to which the latest request went. */
+  #brokerId: number | null = null;
   #finding: Promise<number> | null = null;
   /** The lookup in flight. Callers share it, or their lookups would queue up at a slow broker. */
   #lookingUp: Promise<number> | null = null;
@@ -70,6 +72,7 @@ export class Coordinator {
     const finding = this.#find();
     try {
       const brokerId = await finding;
+      this.#brokerId = brokerId;
       const response = this.#requests.request(brokerId, api, body, {
         timeoutMs: this.#timeoutMs ?? defaultRequestTimeoutMs,
         checkAfterMs: this.#timeoutMs ?? checkAfterMs,
@@ -82,6 +85,11 @@ export class Coordinator {
       if (isUnreachable && this.#finding === finding) this.forget();
       throw error;
     }
+  }
+
+  /** The coordinator's broker ID while it responds neither to requests nor to probes; otherwise `null`. */
+  get silentBrokerId(): number | null {
+    return this.#brokerId !== null && this.#requests.isSilent(this.#brokerId) ? this.#brokerId : null;
   }
 
   /** Returns when a heartbeat is checked for a lost response: in time for a retry within the session, even if others wait for longer. */

@@ -11,7 +11,7 @@ function member() {
   let respond: () => unknown;
   const wait = new AssignmentWait({
     membership: { current, identity: { groupId: 'billing' } },
-    coordinator: { admin: { describeConsumerGroup: async () => respond() } },
+    coordinator: { silentBrokerId: null, admin: { describeConsumerGroup: async () => respond() } },
   } as never);
   const describe = (response: () => unknown) => {
     respond = response;

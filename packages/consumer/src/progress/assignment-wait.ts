@@ -1,3 +1,4 @@
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import { isUnsupportedApi } from '../cluster/unsupported-api.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type Description, descriptionOf } from '../group/group-description.ts';
@@ -27,10 +28,17 @@ const unassigned: Explanation = {
     'The group has assigned no partition to this consumer. It has more members than partitions; dead members count until their sessions expire.',
 };
 
+interface Dependencies {
+  readonly membership: Membership;
+  readonly coordinator: Coordinator;
+  readonly cluster: ClusterView;
+}
+
 /** Explains why a consumer has no partitions, or may lack some. */
 export class AssignmentWait {
   readonly #membership: Membership;
   readonly #coordinator: Coordinator;
+  readonly #cluster: ClusterView;
   #standstill: StandstillSample | null = null;
   /** The coordinator's latest description of the group, or `null` if none has arrived since this member was last seen joining. */
   #description: Description | null = null;
@@ -38,7 +46,8 @@ export class AssignmentWait {
   #rebalanceSinceMs: number | null = null;
   #isDescribing = false;
 
-  constructor({ membership, coordinator }: { readonly membership: Membership; readonly coordinator: Coordinator }) {
+  constructor({ membership, coordinator, cluster }: Dependencies) {
+    this.#cluster = cluster;
     this.#membership = membership;
     this.#coordinator = coordinator;
   }
@@ -55,7 +64,8 @@ export class AssignmentWait {
     const causeSinceMs =
       before !== null && before.cause === explanation?.cause ? Math.min(before.causeSinceMs, beganMs) : beganMs;
     const sinceMs = Math.min(before?.sinceMs ?? nowMs, causeSinceMs);
-    this.#standstill = explanation && { ...explanation, sinceMs, causeSinceMs };
+    const shown = explanation?.cause === 'joining' ? (this.#explainSilence() ?? explanation) : explanation;
+    this.#standstill = shown && { ...shown, sinceMs, causeSinceMs };
     return this.#standstill;
   }
 
@@ -63,6 +73,17 @@ export class AssignmentWait {
     return (
       this.#description?.isUnsettled === false && this.#description.generation === this.#membership.current.generation
     );
+  }
+
+  #explainSilence(): Explanation | null {
+    const brokerId = this.#coordinator.silentBrokerId;
+    if (brokerId === null) return null;
+    const broker = this.#cluster.brokers.find((each) => each.brokerId === brokerId);
+    const at = broker === undefined ? '' : ` at ${broker.host}:${broker.port}`;
+    return {
+      cause: 'joining',
+      reason: `The consumer is joining its group, but the coordinator, broker ${brokerId}${at}, is slow or does not respond. Check that broker, and any firewall or proxy in front of it.`,
+    };
   }
 
   #explain(assigned: number): Explanation | null {
