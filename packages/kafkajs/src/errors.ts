@@ -1,5 +1,11 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type AnyErrorCode, ProtocolError, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
+import {
+  type AnyErrorCode,
+  checkProtocolStrings,
+  ProtocolError,
+  SendonceError,
+  TransportError,
+} from '@sendonce/kafka-protocol/common';
 import { DeliveryError, SendBatchError } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { createErrorFromCode, errors } from './original.ts';
@@ -88,4 +94,13 @@ function systemCode(error: unknown): string | undefined {
   if (error instanceof SendonceError) return systemCode(error.cause);
   if (error instanceof AggregateError) return systemCode(error.errors[0]);
   return (error as NodeJS.ErrnoException | undefined)?.code;
+}
+
+/** @throws {KafkaJSNonRetriableError} if a field is a string that no request can carry. */
+export function checkLengths(fields: Readonly<Record<string, unknown>>): void {
+  try {
+    checkProtocolStrings(fields);
+  } catch (error) {
+    throw nonRetriable((error as Error).message);
+  }
 }

@@ -10,9 +10,9 @@ import {
   listFromText,
   longestTimerMs,
   optional,
+  protocolText,
   readOptions,
   runtime,
-  text,
   unquoted,
   withDefault,
   withMethods,
@@ -200,13 +200,7 @@ export interface ResolvedOptions {
   readonly runtime: Runtime;
 }
 
-const longestClientIdBytes = 32_767;
-
-const readClientId: FieldReader<string> = (given = 'sendonce', field) => {
-  const clientId = text(given, field);
-  if (Buffer.byteLength(clientId) <= longestClientIdBytes) return clientId;
-  throw new ConfigError(`${field} must be at most ${longestClientIdBytes} bytes long.`, [field]);
-};
+const readClientId: FieldReader<string> = (given = 'sendonce', field) => protocolText(given, field);
 
 /** Timeouts cannot be disabled: a request could hang forever. */
 const readEnforced: FieldReader<boolean> = (given = true, field) => {

@@ -8,7 +8,7 @@ import type {
   TopicPartitionOffset,
   TopicPartitionOffsetAndMetadata,
 } from 'kafkajs-original';
-import { nonRetriable } from '../errors.ts';
+import { checkLengths, nonRetriable } from '../errors.ts';
 import { unknownOptionCheck } from '../unknown-options.ts';
 
 export interface TopicSelection {
@@ -68,6 +68,7 @@ export function readCommit(given: TopicPartitionOffsetAndMetadata): TopicPartiti
   const { metadata = null } = given;
   if (metadata !== null && typeof metadata !== 'string')
     throw nonRetriable(`Invalid offset metadata, expected string or null, received ${metadata}`);
+  checkLengths({ topic: position.topic, metadata });
   return { ...position, metadata };
 }
 

@@ -9,7 +9,7 @@ import {
   longestTimerMs,
   number,
   optional,
-  text,
+  protocolText,
   wholeNumber,
   withDefault,
 } from '@sendonce/kafka-protocol/option-reader';
@@ -101,7 +101,7 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
       'createPartitioner',
     ),
     idempotent,
-    transactionalId: read(optional(text), producer.transactionalId || undefined, 'transactionalId'),
+    transactionalId: read(optional(protocolText), producer.transactionalId || undefined, 'transactionalId'),
     transactionTimeoutMs: read(
       wholeNumber(60_000, { min: 1, max: longestTimerMs }),
       producer.transactionTimeout,

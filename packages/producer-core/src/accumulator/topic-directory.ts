@@ -257,7 +257,7 @@ export class TopicDirectory implements MetadataListener {
     const error = (options: DeliveryDetails): DeliveryError => {
       const known =
         options.deliveryStatus === 'not-stored' ? 'The record was not written.' : 'The record may have been written.';
-      const message = `Cannot write to topic ${topic.name}. ${problem} ${known}`;
+      const message = `Cannot write to topic ${inOneLine(topic.name, 255)}. ${problem} ${known}`;
       const all = { ...options, code: errorCode, ...(cause === undefined ? {} : { cause }) };
       return errorCode === 'AUTHORIZATION' ? new AuthorizationError(message, all) : new DeliveryError(message, all);
     };

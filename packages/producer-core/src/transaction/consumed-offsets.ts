@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, checkProtocolStrings, fitsProtocol } from '@sendonce/kafka-protocol/common';
 import { describe } from '@sendonce/kafka-protocol/option-reader';
 
 /**
@@ -68,6 +68,7 @@ export class ConsumedPositions {
     const { offsetMetadata = '' } = group;
     if (typeof offsetMetadata !== 'string')
       throw new ConfigError(`offsetMetadata must be a string, not ${describe(offsetMetadata)}.`, ['offsetMetadata']);
+    checkProtocolStrings({ ...read, offsetMetadata });
     const behind = Array.from(records, (record, index) => readPosition(record, index, offsetMetadata));
     if (behind.length === 0) return;
     const id = JSON.stringify([read.groupId, read.memberId, read.generationId, read.groupInstanceId]);
@@ -115,6 +116,7 @@ function readPosition(given: ConsumedRecord, index: number, metadata: string): P
   const offset = isGiven ? nextOffset : given?.offset;
   const isOffset = typeof offset === 'bigint' ? offset >= 0n : typeof offset === 'string' && /^\d+$/.test(offset);
   if (typeof topic === 'string' && topic !== '' && fitsInt32(partition) && isOffset && BigInt(offset) < offsetMax) {
+    if (!fitsProtocol(topic)) checkProtocolStrings({ [`records[${index}].topic`]: topic });
     const leaderEpoch = typeof epoch === 'number' && fitsInt32(epoch) ? epoch : -1;
     return { topic, partition, nextOffset: isGiven ? nextOffset : BigInt(offset) + 1n, leaderEpoch, metadata };
   }

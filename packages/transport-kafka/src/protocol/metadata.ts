@@ -6,7 +6,7 @@ import {
   type VersionRange,
   zeroUuid,
 } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import { fitsProtocol, ProtocolError } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
   maxPartitions,
@@ -31,16 +31,24 @@ const spareTopics = 1_000;
 const clusterBytes = 1024 * 1024;
 const topicBytes = 2 * 1024 * 1024;
 
-/** An empty topic list requests only the brokers. */
+/**
+ * An empty topic list requests only the brokers. A name that the protocol cannot carry would fail the request for all topics, so it is left
+ * out, and gets the error with which a broker refuses other invalid names.
+ */
 export function metadataRequest(
   topics: readonly string[],
   allowAutoTopicCreation: boolean,
 ): RequestSpec<Tables['request'], Tables['response'], ClusterMetadata> {
+  const errorCode = protocolErrorCodes.INVALID_TOPIC_EXCEPTION;
+  const refused = topics.filter((topic) => !fitsProtocol(topic)).map((topic) => ({ topic, errorCode, partitions: [] }));
   return {
     api: metadata,
     versions: metadataVersions,
-    body: { topics: topics.map((name) => ({ name })), allowAutoTopicCreation },
-    read: (response) => readCluster(response, topics.length),
+    body: { topics: topics.filter(fitsProtocol).map((name) => ({ name })), allowAutoTopicCreation },
+    read: (response) => {
+      const cluster = readCluster(response, topics.length);
+      return { ...cluster, topics: [...cluster.topics, ...refused] };
+    },
     // The response must be decoded before its counts can be checked, so limit its size first.
     maxResponseBytes: Math.min(maxFrameBytes, clusterBytes + topics.length * topicBytes),
   };

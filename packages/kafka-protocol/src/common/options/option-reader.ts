@@ -3,6 +3,7 @@
 
 import { ConfigError } from '../errors/errors.ts';
 import type { CompressionCodec } from '../formats/compression-codec.ts';
+import { checkProtocolStrings } from '../formats/protocol-string.ts';
 import { type AnyLogger, isLogger } from '../log/logger.ts';
 import { longestTimerMs, platformRuntime, type Runtime } from '../runtime/runtime.ts';
 import { flagFromText, listFromText, numberFromText, numberTextProblem, pemFromText, unquoted } from './option-text.ts';
@@ -161,6 +162,12 @@ export const flag: FieldReader<boolean> = (given, field) => {
 
 export const text: FieldReader<string> = (given, field) =>
   typeof given === 'string' && given !== '' ? given : fail(field, 'a string that is not empty', given);
+
+/** A name or ID that is sent to Kafka. */
+export const protocolText: FieldReader<string> = (given, field) => {
+  checkProtocolStrings({ [field]: given });
+  return text(given, field);
+};
 
 interface DurationBounds {
   readonly minMs?: number | undefined;
