@@ -23,10 +23,7 @@ export function useDatabases() {
     await connect({ connectionString: service.url }).query(`CREATE DATABASE ${name}`);
     const pool = connect();
     await pool.query('CREATE TABLE invoices (id text)');
-    /** Resolves to the database's URL behind a new PgBouncer in transaction mode. */
-    const behindPgBouncer = async (connectQuery?: string) =>
-      Object.assign(new URL(await service.startPgBouncer('transaction', connectQuery)), { pathname: `/${name}` }).href;
-    return { name, url, pool, connect, behindPgBouncer };
+    return { name, url, pool, connect, server: service };
   };
 }
 

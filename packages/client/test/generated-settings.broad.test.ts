@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { billing, order, start } from '../src/testkit/service.testkit.ts';
 import { inUtc, useDatabases } from './databases.testkit.ts';
 import { createPut, libraries, overConnection } from './lent-settings.testkit.ts';
+import { poolBehindPgBouncer } from './pgbouncer.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 const firstSeed = Number(process.env.PROPERTY_SEED ?? 1);
@@ -85,8 +86,7 @@ const pools = {
     connect({ max: 1 }).on('connect', (client) => {
       client.settingUp = setAll('pool').reduce((last, sql) => last.then(() => client.query(sql)), client.query(';'));
     }),
-  'PgBouncer with a connect_query': async ({ connect, behindPgBouncer }) =>
-    connect({ max: 1, connectionString: await behindPgBouncer(setAll('pool').join('; ')) }),
+  'PgBouncer with a connect_query': (database) => poolBehindPgBouncer(database, setAll('pool').join('; ')),
   'a serializable database with defaults': async ({ name, pool, connect }) => {
     for (const sql of [...setAll('pool'), 'SET default_transaction_isolation = serializable'])
       await pool.query(`ALTER DATABASE ${name} ${sql}`);

@@ -8,6 +8,7 @@ import { billing, order, start } from '../src/testkit/service.testkit.ts';
 import { inUtc, useDatabases } from './databases.testkit.ts';
 import { newKnex, newSequelize } from './joined-own-pools.testkit.ts';
 import { createPut, libraries } from './lent-settings.testkit.ts';
+import { poolBehindPgBouncer } from './pgbouncer.testkit.ts';
 
 const newDatabase = inUtc(useDatabases());
 const ignore = () => {};
@@ -93,8 +94,7 @@ function subclassedPool({ url }) {
   return pool;
 }
 
-const behindPgBouncer = async (database) =>
-  database.connect({ max: 1, connectionString: await database.behindPgBouncer(setUpSql.join('; ')) });
+const behindPgBouncer = (database) => poolBehindPgBouncer(database, setUpSql.join('; '));
 
 describe.each([
   ['a subclass of the pool', subclassedPool],
