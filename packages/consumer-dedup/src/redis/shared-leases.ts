@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { allEnded } from '@sendonce/kafka-protocol/common';
 import type { DoneAnswer, HeldAnswer } from '../model/store.ts';
 import { leaseHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
@@ -7,7 +6,7 @@ import { keyScripts } from './key-scripts.ts';
 import { sharedLease } from './lease-scripts.ts';
 import type { Placement } from './placement.ts';
 import { lengthDigits, type Script } from './script.ts';
-import { decodeFlags, decodeMessages, encodeResult, idBytes, type SharedResponse } from './value.ts';
+import { decodeFlags, decodeMessages, encodeResult, type SharedResponse } from './value.ts';
 
 // Shared leases make batches cheap. If every key held its own lease, completing a batch would rewrite every key. Instead, the new keys of
 // one claim call, up to 100, store only a pointer to one lease record, which holds the state of each. One write to that record completes
@@ -64,17 +63,6 @@ export interface Abandoned {
 
 /** Keys that all belong to the same shared lease. */
 type Members<Fields = unknown> = readonly (Fields & { readonly handle: SharedLeaseHandle })[];
-
-const idsPerDraw = 64;
-let drawn = '';
-
-/** Returns a random ID for a claim. Generating random bytes takes as long as claiming a key, so they are generated for many IDs at once. */
-export function newClaimId(): string {
-  if (drawn.length === 0) drawn = randomBytes((idsPerDraw * idBytes * 6) / 8).toString('base64url');
-  const id = drawn.slice(0, idBytes);
-  drawn = drawn.slice(idBytes);
-  return id;
-}
 
 /** Reads and changes the records of shared leases, through the scripts in lease-scripts.ts. */
 export class SharedLeases {
