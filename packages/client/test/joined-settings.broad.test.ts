@@ -162,11 +162,15 @@ describe('there is no warning if', () => {
   });
 });
 
-it('a lost timeout is reported although the handler has made another setting', async () => {
-  const { run } = await setUp(withConnection(openKnex, { statement_timeout: 50_000 }));
-  const { warnings } = await run({}, {}, (client) => client.query("SET LOCAL app.tenant = 'north'"));
-  expect(warnings).toEqual([expect.stringContaining('its statement_timeout is 50000 ms, but they run with none')]);
-});
+it.each(['client', 'library'])(
+  'a lost timeout is reported although the handler’s %s first sets a tenant',
+  async (who) => {
+    const { run, select } = await setUp(withConnection(openKnex, { statement_timeout: 50_000 }));
+    const sql = "SELECT set_config('app.tenant', 'north', true)";
+    const { warnings } = await run({}, {}, (client) => (who === 'client' ? client.query(sql) : select(sql)));
+    expect(warnings).toEqual([expect.stringContaining('its statement_timeout is 50000 ms, but they run with none')]);
+  },
+);
 
 it('the warning names other options that differ beside a timeout, and does not show their values', async () => {
   const { run } = await setUp(secondPool({ options: '-c app.secret=sesame', statement_timeout: 50_000 }));

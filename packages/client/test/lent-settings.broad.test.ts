@@ -151,6 +151,64 @@ it('a connection is closed if a listener’s setting has arrived in the middle o
   expect(closings()).toEqual([expect.stringContaining('a listener of the pool')]);
 });
 
+it.each([
+  ['that the session has never had', {}, 'SELECT 1; '],
+  ['in the first request', subclassedPool, ''],
+])('even the first use of a custom setting %s keeps the connection', async (_, open, earlier) => {
+  const service = await setUp(open);
+  const before = [await service.state(), await service.backend()];
+  await service.sendonce.transaction(sending(service, `${earlier}SET app.tenant = 'north'`));
+  expect([await service.state(), await service.backend()]).toEqual(before);
+});
+
+it('a setting that PgBouncer empties does not get the database’s default', async () => {
+  const service = await setUp(async (database) => {
+    await database.pool.query(`ALTER DATABASE ${database.name} SET app.tenant = 'main'`);
+    return poolBehindPgBouncer(database, "SET app.tenant = ''");
+  });
+  await expectRestored(service, sending(service, "SET app.tenant = 'north'"));
+});
+
+describe('an application’s wrapper around its clients', () => {
+  const facade = (client, release = client.release) => ({
+    ...Object.fromEntries(['query', 'on', 'removeListener'].map((name) => [name, client[name].bind(client)])),
+    release,
+  });
+  const setUpWrapped = (wrap) =>
+    setUp(({ connect }) => {
+      const inner = connect({ max: 1 });
+      return { inner, query: inner.query.bind(inner), connect: () => inner.connect().then(wrap) };
+    });
+
+  it.each([
+    ['a facade', (client) => facade(client, () => client.release())],
+    ['a patch', (client) => Object.assign(client, { release: client.release.bind(null, undefined) })],
+  ])('loses no later write if it is %s that drops the argument of release', async (_, wrap) => {
+    const service = await setUpWrapped(wrap);
+    await service.sendonce.transaction(sending(service, "SET work_mem = '5MB'"));
+    await service.postgres.query("INSERT INTO invoices VALUES (current_setting('work_mem'))");
+    expect((await service.pool.query('TABLE invoices')).rows).toEqual([{ id: '4MB' }]);
+  });
+
+  it('costs no connection if it adds a statement to each query, as tracing can', async () => {
+    const service = await setUpWrapped((client) => {
+      const query = Object.getPrototypeOf(client).query.bind(client);
+      client.query = (...args) => query("SET application_name = 'trace'").then(() => query(...args));
+      return client;
+    });
+    await expectRestored(service, sending(service, 'SET search_path = north'));
+  });
+
+  it('does not hide a listener’s setting that arrives after BEGIN', async () => {
+    const service = await setUpWrapped(facade);
+    const listenersClient = await service.postgres.inner.connect();
+    listenersClient.release();
+    const [before, setPath] = [await service.backend(), sending(service, 'SET search_path = north')];
+    await service.sendonce.transaction(() => listenersClient.query(setUpSql[0]).then(setPath));
+    expect(await service.backend()).not.toEqual(before);
+  });
+});
+
 it('after a call, a handler restores the values of the connection on which it continues', async () => {
   const onConnect = (client) => client.query("SELECT set_config('search_path', 'p' || pg_backend_pid(), false)");
   const service = await setUp({ onConnect });
@@ -175,7 +233,8 @@ it('a name beyond the first 32 ends with each transaction too, and its cost is l
   const service = await setUp({});
   const others = Array.from({ length: 28 }, (_, n) => `SET app.n${n} = 1`);
   await expectRestored(service, sending(service, others.join('; ')));
-  await service.sendonce.transaction(sending(service, "SET app.tenant = 'north'"));
+  const setTenant = sending(service, "SET app.tenant = 'north'");
+  for (const work of [setTenant, setTenant]) await service.sendonce.transaction(work);
   expect([(await service.state()).tenant, service.closings()]).toEqual([null, [expect.stringContaining('app.tenant')]]);
 });
 
@@ -224,6 +283,7 @@ it.each([
 it.each([
   'RESET ALL; SET search_path = north',
   "SET LOCAL statement_timeout = '9s'; RESET statement_timeout",
+  "SELECT set_config('app.' || 'tenant', 'north', CAST('on' AS boolean))",
   "SET LOCAL app.tenant = 'north'; SET app.tenant = 'south'",
   "SET LOCAL ROLE pg_monitor; SET default_transaction_isolation = 'serializable'",
 ])('a pool that does not set up its connections keeps its connection and its settings after %s', async (sql) => {

@@ -105,7 +105,7 @@ async function compare(
   session: HandlerSession,
   database: PgDatabase<PostgresClient>,
   exec: Exec,
-  { footprint: { settings, names } }: Request,
+  { footprint: { settings } }: Request,
 ): Promise<void> {
   comparison.pendingQuery ??= destinationOf(pool).finally(() => {
     comparison.pendingQuery = null;
@@ -119,11 +119,9 @@ async function compare(
   const [current] = session.changesSettings ? await exec(`${onPrimary} SELECT ${timeoutColumns}`) : [];
   // A checkout hook that we do not know of sends the library's first statements, so by now it has sent a setting, or is sending one.
   const mayRepeatSettings = pool.hasCheckoutHook === true || session.changesSettings || settings.length > 0;
-  const isSettingUp = settings.length > 0 && names.length === 0;
   const judging = Promise.all([pendingQuery, own]).then(([theirs, ours]) => {
     const ownTimeouts = timeouts.filter(
-      (name) =>
-        isSettingUp || settings.some((each) => each.name === name) || (current ?? ours)?.[name] !== ours?.[name],
+      (name) => settings.some((each) => each.name === name) || (current ?? ours)?.[name] !== ours?.[name],
     );
     const problem =
       theirs && ours ? differenceOf(theirs, ours, pool, database, { mayRepeatSettings, ownTimeouts }) : unknown;

@@ -40,7 +40,7 @@ export interface PoolSettings {
 export interface HandlerSettings {
   /** Whether a timeout that SQL has set may come from a hook that runs at each checkout, and therefore in a handler too. */
   readonly mayRepeatSettings: boolean;
-  /** The timeouts that the handler has set, or may be about to set. Those of the client's pool do not matter then. */
+  /** The timeouts that the handler has set, or is about to set. Those of the client's pool do not matter then. */
   readonly ownTimeouts: readonly string[];
 }
 

@@ -14,6 +14,8 @@ const ofDatabase = new WeakMap<object, WatchedSettings>();
 export class WatchedSettings {
   /** The SQL expression for their values, or `null` while none is watched. */
   expression: string | null = null;
+  /** The settings whose default has turned out not to be empty. */
+  readonly withDefault: Set<string> = new Set();
   readonly #names = new Set<string>();
   /** The settings that the pool's role may not read or set. */
   readonly #refused = new Set<string>();
@@ -23,6 +25,10 @@ export class WatchedSettings {
     const watched = ofDatabase.get(database)!;
     if (watched.expression === null && joinedLibraries.exist) for (const name of usualNames) watched.add(name);
     return watched;
+  }
+
+  has(name: string): boolean {
+    return this.#names.has(name);
   }
 
   /** Watches a setting that the pool's role has read and set. Returns `false` if that is not possible. */
