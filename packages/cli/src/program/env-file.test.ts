@@ -48,6 +48,7 @@ describe.each([
     ['A=`a\'"b`', 'a\'"b'],
     ['A="C:\\certs\\root.pem"', 'C:\\certs\\root.pem'],
     ['A="a"#note', 'a'],
+    ["A='a'# the users'", 'a'],
     ['A="a#b', '"a#b'],
   ])('reads %j, and the variable after it', (line, value) => {
     expect(variablesIn(saved(`${line}\nB=2\n`))).toEqual({ A: value, B: '2' });
@@ -58,18 +59,25 @@ describe.each([
     return { variables: variablesIn(saved(text), (warning) => warnings.push(warning)), warnings };
   }
 
-  it.each(['"a:1","b:2"', '"ab\\"cd"', '"ab\\"#cd"', "'it''s'", '`a` b # note', '""a""', '"a" C=3'])(
-    'cuts %s as Node does, and warns without the value',
-    (value) => {
-      const text = `# Stores\n\nexport A=${value}\nB=2\n`;
-      expect(load(text)).toEqual({
-        variables: parseEnv(text),
-        warnings: [
-          '--env-file, line 3: the text after the closing quote of A is ignored. Enclose the whole value in a kind of quote that it does not contain.',
-        ],
-      });
-    },
-  );
+  it.each([
+    '"a:1","b:2"',
+    '"ab\\" #cd"',
+    '"ab\\"#cd" # note',
+    '"ab\\"cd"',
+    '"ab\\"#cd"',
+    "'it''s'",
+    '`a` b # note',
+    '""a""',
+    '"a" C=3',
+  ])('cuts %s as Node does, and warns without the value', (value) => {
+    const text = `# Stores\n\nexport A=${value}\nB=2\n`;
+    expect(load(text)).toEqual({
+      variables: parseEnv(text),
+      warnings: [
+        '--env-file, line 3: the text after the closing quote of A is ignored. Enclose the whole value in a kind of quote that it does not contain.',
+      ],
+    });
+  });
 
   it.each(['A=`x1\nB=2\n# Run `npm start`', 'A="x1\nB=2\nC="3"', 'A="x1\nB=2\nC=""', 'A="x1\nB=2\nC="#fff"'])(
     'names both lines when a quote hides later variables, as in %j',
@@ -85,12 +93,13 @@ describe.each([
     expect(load('a="1"x\nB="2"x').warnings.join()).toMatch(/line 1.* a is.*line 2.* B is/);
   });
 
-  it.each(['A="x\nKEY="first\nhunter2="\nB="2"', 'URL: redis://app:hunter2@host?name="a"&db=1'])(
-    'does not print a part of a value that is read as a name, as in %j',
-    (text) => {
-      const { warnings } = load(text);
-      expect(warnings.at(-1)).toContain('a value');
-      expect(warnings.join()).not.toContain('hunter2');
-    },
-  );
+  it.each([
+    '#KEY="first\nhunter2="\nB="2"',
+    'A="x\nKEY="first\nhunter2="\nB="2"',
+    'URL: redis://app:hunter2@host?name="a"&db=1',
+  ])('does not print a part of a value that is read as a name, as in %j', (text) => {
+    const { warnings } = load(text);
+    expect(warnings.at(-1)).toContain('a value');
+    expect(warnings.join()).not.toContain('hunter2');
+  });
 });
