@@ -355,6 +355,20 @@ describe('the last try to mark handled events as done', () => {
     expect(onClosed).toHaveBeenCalled();
   });
 
+  it('delays close() by only a second if storeTimeoutMs is longer, and leaves no timer', async () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const { dedup, state, effectOfEach } = setUp({ storeTimeoutMs: 30_000 });
+    state.lost = 'silently';
+    await Promise.all([dedup.processBatch(batchOf('ab'), effectOfEach, { at }), vi.advanceTimersByTimeAsync(120_000)]);
+    const onClosed = vi.fn();
+    void dedup.close().then(onClosed);
+    await vi.advanceTimersByTimeAsync(900);
+    expect(onClosed).not.toHaveBeenCalled();
+    await vi.advanceTimersByTimeAsync(200);
+    expect([onClosed.mock.calls.length, vi.getTimerCount()]).toEqual([1, 0]);
+  });
+
   it('D4: does not mark a key that another consumer has taken over', async () => {
     const { dedup, rival } = await afterOutage();
     const outcome = await rival.process(batchOf('a')[0]!, () => dedup.close().then(() => 'rival'));

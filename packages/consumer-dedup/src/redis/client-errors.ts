@@ -1,4 +1,4 @@
-import { fieldOf } from '@sendonce/kafka-protocol/common';
+import { fieldOf, messageOf } from '@sendonce/kafka-protocol/common';
 import { DedupError, StoreSetupError } from '../model/errors.ts';
 
 /** Matches authentication and ACL errors, which retries cannot fix. */
@@ -9,6 +9,11 @@ const repeatedArguments = /,? with args beginning with:.*$/s;
 /** Whether Redis has sent this error, as opposed to the client library. */
 export function isReply(error: unknown): boolean {
   return fieldOf(error, 'name') === 'ReplyError';
+}
+
+/** Whether Redis takes no writes at present, whatever their keys. */
+export function refusesAllWrites(error: unknown): boolean {
+  return /\b(?:OOM|READONLY|LOADING|NOREPLICAS|MISCONF|MASTERDOWN|BUSY)\b/.test(messageOf(error));
 }
 
 /**

@@ -1,7 +1,7 @@
 import { allEnded } from '@sendonce/kafka-protocol/common';
 import type { DoneAnswer, HeldAnswer } from '../model/store.ts';
 import { leaseHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
-import { isReply } from './client-errors.ts';
+import { isReply, refusesAllWrites } from './client-errors.ts';
 import { keyScripts } from './key-scripts.ts';
 import { sharedLease } from './lease-scripts.ts';
 import type { Placement } from './placement.ts';
@@ -23,7 +23,7 @@ import { decodeFlags, decodeMessages, encodeResult, type SharedResponse } from '
 // by one, and each has its own lease. For the record's layout, see lease-scripts.ts.
 //
 // Redis can gain shards while a shared lease is held, and then refuses every script that has both the record and a key. Servers word that
-// differently, so after any refusal the record and each key get a call of their own. A completion writes the record first, since that
+// differently, so after an unknown refusal the record and each key get a call of their own. A completion writes the record first, since that
 // decides against a takeover. A duplicate that comes before the key is written finds it done, but without its result.
 
 /** A lease on several keys that were claimed together, so that one write can complete or release them all. */
@@ -150,7 +150,7 @@ export class SharedLeases {
   }
 
   #isRefusal(error: unknown): boolean {
-    return this.#placement.noteIfCrossSlot(error) || isReply(error);
+    return this.#placement.noteIfCrossSlot(error) || (isReply(error) && !refusesAllWrites(error));
   }
 
   async #runOnKey(script: Script, { lease, index }: SharedLeaseHandle, args: RedisArgument[]): Promise<boolean> {
