@@ -82,7 +82,7 @@ export class AssignmentWait {
     const at = broker === undefined ? '' : ` at ${broker.host}:${broker.port}`;
     return {
       cause: 'joining',
-      reason: `The consumer is joining its group, but the coordinator, broker ${brokerId}${at}, is slow or does not respond. Check that broker, and any firewall or proxy in front of it.`,
+      reason: `The consumer is joining its group, but the coordinator, broker ${brokerId}${at}, is slow or does not respond. Check that broker, and any firewall or proxy in front of it. If it is only slow, the group may be waiting for a dead member.`,
     };
   }
 
