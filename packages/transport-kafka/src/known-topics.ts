@@ -1,24 +1,13 @@
-import { type Runtime, within, withResolvers } from '@sendonce/kafka-protocol/common';
+import { type Runtime, within } from '@sendonce/kafka-protocol/common';
 import type { BrokerMetadata, ClusterMetadata, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { submit } from './connection/api-call.ts';
 import { addressText } from './connection/connection-opener.ts';
 import type { ControlLinks } from './control-links.ts';
 import { metadataRequest } from './protocol/metadata.ts';
-import {
-  contradicts,
-  type Decision,
-  type Description,
-  decide,
-  isLedBy,
-  isMissing,
-  type KnownTopic,
-  proofOfChange,
-} from './topic-change.ts';
+import { areAlike, brokersToConfirm, confirms, contradicts, hasShrunk, isMissing } from './topic-change.ts';
 
-/** How many brokers describe a disputed topic, including the one that has contradicted it. */
-const brokersToAsk = 3;
-/** The longest wait for them, since the response's other topics wait too. A connection that opens later serves the next request. */
-const waitMaxMs = 2_000;
+/** The longest wait for other brokers, since the response's other topics wait too. A connection that opens later serves the next request. */
+const waitMaxMs = 400;
 /** Beyond this number, the topics that were described longest ago are forgotten. */
 const topicsMax = 10_000;
 
@@ -28,16 +17,23 @@ export interface KnownTopicsOptions {
   readonly requestTimeoutMs: number;
 }
 
-interface Dispute {
-  readonly known: KnownTopic;
-  readonly seen: TopicMetadata;
-  readonly asked: readonly BrokerMetadata[];
-  readonly descriptions: Description[];
+interface KnownTopic {
+  readonly topic: TopicMetadata;
+  /** The advertised addresses of the brokers that have described this ID and partition count. */
+  readonly describedBy: ReadonlySet<string>;
 }
 
+/** A known topic that a response contradicts, and the brokers that can confirm it. */
+interface Dispute {
+  readonly known: TopicMetadata;
+  readonly asked: readonly BrokerMetadata[];
+}
+
+type Descriptions = Map<BrokerMetadata, ReadonlyMap<string, TopicMetadata>>;
+
 /**
- * Remembers each topic's last description, and asks further brokers about a response that contradicts it: see topic-change.ts. Only that
- * topic's part of the response is replaced, so the client still learns the rest, and the brokers keep taking turns.
+ * Remembers each topic's last description, and corrects a lagging broker's response by the rules in topic-change.ts. Only that topic's part
+ * of the response is replaced, so the client still learns the rest, and the brokers keep taking turns.
  */
 export class KnownTopics {
   readonly #options: KnownTopicsOptions;
@@ -53,98 +49,61 @@ export class KnownTopics {
     if (cluster.clusterId !== this.#clusterId) this.#topics.clear();
     this.#clusterId = cluster.clusterId;
     // An address that is not advertised may be a load balancer's, which leads to another broker each time.
-    const source = cluster.brokers.find((broker) => addressText(broker) === address);
+    const sources = cluster.brokers.filter((broker) => addressText(broker) === address);
+    const others = cluster.brokers.filter((broker) => !sources.includes(broker));
     const disputes = new Map<TopicMetadata, Dispute>();
-    for (const seen of cluster.topics) {
+    const topics = cluster.topics.map((seen) => {
       const known = this.#topics.get(seen.topic);
-      const descriptions = source === undefined ? [] : [{ brokerId: source.brokerId, address, topic: seen }];
-      if (known !== undefined && cluster.brokers.length > 1 && contradicts(seen, known.topic))
-        disputes.set(seen, { known, seen, asked: chooseBrokers(cluster.brokers, source, known), descriptions });
-      else this.#remember(seen, descriptions);
-    }
-    if (disputes.size === 0) return cluster;
-    const open = [...disputes.values()].filter((each) => !decisionOf(each).isFinal);
-    if (open.length > 0) await this.#collect(open, source, cluster.clusterId);
-    if (cluster.clusterId !== this.#clusterId) return cluster;
-    const topics = cluster.topics.map((seen) => (disputes.has(seen) ? this.#settle(disputes.get(seen)!) : seen));
-    return { ...cluster, topics };
-  }
-
-  /** Adds the other brokers' descriptions to the disputes, with one request for each broker. */
-  async #collect(
-    disputes: readonly Dispute[],
-    source: BrokerMetadata | undefined,
-    clusterId: string | undefined,
-  ): Promise<void> {
-    const decided = withResolvers<void>();
-    const brokers = new Set(disputes.flatMap(({ asked }) => asked.filter((broker) => broker !== source)));
-    const requests = Array.from(brokers, async (broker) => {
-      const own = new Map(
-        disputes.filter(({ asked }) => asked.includes(broker)).map((each) => [each.seen.topic, each]),
-      );
-      // Whatever is wrong with that broker is reported by the requests that need it.
-      for (const topic of await this.#ask(broker, [...own.keys()], clusterId).catch(() => []))
-        own.get(topic.topic)?.descriptions.push({ brokerId: broker.brokerId, address: addressText(broker), topic });
-      if (disputes.every((each) => decisionOf(each).isFinal)) decided.resolve();
+      if (known === undefined || !contradicts(seen, known.topic) || known.describedBy.has(address))
+        return this.#remember(seen, sources);
+      if (hasShrunk(seen, known.topic)) return known.topic;
+      const asked = brokersToConfirm(known.topic, others);
+      if (asked.length === 0) return this.#remember(seen, sources);
+      disputes.set(seen, { known: known.topic, asked });
+      return seen;
     });
-    await within(waitMaxMs, Promise.race([decided.promise, Promise.all(requests)]), this.#options.clock);
+    if (disputes.size === 0) return { ...cluster, topics };
+    const descriptions = await this.#collect([...disputes.values()]);
+    if (cluster.clusterId !== this.#clusterId) return cluster;
+    const settle = (seen: TopicMetadata, { known, asked }: Dispute): TopicMetadata => {
+      const latest = this.#topics.get(seen.topic)?.topic;
+      // A concurrent request has found a change while this one waited.
+      if (latest !== undefined && !areAlike(latest, known)) return latest;
+      const theirs = asked.map((broker) => descriptions.get(broker)?.get(seen.topic));
+      const isConfirmed = theirs.every((each) => confirms(each, known));
+      return isConfirmed ? this.#remember(theirs[0]!, [asked[0]!]) : this.#remember(seen, sources);
+    };
+    return {
+      ...cluster,
+      topics: topics.map((seen) => (disputes.has(seen) ? settle(seen, disputes.get(seen)!) : seen)),
+    };
   }
 
-  async #ask(
-    { host, port }: BrokerMetadata,
-    topics: readonly string[],
-    clusterId: string | undefined,
-  ): Promise<readonly TopicMetadata[]> {
-    const { links, requestTimeoutMs } = this.#options;
-    const link = links.linkTo({ host, port });
-    const response = await submit(link, metadataRequest(topics, false), requestTimeoutMs);
-    if (response.clusterId === clusterId) return response.topics;
-    // A search for a broker would take an open connection to another cluster first.
-    link.closeIdleConnection();
-    return [];
+  /** Sends one request to each broker of the disputes, and returns the descriptions that arrive in time. */
+  async #collect(disputes: readonly Dispute[]): Promise<Descriptions> {
+    const { links, requestTimeoutMs, clock } = this.#options;
+    const descriptions: Descriptions = new Map();
+    const requests = Array.from(new Set(disputes.flatMap(({ asked }) => asked)), async (broker) => {
+      const names = disputes.flatMap(({ known, asked }) => (asked.includes(broker) ? known.topic : []));
+      const link = links.linkTo({ host: broker.host, port: broker.port });
+      const { clusterId, topics } = await submit(link, metadataRequest(names, false), requestTimeoutMs);
+      // A search for a broker would take an open connection to another cluster first.
+      if (clusterId !== this.#clusterId) link.closeIdleConnection();
+      else descriptions.set(broker, new Map(topics.map((each) => [each.topic, each])));
+    });
+    // Whatever is wrong with a broker is reported by the requests that need it.
+    await within(waitMaxMs, Promise.allSettled(requests), clock);
+    return descriptions;
   }
 
-  #settle(dispute: Dispute): TopicMetadata {
-    const { known, seen, descriptions } = dispute;
-    const latest = this.#topics.get(seen.topic);
-    // A concurrent request has found a change while this one waited.
-    if (latest !== undefined && !areAlike(latest.topic, known.topic)) return latest.topic;
-    const { topic } = decisionOf(dispute);
-    const isReplaced = topic.topicId !== known.topic.topicId && proofOfChange(known, descriptions) !== null;
-    this.#remember(topic, descriptions, isReplaced ? known.topic.topicId : undefined);
+  #remember(topic: TopicMetadata, sources: readonly BrokerMetadata[]): TopicMetadata {
+    if (isMissing(topic)) this.#topics.delete(topic.topic);
+    if (topic.partitions.length === 0) return topic;
+    const before = this.#topics.get(topic.topic);
+    const earlier = before !== undefined && areAlike(before.topic, topic) ? before.describedBy : [];
+    this.#topics.delete(topic.topic);
+    this.#topics.set(topic.topic, { topic, describedBy: new Set([...earlier, ...sources.map(addressText)]) });
+    if (this.#topics.size > topicsMax) this.#topics.delete(this.#topics.keys().next().value!);
     return topic;
   }
-
-  #remember(topic: TopicMetadata, descriptions: readonly Description[], deletedId?: string): void {
-    if (isMissing(topic)) this.#topics.delete(topic.topic);
-    if (topic.partitions.length === 0) return;
-    const before = this.#topics.get(topic.topic);
-    const describedBy = new Set(before !== undefined && areAlike(before.topic, topic) ? before.describedBy : []);
-    for (const each of descriptions) if (areAlike(each.topic, topic)) describedBy.add(each.address);
-    this.#topics.delete(topic.topic);
-    this.#topics.set(topic.topic, {
-      topic,
-      describedBy: [...describedBy],
-      deletedId: deletedId ?? before?.deletedId ?? null,
-    });
-    if (this.#topics.size > topicsMax) this.#topics.delete(this.#topics.keys().next().value!);
-  }
-}
-
-const decisionOf = ({ known, seen, descriptions, asked }: Dispute): Decision =>
-  decide(known, seen, descriptions, asked.length);
-
-const areAlike = (one: TopicMetadata, other: TopicMetadata): boolean =>
-  one.topicId === other.topicId && one.partitions.length === other.partitions.length;
-
-/** Prefers a leader, and the brokers that have described the known topic, because each of them can decide alone. */
-function chooseBrokers(
-  brokers: readonly BrokerMetadata[],
-  source: BrokerMetadata | undefined,
-  { topic, describedBy }: KnownTopic,
-): BrokerMetadata[] {
-  const leader = brokers.find((broker) => broker !== source && isLedBy(topic, broker.brokerId));
-  const earlier = brokers.filter((broker) => describedBy.includes(addressText(broker)));
-  const inOrder = [source, leader, ...earlier, ...brokers].filter((broker) => broker !== undefined);
-  return [...new Set(inOrder)].slice(0, brokersToAsk);
 }

@@ -1,36 +1,15 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
+import type { BrokerMetadata, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 
 // A response that shows a known topic as missing, replaced or smaller has either news or the past of a lagging broker. Believing the past
 // moves record keys to other partitions, and makes a consumer start the topic again. Rejecting the news pins a client to a deleted topic.
 // Metadata has no version, so these rules decide, in this order:
 //
 // 1. A broker applies the metadata log in order. If one that has described the known topic now contradicts it, the change is news.
-// 2. A topic with one ID never shrinks, and a deleted topic's ID never returns. Only a restore of the cluster's metadata does either, and
-//    then every broker shows it.
-// 3. Of three brokers, two that agree are believed. The leader alone cannot decide, because the lagging broker may have led the deleted topic.
-// 4. Without such a majority, a topic has not been replaced while one of its leaders still describes it.
-
-export interface KnownTopic {
-  readonly topic: TopicMetadata;
-  /** The advertised addresses of the brokers that have described this ID and partition count. */
-  readonly describedBy: readonly string[];
-  /** The ID that rule 1 has shown to be deleted, if any. */
-  readonly deletedId: string | null;
-}
-
-/** What one listed broker says about a topic. */
-export interface Description {
-  readonly brokerId: number;
-  readonly address: string;
-  readonly topic: TopicMetadata;
-}
-
-export interface Decision {
-  readonly topic: TopicMetadata;
-  /** Whether it is not worth waiting for the remaining brokers. */
-  readonly isFinal: boolean;
-}
+// 2. A topic with one ID never shrinks.
+// 3. A topic has not been replaced while its leader still serves it. A lagging leader serves a deleted topic too, so a second broker must
+//    confirm that.
+// 4. In all other cases the response is believed, so that one lagging broker can never pin a client.
 
 export const isMissing = ({ errorCode }: TopicMetadata): boolean =>
   errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
@@ -42,34 +21,20 @@ export function contradicts(seen: TopicMetadata, known: TopicMetadata): boolean 
   return (haveIds && seen.topicId !== known.topicId) || seen.partitions.length < known.partitions.length;
 }
 
-/** Returns the description that proves a change by rule 1. */
-export function proofOfChange(known: KnownTopic, descriptions: readonly Description[]): Description | null {
-  return (
-    descriptions.find(({ address, topic }) => known.describedBy.includes(address) && contradicts(topic, known.topic)) ??
-    null
-  );
-}
+export const confirms = (seen: TopicMetadata | undefined, known: TopicMetadata): boolean =>
+  seen !== undefined && seen.partitions.length > 0 && !contradicts(seen, known);
 
-/** Decides between a known topic and the contradicting `seen`, given the descriptions that have arrived from `askedCount` brokers. */
-export function decide(
-  known: KnownTopic,
-  seen: TopicMetadata,
-  descriptions: readonly Description[],
-  askedCount: number,
-): Decision {
-  const proof = proofOfChange(known, descriptions);
-  if (proof !== null) return { topic: proof.topic, isFinal: true };
-  const changed = descriptions.filter(({ topic }) => contradicts(topic, known.topic));
-  const unchanged = descriptions.filter((each) => each.topic.partitions.length > 0 && !changed.includes(each));
-  if (changed.length === askedCount) return { topic: seen, isFinal: true };
-  const { topicId } = seen;
-  if (!isMissing(seen) && topicId !== undefined && (topicId === known.topic.topicId || topicId === known.deletedId))
-    return { topic: (unchanged[0] ?? known).topic, isFinal: unchanged.length > 0 };
-  if (changed.length >= 2) return { topic: seen, isFinal: true };
-  if (unchanged.length >= 2) return { topic: unchanged[0]!.topic, isFinal: true };
-  const ofLeader = unchanged.find(({ brokerId, topic }) => isLedBy(topic, brokerId));
-  return { topic: ofLeader?.topic ?? seen, isFinal: false };
-}
+export const hasShrunk = ({ topicId, partitions }: TopicMetadata, known: TopicMetadata): boolean =>
+  topicId !== undefined &&
+  topicId === known.topicId &&
+  partitions.length > 0 &&
+  partitions.length < known.partitions.length;
 
-export const isLedBy = ({ partitions }: TopicMetadata, brokerId: number): boolean =>
-  partitions.some(({ leader }) => leader === brokerId);
+export const areAlike = (one: TopicMetadata, other: TopicMetadata): boolean =>
+  one.topicId === other.topicId && one.partitions.length === other.partitions.length;
+
+/** Returns the two brokers of rule 3, the leader first, or none if `brokers` has no such pair. */
+export function brokersToConfirm({ partitions }: TopicMetadata, brokers: readonly BrokerMetadata[]): BrokerMetadata[] {
+  const leaders = brokers.filter(({ brokerId }) => partitions.some(({ leader }) => leader === brokerId));
+  return leaders.length === 0 || brokers.length < 2 ? [] : [...new Set([...leaders, ...brokers])].slice(0, 2);
+}
