@@ -28,6 +28,8 @@ import { decodeFlags, decodeMessages, encodeResult, type SharedResponse } from '
 
 /** A lease on several keys that were claimed together, so that one write can complete or release them all. */
 interface SharedLease {
+  /** Set once the record and the keys are completed by separate calls. A retry must do the same, or it would skip the keys' results. */
+  isSplit?: true;
   readonly id: string;
   readonly fence: number;
   readonly keyNames: readonly RedisArgument[];
@@ -125,10 +127,11 @@ export class SharedLeases {
     const names = indices.map((index) => lease.keyNames[index]!);
     const args = [bytesOf(indices), retentionMs, lease.id, ...keys.map(({ result }) => encodeResult(result))];
     try {
-      return (await this.#run(sharedLease.completeEach, lease, names, args))!;
+      if (!lease.isSplit) return (await this.#run(sharedLease.completeEach, lease, names, args))!;
     } catch (error) {
       if (!this.#isRefusal(error)) throw error;
     }
+    lease.isSplit = true;
     const record = [this.recordName(lease.id)];
     const reply = await runScript(this.#client, sharedLease.completeRecord, record, [lease.fence, bytesOf(indices)]);
     return allEnded(
