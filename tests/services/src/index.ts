@@ -11,6 +11,7 @@ export {
 } from './fault-proxy/faults.ts';
 export { type FaultProxy, startFaultProxy } from './fault-proxy/proxy.ts';
 export { provideGo } from './go.ts';
+export { type JavaService, startJavaService } from './java-service.ts';
 export { quickJvmArgs } from './jvm.ts';
 export { type KafkaBehindProxy, startKafkaBehindProxy } from './kafka/behind-proxy.ts';
 export type { BrokerState } from './kafka/broker-process.ts';
