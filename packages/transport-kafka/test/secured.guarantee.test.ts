@@ -186,6 +186,8 @@ describe('TLS and SASL on a real broker', () => {
       reported.push(...what);
       return undefined;
     };
+    let isInAttempt = false;
+    let hasSettledInAttempt = false;
     const hooks: Required<ProducerHooks> = {
       onProducerStarted: report,
       onProducerClosed: report,
@@ -196,9 +198,18 @@ describe('TLS and SASL on a real broker', () => {
       onPoolRefused: report,
       onBatchDrained: report,
       onBatchSplit: report,
-      onAttemptStarted: report,
-      onAttemptEnded: report,
-      onBatchSettled: report,
+      onAttemptStarted(...what) {
+        isInAttempt = true;
+        return report(...what);
+      },
+      onAttemptEnded(...what) {
+        isInAttempt = false;
+        report(...what);
+      },
+      onBatchSettled(...what) {
+        hasSettledInAttempt = isInAttempt;
+        report(...what);
+      },
       onTransactionStarted: report,
       onTransactionEnded: report,
       onEvent: report,
@@ -215,7 +226,8 @@ describe('TLS and SASL on a real broker', () => {
     await alterCredentials('--delete-config', 'SCRAM-SHA-256');
     const failures: unknown[] = [];
     let sends = 0;
-    while (failures.length < 2) {
+    // A record can expire while its attempt waits for a login. The producer cannot know then that the request was never sent.
+    while (failures.length < 2 || hasSettledInAttempt) {
       sends++;
       await producer.send({ topic, value: 'meanwhile' }).catch((error) => failures.push(error));
     }
@@ -223,9 +235,10 @@ describe('TLS and SASL on a real broker', () => {
       expect(failure).toMatchObject({ code: 'DELIVERY_TIMEOUT', cause: { code: 'AUTHENTICATION_FAILED' } });
     // The first failed record may have been in flight when its session ended. The last was never sent.
     expect(failures.at(-1)).toMatchObject({ fate: 'not-stored' });
+    for (const failure of failures.slice(1, -1)) expect(failure).toMatchObject({ fate: 'unknown' });
     await alterCredentials('--add-config', `SCRAM-SHA-256=[password=${password}]`);
     expect((await producer.send({ topic, value: 'after' })).topic).toBe(topic);
-    expect(producer.stats().attempts).toBeLessThan(sends + 40);
+    expect(producer.stats().attempts).toBeLessThan(sends + 20 * failures.length);
     await producer.close();
     for (const secret of [password, Buffer.from(password).toString('base64')]) {
       const everything = inspect([reported, failures, producer.stats(), producer, transport], {
