@@ -134,3 +134,16 @@ test.for<RegistryState>(['reset', 'cut', 'wrong-path', 503, 401, 404, 302, 200])
     expect(eventsOf('message-parked')).toEqual([]);
   },
 );
+
+test('an event waits while a restarted registry has not loaded its schema', async () => {
+  const { mock, encode, send, consume, handled, eventsOf } = await setUp();
+  await send(await encode(1, { id: 'a', amount: 5 }));
+  mock.state = 'reset';
+  await using consumer = await consume();
+  await vi.waitFor(() => expect(eventsOf('message-failed')).not.toEqual([]), pollOptions);
+  mock.state = 'loading';
+  await vi.waitFor(() => expect(consumer.health().blocked[0]?.reason).toContain('Schema 1 not found'), pollOptions);
+  mock.state = 'up';
+  await vi.waitFor(() => expect(handled).toHaveLength(1), pollOptions);
+  expect(eventsOf('message-parked')).toEqual([]);
+});

@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-/** How the registry responds to every request: normally, by closing the connection before or in the body, as to a wrong path, or as a proxy with this status. */
-export type RegistryState = 'up' | 'reset' | 'cut' | 'wrong-path' | number;
+/** How the registry responds to every request: normally, without schemas, by closing the connection before or in the body, as to a wrong path, or as a proxy with this status. */
+export type RegistryState = 'up' | 'loading' | 'reset' | 'cut' | 'wrong-path' | number;
 
 export interface RegistryMock extends AsyncDisposable {
   readonly host: string;
@@ -20,9 +20,9 @@ export async function startRegistry(schemas: Readonly<Record<number, object>>): 
       response.writeHead(404, { 'content-type': 'application/json' });
       return void response.end('{"error_code":404,"message":"HTTP 404 Not Found"}');
     }
-    if (state !== 'up') return void response.writeHead(state).end('no healthy upstream');
+    if (typeof state === 'number') return void response.writeHead(state).end('no healthy upstream');
     const id = Number(request.url?.split('/').at(-1));
-    const schema = schemas[id];
+    const schema = state === 'up' && schemas[id];
     const body = schema ? { schema: JSON.stringify(schema) } : { error_code: 40403, message: `Schema ${id} not found` };
     response.writeHead(schema ? 200 : 404, { 'content-type': 'application/vnd.schemaregistry.v1+json' });
     response.end(JSON.stringify(body));
