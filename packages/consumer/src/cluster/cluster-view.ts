@@ -109,8 +109,8 @@ export class ClusterView {
   }
 
   /** Records that the topic was recreated, as shown by a committed or stored offset that belongs to an earlier topic of this name. */
-  noteRecreated(topic: string): void {
-    this.#incarnations.noteRecreated(topic, this.#known.get(topic)?.leaders.length ?? 0);
+  noteRecreated(topic: string, isMoved = false): void {
+    this.#incarnations.noteRecreated(topic, this.#known.get(topic)?.leaders.length ?? 0, isMoved);
   }
 
   isSubscribed(topic: string): boolean {

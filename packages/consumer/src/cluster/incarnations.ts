@@ -14,6 +14,8 @@ export interface Incarnation {
   readonly tag: string | null;
   /** The topic's partition count when the consumer found that it was recreated, or 0 if it is not known to be recreated. */
   readonly recreatedCount: number;
+  /** Whether the previous incarnation was in another cluster, so that no topic need have been deleted. */
+  readonly isMoved?: boolean;
 }
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] };
@@ -58,15 +60,18 @@ export class Incarnations {
     if (isSameCluster && topicId !== undefined && topicId === history.previousId)
       if (history.staleCount++ < staleResponsesMax) return false;
     const tag = topicId === undefined ? null : topicTagOf(clusterId, topic, topicId);
-    const current = { clusterId, topicId, tag, recreatedCount: history === undefined ? 0 : partitions.length };
+    const isMoved = history?.current.clusterId !== undefined && !isSameCluster;
+    const current = { clusterId, topicId, tag, recreatedCount: history === undefined ? 0 : partitions.length, isMoved };
     this.#histories.set(topic, { current, previousId: history?.current.topicId, wasMissing: false, staleCount: 0 });
     return true;
   }
 
   /** Marks the topic as recreated, because a committed or stored offset belongs to an earlier topic of this name. */
-  noteRecreated(topic: string, partitionCount: number): void {
+  noteRecreated(topic: string, partitionCount: number, isMoved = false): void {
     const current = this.#histories.get(topic)?.current;
-    if (current !== undefined) current.recreatedCount ||= partitionCount;
+    if (current === undefined || current.recreatedCount > 0) return;
+    current.recreatedCount = partitionCount;
+    current.isMoved = isMoved;
   }
 }
 

@@ -21,6 +21,12 @@ export function areIncarnationsOfOneTopic(one: string, other: string): boolean {
   return one !== other && one.slice(0, scopeLength) === other.slice(0, scopeLength);
 }
 
+/** Whether a stored offset was written in another cluster than that of `tag`. Its `reader` begins with a tag, unless an early release wrote it. */
+export function isOfOtherCluster(reader: string | null, tag: string | null): boolean {
+  if (reader === null || tag === null || !new RegExp(`^${topicTagPattern}`).test(reader)) return false;
+  return !reader.startsWith(tag.slice(0, scopeLength));
+}
+
 export function haveOneTopicId(one: string, other: string): boolean {
   return one.slice(scopeLength) === other.slice(scopeLength);
 }

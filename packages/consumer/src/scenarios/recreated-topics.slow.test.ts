@@ -398,6 +398,25 @@ test('an offset that was copied from another cluster with its metadata, as by Mi
   });
 });
 
+test.each([
+  ['another cluster', /last read in another cluster/],
+  ['a deleted topic', /deleted and created again/],
+])('a stored offset of %s is reported as such, and the topic is read from its beginning', async (origin, warning) => {
+  const group = new Scenario();
+  await group.play(async () => {
+    const options = { handle: group.handle, dedup: storingOffsets() };
+    await group.fill(numbers(5));
+    const first = await group.consume(options);
+    await group.until(() => group.committed() === 5);
+    await first.close();
+    if (origin === 'another cluster') group.cluster.replace();
+    await group.recreate();
+    await group.consume({ ...options, from: 'latest' });
+    await group.expectNewTopicRead();
+    expect(group.warnings).toEqual([expect.stringMatching(warning)]);
+  });
+});
+
 test('the stored offset in mirrored commit metadata is not taken for a database failover', async () => {
   const group = new Scenario();
   await group.play(async () => {
