@@ -62,7 +62,8 @@ export class ChangesByCommand implements Changes, AsyncDisposable {
       notes.push(line),
     );
     const summary = notes.pop();
-    if (count === 0) throw new Refusal(409, `No dead letter matches. It may be resolved already. ${summary}`);
+    if (count === 0)
+      throw new Refusal(409, `No dead letter matches. It may be resolved already. ${[summary, ...notes].join(' ')}`);
     if (calls.length > 0)
       notes.push(
         `This does not undo ${counted(calls.length, 'recorded call')}:`,

@@ -104,9 +104,10 @@ interface DeadLetters {
   readonly filters?: Readonly<Record<string, string>>;
   /** Without it, all that match the filters. */
   readonly one?: { readonly origin: string; readonly group: string | null; readonly recordKey: JsonBytes };
+  readonly isUnknown?: boolean;
 }
 
-export function DeadLetterButtons({ topic, filters = {}, one }: DeadLetters): VNode {
+export function DeadLetterButtons({ topic, filters = {}, one, isUnknown }: DeadLetters): VNode {
   const matching = Object.entries(filters)
     .map(([name, value]) => `${name} ${visible(value)}`)
     .join(' and ');
@@ -116,7 +117,9 @@ export function DeadLetterButtons({ topic, filters = {}, one }: DeadLetters): VN
       : `all dead letters in ${topic}${matching && ` with ${matching}`}`,
     recordKey: one?.recordKey,
     target: 'dead-letters',
-    query: one ? { topic, origin: one.origin, ...(one.group && { group: one.group }) } : { topic, ...filters, all: '' },
+    query: one
+      ? { topic, origin: one.origin, ...(one.group && { group: one.group }), ...(isUnknown && { unknown: '' }) }
+      : { topic, ...filters, all: '' },
   } as const;
   const each = one ? 'It' : 'Each, also on other pages,';
   return (

@@ -4,7 +4,7 @@ import { counted } from '../model/text.ts';
 import type { Cursor, DeadLetterPage, ListedDeadLetter } from '../reports/dead-letters.ts';
 import type { DeadLetterStatus } from '../reports/parts.ts';
 import { DeadLetterButtons } from './changes.tsx';
-import { Pending } from './notices.tsx';
+import { Badge, Pending } from './notices.tsx';
 import { live, useReport } from './requests.ts';
 import { type Row, Table } from './table.tsx';
 import { Calls, errorText, figure, Key, Time, Value, visible } from './text.tsx';
@@ -131,6 +131,7 @@ function rowOf({
   key,
   value,
   calls,
+  state,
 }: ListedDeadLetter): Row {
   const from =
     origin?.partition == null || origin.offset === null ? null : `${origin.topic}:${origin.partition}:${origin.offset}`;
@@ -149,11 +150,22 @@ function rowOf({
       </>,
       <>
         {errorText(code, error)}
+        {state === 'unknown' && (
+          <p class="muted">
+            <Badge tone="warn">Unknown state</Badge> It may have been replayed or discarded in another cluster.
+          </p>
+        )}
         <Calls calls={calls} />
         {value !== undefined && <Value bytes={value} />}
       </>,
       <Time iso={time} />,
-      from !== null && <DeadLetterButtons topic={topic} one={{ origin: from, group, recordKey: key }} />,
+      from !== null && (
+        <DeadLetterButtons
+          topic={topic}
+          one={{ origin: from, group, recordKey: key }}
+          isUnknown={state === 'unknown'}
+        />
+      ),
     ],
   };
 }

@@ -12,6 +12,8 @@ import { Gaps, type Sources } from './sources.ts';
 
 /** An entry of `dead-letters list --json`, without headers, and with its value only if that was asked for. */
 export type ListedDeadLetter = Omit<DeadLetter, 'value' | 'headers'> & {
+  /** Present if only another cluster has recorded whether the dead letter is resolved. */
+  readonly state?: 'unknown';
   readonly value?: JsonBytes;
   readonly calls?: readonly RecordedCall[];
 };
@@ -35,7 +37,7 @@ export interface DeadLetterPage {
   readonly next: Cursor | null;
 }
 
-/** The dead letters that are neither replayed nor discarded, by partition and offset. */
+/** The dead letters that are open or of unknown state, by partition and offset. */
 export async function deadLettersOf(
   sources: Sources,
   topic: string,
@@ -48,6 +50,7 @@ export async function deadLettersOf(
       code: 'TOPIC_UNKNOWN',
     });
   const resolutions = await resolutionsOf(cluster, topic);
+  resolutions.openUnknown();
   const letters: ConsumerMessage[] = [];
   const page = await readDeadLetters(cluster, openRangesOf(resolutions, layout), resolutions, options, (each) =>
     letters.push(each),
@@ -91,7 +94,11 @@ export async function readDeadLetters(
           return { messages, next: { partition: message.partition, offset: Number(message.offset) } };
         onListed?.(message);
         const { value, headers, ...entry } = deadLetterOf(message);
-        messages.push(showsValues ? { ...entry, value } : entry);
+        messages.push({
+          ...entry,
+          ...(showsValues && { value }),
+          ...(resolutions.isUnknown(message) && { state: 'unknown' }),
+        });
       }
   }
   return { messages, next: null };

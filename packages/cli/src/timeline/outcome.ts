@@ -92,6 +92,7 @@ export const hasCommitted = ({ state }: Outcome): boolean => state === 'handled'
 const crashCode = 'HANDLER_CRASHED' satisfies ErrorCode;
 const noKey =
   'The group has passed it, but no key was found. If its keys are in another database, add that with --postgres. Otherwise they are in Redis, have expired, or it keeps none, or it skipped the record.';
+const mirrored = 'It was dead-lettered in another cluster. Nothing here records whether it was replayed or discarded.';
 const noResolution = 'It was dead-lettered, and then replayed or discarded. Nothing records which.';
 const unread = 'It was dead-lettered. Whether it was replayed or discarded since cannot be read.';
 const gone = 'The record was deleted or cannot be read, and nothing shows what the group did with it.';
@@ -132,7 +133,7 @@ export function outcomeOf(evidence: Evidence): Outcome {
     if (action !== 'unknown')
       return { ...moved(action, last), resolvedAt: new Date(atMs!).toISOString(), ...(to && { replayedTo: to.topic }) };
     if (evidence.replays.length > 0 || moves.at(-1)!.replayFor) return moved('replayed', last);
-    return outcome('unknown', { reason: noResolution });
+    return outcome('unknown', { reason: 'isMirrored' in last.resolution! ? mirrored : noResolution });
   }
   const retry = retries.findLast((each) => !isPassed(each));
   if (retry) return moved('retrying', retry);

@@ -2,6 +2,7 @@ import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, test } from 'vitest';
 import { logger } from '../command.testkit.ts';
+import { mirroredDeadLetters } from '../mirrored-dead-letters.testkit.ts';
 import { startUi } from '../ui.testkit.ts';
 import { launchBrowser } from './shop.testkit.ts';
 
@@ -36,4 +37,20 @@ test('a replay with risks needs consent, which is for one preview only', { timeo
   await replay.click();
   await page.getByText('Replayed 1 dead letter.').waitFor();
   expect(cluster.records('orders').at(-1)!.headers['sendonce-replay-for']).toMatch(/:billing-2$/);
+});
+
+test('the page marks dead letters of unknown state, and replays one of them', { timeout: 240_000 }, async () => {
+  const { mirror } = await mirroredDeadLetters();
+  await using ui = await startUi(['--allow-changes', '--timeout', '30'], mirror.environment);
+  await using browser = await launchBrowser();
+  const page = await browser.newPage();
+  page.setDefaultTimeout(90_000);
+  await page.goto(ui.url);
+
+  await page.getByRole('button', { name: 'Replay the dead letter from orders:0:1' }).click();
+  expect(await page.getByText('Unknown state', { exact: true }).count()).toBe(3);
+  await page.getByLabel('Replay anyway').check();
+  await page.getByRole('dialog').getByRole('button', { name: 'Replay' }).click();
+  await page.getByText('Replayed 1 dead letter.').waitFor();
+  expect(mirror.replayed()).toEqual(['b']);
 });

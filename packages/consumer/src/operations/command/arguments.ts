@@ -24,6 +24,7 @@ export interface Arguments {
   readonly isDryRun: boolean;
   readonly isJson: boolean;
   readonly isAll: boolean;
+  readonly takesUnknown: boolean;
   readonly compression: CompressionName;
   readonly groupId: string;
   readonly timeoutMs: number;
@@ -50,6 +51,7 @@ Actions; messages that a filter leaves out stay in the topic:
     )
     .option('--json', 'one JSON object per line, with values and headers')
     .option('--all', 'list: include resolved messages, and show the state of each')
+    .option('--unknown', 'only messages of unknown state, as after a failover to a mirror')
     .option('--dry-run', 'replay, discard: show the selected messages, and write nothing')
     .option('--to <topic>', 'replay: to a retry topic of the group; default: the original topic')
     .option('--for-group <id>', 'replay: for this group, as after a rename; also repeats unread replays')
@@ -111,6 +113,7 @@ function readArguments(command: Command, given: readonly GivenOption[]): Argumen
     isDryRun: flags.dryRun ?? false,
     isJson: flags.json ?? false,
     isAll: flags.all ?? false,
+    takesUnknown: flags.unknown ?? false,
     compression: oneOf(['none', 'gzip', 'snappy', 'lz4', 'zstd'], 'none')(flags.compression, '--compression'),
     groupId: text(flags.replayGroup ?? `${topic}.return`, '--replay-group'),
     timeoutMs: 1_000 * wholeNumber(30, { min: 1, max: Math.floor(longestTimerMs / 1_000) })(flags.timeout, '--timeout'),

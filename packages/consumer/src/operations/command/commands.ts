@@ -7,7 +7,7 @@ import { DeadLetterTopic } from '../topics/dead-letters/dead-letter-topic.ts';
 import type { Resolutions } from '../topics/dead-letters/resolutions.ts';
 import { Review } from '../topics/dead-letters/review.ts';
 import { retryReporter } from '../topics/dead-letters/run.ts';
-import { countsWith, isSelected, noCounts, Selector } from '../topics/dead-letters/selector.ts';
+import { countsWith, isSelected, narrowedByState, noCounts, Selector } from '../topics/dead-letters/selector.ts';
 import { type ReturnedCounts, resolveDeadLetters } from '../topics/replay-dead-letters.ts';
 import type { Arguments } from './arguments.ts';
 import { audienceReporter } from './audience.ts';
@@ -47,7 +47,6 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
   const transport = context.createTransport();
   const access = { transport, runtime: platformRuntime, onRetry: retryReporter(report), onFetched, signal };
   const topic = new DeadLetterTopic(access, args.topic, args.groupId);
-  const selector = new Selector(access, args);
   let counts = noCounts;
   try {
     await context.connect(transport);
@@ -56,10 +55,9 @@ export async function list(args: Arguments, context: CommandContext): Promise<Re
       report(messageOf(error));
       return null;
     });
-    if (topic.gap !== null) report(topic.gap);
-    const isKnown = resolutions !== null && topic.gap === null;
-    if (!isKnown) context.onIncomplete();
-    const format = (args.isJson ? jsonLines : table)(isAll ? stateIn(isKnown ? resolutions : null) : undefined);
+    const stateOf = await prepareStates(topic, resolutions, args, context);
+    const format = (args.isJson ? jsonLines : table)(stateOf);
+    const selector = new Selector(access, narrowedByState(args, resolutions));
     const onRoute = audienceReporter(access, report);
     const review = resolutions && new Review({ ...args, ...access, onRoute, onLongCheck: report }, topic, resolutions);
     await review?.reopenUnread();
@@ -144,9 +142,34 @@ export async function resolve(args: Arguments, context: CommandContext): Promise
   }
 }
 
-function stateIn(resolutions: Resolutions | null): StateOf {
+/**
+ * Reports what is uncertain about the dead letters' states, and opens those of unknown state if they are to be shown. Returns the source of
+ * the state column, or `undefined` if the list has none.
+ */
+async function prepareStates(
+  topic: DeadLetterTopic,
+  resolutions: Resolutions | null,
+  { action, isAll, takesUnknown }: Arguments,
+  { report, onIncomplete }: CommandContext,
+): Promise<StateOf | undefined> {
+  if (resolutions === null || topic.gap !== null) {
+    if (topic.gap !== null) report(topic.gap);
+    onIncomplete();
+    return isAll ? () => 'unknown' : undefined;
+  }
+  const notice = takesUnknown ? null : await topic.mirrorNotice(resolutions);
+  if (notice !== null) {
+    report(notice);
+    onIncomplete();
+  }
+  const showsUnknown = takesUnknown || (action === 'list' && notice !== null);
+  if (showsUnknown) resolutions.openUnknown();
+  return isAll || showsUnknown ? stateIn(resolutions) : undefined;
+}
+
+function stateIn(resolutions: Resolutions): StateOf {
   return (letter) => {
-    if (resolutions === null) return 'unknown';
+    if (resolutions.isUnknown(letter)) return 'unknown';
     const action = resolutions.of(letter)?.action ?? 'open';
     return action === 'unknown' ? 'resolved' : action;
   };

@@ -11,7 +11,7 @@ export type Format = (messages: readonly ConsumerMessage[], calls: Awaited<Retur
 
 /**
  * Returns the state that `list --all` shows for a dead letter. It is `resolved` if the dead letter was replayed or discarded without a
- * record in the resolutions topic, and `unknown` if that topic cannot be read.
+ * record in the resolutions topic, and `unknown` if that topic cannot be read or was left in another cluster.
  */
 export type StateOf = (letter: ConsumerMessage) => 'open' | 'resolved' | Resolution['action'];
 

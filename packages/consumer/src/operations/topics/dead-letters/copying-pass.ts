@@ -111,7 +111,9 @@ export class CopyingPass {
     const choosing = run.selector.choose(letters);
     choosing.catch((error) => run.stop(error));
     const choices = (await run.unlessStopped(choosing)).map((choice) => run.fitted(choice));
-    const group = run.topic.isMarked ? { ...member, offsetMetadata: run.topic.group.offsetMetadata } : member;
+    // Mirrored metadata is kept, since nothing else says yet that earlier dead letters are of unknown state.
+    const offsetMetadata = run.topic.mirroredMetadata ?? run.topic.group.offsetMetadata;
+    const group = run.topic.isMarked ? { ...member, offsetMetadata } : member;
     await run.commit(group, letters, choices, (send) => send(choices.flatMap((each) => this.#recordsOf(each))));
   }
 

@@ -1,5 +1,6 @@
 import { fieldOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { isForbidden } from '../../../cluster/forbidden.ts';
+import { haveOneTopicId } from '../../../cluster/topic-tag.ts';
 import { Coordinator } from '../../../group/coordinator.ts';
 import type { GroupMetadata } from '../../../model/handler.ts';
 import type { ConsumerMessage } from '../../../model/message.ts';
@@ -30,6 +31,7 @@ export class DeadLetterTopic {
   #logReadTo = 0;
   #hasLog = false;
   #isMarked = false;
+  #mirroredMetadata: string | null = null;
   /** Whether the resolutions topic is known to hold records that this user may not read. */
   #isLogForbidden = false;
 
@@ -51,11 +53,16 @@ export class DeadLetterTopic {
     return this.#isMarked;
   }
 
+  /** The metadata of the replay group's marked commits if a mirror has copied them all, so that no run has recorded resolutions here yet. */
+  get mirroredMetadata(): string | null {
+    return this.#mirroredMetadata;
+  }
+
   /** A message that says why it is uncertain which dead letters are resolved, or `null` if there is no such uncertainty. */
   get gap(): string | null {
     if (this.#isLogForbidden && !this.#isMarked)
       return `This user needs READ on topic "${this.log.topic}". Without it, resolved dead letters may count as open.`;
-    if (this.#hasLog || !this.#isMarked) return null;
+    if (this.#hasLog || !this.#isMarked || this.#mirroredMetadata !== null) return null;
     return `Topic "${this.log.topic}" was deleted, or this user needs READ on it. Without it, dead letters before the last resolved one are left out.`;
   }
 
@@ -64,8 +71,8 @@ export class DeadLetterTopic {
    * takes three seconds for a new group.
    */
   get group(): GroupMetadata {
-    const topicTag = this.letters.cluster.incarnationOf(this.letters.topic)?.tag ?? null;
-    const offsetMetadata = encodeMetadata({ reading: null, initialCount: null, topicTag }) + recordedMark;
+    const offsetMetadata =
+      encodeMetadata({ reading: null, initialCount: null, topicTag: this.#topicTag }) + recordedMark;
     return { groupId: this.#groupId, memberId: '', generationId: -1, groupInstanceId: null, offsetMetadata };
   }
 
@@ -94,10 +101,28 @@ export class DeadLetterTopic {
         throw new SendonceError(what, { code: 'OFFSETS_UNKNOWN', cause });
       });
     const offsets = [...committed.values()];
-    this.#isMarked = offsets.some(({ metadata }) => metadata?.endsWith(recordedMark));
+    const marked = offsets.filter(({ metadata }) => metadata?.endsWith(recordedMark));
+    const ownTag = this.#topicTag;
+    const mirrored = marked.filter(({ topicTag }) => topicTag && ownTag && !haveOneTopicId(topicTag, ownTag));
+    this.#isMarked = marked.length > 0;
+    this.#mirroredMetadata = mirrored.length === marked.length ? (mirrored[0]?.metadata ?? null) : null;
     this.#hasLog = await this.#readLog(resolutions, isStable);
-    resolutions.update(await this.letters.ranges(), new Map(offsets.map((each) => [each.partition, each.offset])));
+    resolutions.update(
+      await this.letters.ranges(),
+      new Map(offsets.map((each) => [each.partition, each.offset])),
+      mirrored.map(({ partition }) => partition),
+    );
     return resolutions;
+  }
+
+  /** Returns a message that says what a mirror has left uncertain, or `null` once nothing is. Reads nothing unless the topic is a mirror. */
+  async mirrorNotice(resolutions: Resolutions): Promise<string | null> {
+    const what = `Topic "${this.letters.topic}" is a mirror. Its dead letters may have been replayed or discarded in the other cluster, even some that count as open.`;
+    for (const range of resolutions.unknownRanges)
+      for await (const page of this.letters.pages([range], { isDeferred: true }))
+        if (page.some((letter) => resolutions.isUnknown(letter)))
+          return `${what} "sendonce dead-letters" replays or discards those of unknown state only with --unknown.`;
+    return this.#mirroredMetadata === null ? null : what;
   }
 
   /** Yields the dead letters that are neither replayed nor discarded, a fetch at a time. */
@@ -115,6 +140,10 @@ export class DeadLetterTopic {
     for await (const [first] of this.log.pages([rest], { readsUncommitted: true }))
       if (first !== undefined) return first.value?.equals(value!) === true;
     return false;
+  }
+
+  get #topicTag(): string | null {
+    return this.letters.cluster.incarnationOf(this.letters.topic)?.tag ?? null;
   }
 
   async #readLog(resolutions: Resolutions, isStable: boolean): Promise<boolean> {

@@ -12,6 +12,10 @@ import type { OffsetRange } from '../fetch-page.ts';
 // Earlier releases know only the replay group's offset, and take everything before it as resolved. The offset is therefore kept past the
 // last resolved dead letter: those releases may then miss an open dead letter, but repeat none. If the offset is further than `Progress`
 // says, a run that keeps no records has moved it, and the dead letters in between count as resolved.
+//
+// A mirror in another cluster gets the replay group's offset, but no usable resolutions: MirrorMaker skips their topic, and a copy by hand
+// names the offsets of the other cluster. The dead letters before such an offset are of "unknown state". They are listed, but a run takes
+// them only if it is asked to. The first run replaces the mirrored commit, so `Progress` keeps their ranges.
 
 /** Where a replay was written. The partition and offset are `null` if the application's own producer did not report them. */
 export interface Destination {
@@ -28,11 +32,12 @@ export interface Destination {
 
 /**
  * What became of a dead letter. `unknown` means that a command which did not use the resolutions topic has moved past it, and so has
- * replayed it, discarded it, or copied it to the topic's end.
+ * replayed it, discarded it, or copied it to the topic's end. With `isMirrored`, that command ran in another cluster, and may also have
+ * left it open.
  */
 export type Resolution =
   | { readonly action: 'replayed' | 'discarded'; readonly atMs: number; readonly to: Destination | null }
-  | { readonly action: 'unknown'; readonly atMs: null; readonly to: null };
+  | { readonly action: 'unknown'; readonly atMs: null; readonly to: null; readonly isMirrored?: true };
 
 /** Identifies a dead letter. The timestamp distinguishes two records that had the same offset, before and after a log truncation. */
 export interface LetterPosition {
@@ -49,6 +54,8 @@ export interface Batch {
   readonly letters: readonly (readonly [offset: number, timestamp: number, to: Destination | null])[];
 }
 
+type Span = readonly [from: number, to: number];
+
 export interface PartitionProgress {
   readonly partition: number;
   /** The replay group's offset. */
@@ -56,7 +63,9 @@ export interface PartitionProgress {
   /** The offset before which every dead letter is resolved. */
   readonly openFrom: number;
   /** The offset ranges that were resolved only by moving the replay group's offset, without a record in the resolutions topic. */
-  readonly passed: readonly (readonly [from: number, to: number])[];
+  readonly passed: readonly Span[];
+  /** The ranges of `passed` whose dead letters are of unknown state, if there are any. */
+  readonly mirrored?: readonly Span[];
 }
 
 interface Progress {
@@ -81,6 +90,10 @@ const letterName = (partition: number, offset: number, timestamp: number): strin
 const longestTopicName = 249;
 const tombstonesPerTransaction = 10;
 const unknown: Resolution = { action: 'unknown', atMs: null, to: null };
+const ofUnknownState: Resolution = { ...unknown, isMirrored: true };
+
+const isIn = (spans: readonly Span[] | undefined, { offset }: LetterPosition): boolean =>
+  spans?.some(([from, to]) => from <= Number(offset) && Number(offset) < to) ?? false;
 
 /**
  * Returns the name of a dead-letter topic's resolutions topic. The leading underscores keep it out of the pattern subscriptions and reports
@@ -112,6 +125,7 @@ export class Resolutions {
   readonly #stored = new Map<string, readonly PartitionProgress[]>();
   #ranges: readonly OffsetRange[] = [];
   #progress: readonly PartitionProgress[] = [];
+  #opensUnknown = false;
 
   constructor(topic: string, topicId: string | undefined, groupId: string) {
     this.topicId = topicId;
@@ -121,11 +135,28 @@ export class Resolutions {
 
   /** Returns what became of a dead letter, or `null` while it is open. */
   of(letter: LetterPosition): Resolution | null {
-    const { partition } = letter;
-    const at = Number(letter.offset);
     const recorded = this.#recorded(letter);
     if (recorded) return this.#reopened.has(recorded) ? null : recorded.history.at(-1)!;
-    return this.#progress[partition]?.passed.some(([from, to]) => from <= at && at < to) ? unknown : null;
+    if (this.isUnknown(letter)) return this.#opensUnknown ? null : ofUnknownState;
+    return isIn(this.#progress[letter.partition]?.passed, letter) ? unknown : null;
+  }
+
+  /** Whether a dead letter is of unknown state, because only another cluster has recorded what became of it. */
+  isUnknown(letter: LetterPosition): boolean {
+    return isIn(this.#progress[letter.partition]?.mirrored, letter) && this.#recorded(letter) === undefined;
+  }
+
+  /** Makes this object treat the dead letters of unknown state as open. Nothing is stored. */
+  openUnknown(): void {
+    this.#opensUnknown = true;
+  }
+
+  /** The ranges of offsets in which dead letters may be of unknown state. */
+  get unknownRanges(): OffsetRange[] {
+    return this.#ranges.flatMap((range) => {
+      const { mirrored = [] } = this.#progress[range.partition]!;
+      return mirrored.map(([from, to]) => ({ ...range, from: Math.max(range.from, from), to }));
+    });
   }
 
   /** Returns where a dead letter has been replayed to, oldest first. */
@@ -152,6 +183,8 @@ export class Resolutions {
   get openRanges(): OffsetRange[] {
     const starts = this.#progress.map(({ openFrom }) => openFrom);
     for (const { partition, offset } of this.#reopened) starts[partition] = Math.min(offset, starts[partition] ?? 0);
+    if (this.#opensUnknown)
+      for (const { partition, from } of this.unknownRanges) starts[partition] = Math.min(from, starts[partition]!);
     return this.#ranges.map((range) => ({ ...range, from: Math.max(range.from, starts[range.partition]!) }));
   }
 
@@ -183,8 +216,15 @@ export class Resolutions {
     }
   }
 
-  /** Recomputes the progress from the dead-letter topic's current offset ranges and the replay group's committed offsets, by partition. */
-  update(ranges: readonly OffsetRange[], offsets: ReadonlyMap<number, number>): void {
+  /**
+   * Recomputes the progress from the dead-letter topic's current offset ranges and the replay group's committed offsets, by partition.
+   * `mirroredPartitions` are those whose offset a mirror has copied.
+   */
+  update(
+    ranges: readonly OffsetRange[],
+    offsets: ReadonlyMap<number, number>,
+    mirroredPartitions: readonly number[] = [],
+  ): void {
     this.#ranges = ranges;
     // Without a topic ID, the stored progress may belong to a deleted topic of the same name. Deleting a topic also deletes the offsets
     // that groups have committed in it, so the progress is then trusted only if the group has offsets.
@@ -195,13 +235,16 @@ export class Resolutions {
       const all = stored.flatMap(([, partitions]) => partitions[partition] ?? []);
       const recorded = inLog(new Map(stored).get(this.#groupId)?.[partition]?.committed);
       const committed = Math.max(recorded, inLog(offsets.get(partition)));
-      const spans = [...all.flatMap((each) => each.passed), [recorded, committed] as const];
-      const passed = [...new Map(spans.map((span) => [String(span), span])).values()]
-        .filter(([start, end]) => inLog(end) > Math.max(start, from))
-        .sort(([one], [other]) => one - other);
+      const current = (spans: readonly Span[]): Span[] =>
+        [...new Map(spans.map((span) => [String(span), span])).values()]
+          .filter(([start, end]) => inLog(end) > Math.max(start, from))
+          .sort(([one], [other]) => one - other);
+      const passed = current([...all.flatMap((each) => each.passed), [recorded, committed]]);
+      const newlyMirrored: Span[] = mirroredPartitions.includes(partition) ? [[recorded, committed]] : [];
+      const mirrored = current([...all.flatMap((each) => each.mirrored ?? []), ...newlyMirrored]);
       let openFrom = Math.max(from, ...all.map((each) => inLog(each.openFrom)));
       for (const [start, end] of passed) if (start <= openFrom) openFrom = Math.max(openFrom, end);
-      return { partition, committed, openFrom, passed };
+      return { partition, committed, openFrom, passed, ...(mirrored.length > 0 && { mirrored }) };
     });
   }
 

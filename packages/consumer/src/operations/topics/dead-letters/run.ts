@@ -14,7 +14,15 @@ import type { KafkaAccess } from '../topic-reader.ts';
 import { DeadLetterTopic } from './dead-letter-topic.ts';
 import type { Resolutions } from './resolutions.ts';
 import { Review, type ReviewOptions } from './review.ts';
-import { type Choice, countsWith, noCounts, type ReturnedCounts, type Selection, Selector } from './selector.ts';
+import {
+  type Choice,
+  countsWith,
+  narrowedByState,
+  noCounts,
+  type ReturnedCounts,
+  type Selection,
+  Selector,
+} from './selector.ts';
 import type { TargetGroups } from './target-groups.ts';
 
 /** The part of a transactional producer that `replayDeadLetters` uses. */
@@ -87,7 +95,8 @@ export class Run {
    */
   async choose(resolutions: Resolutions): Promise<TargetGroups> {
     const { options, topic, observer } = this;
-    const selector = new Selector(options, { ...options, onSelected: undefined });
+    if (options.takesUnknown) resolutions.openUnknown();
+    const selector = new Selector(options, { ...narrowedByState(options, resolutions), onSelected: undefined });
     const review = new Review({ onLongCheck: (line) => observer.info(line), ...options }, topic, resolutions);
     await review.reopenUnread();
     for await (const page of topic.open(resolutions)) {

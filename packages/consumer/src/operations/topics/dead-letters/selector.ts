@@ -4,6 +4,7 @@ import { failedGroupOf, originOf, type ReplayRoute } from '../../../failure/dead
 import { existingTopics } from '../../../failure/missing-topics.ts';
 import type { ConsumerMessage } from '../../../model/message.ts';
 import { type KafkaAccess, TopicReader } from '../topic-reader.ts';
+import type { Resolutions } from './resolutions.ts';
 
 /** The result of a replay. */
 export interface ReturnedCounts {
@@ -19,6 +20,8 @@ export interface Selection {
   readonly action: 'list' | 'replay' | 'discard';
   readonly topic: string;
   readonly select: (message: ConsumerMessage) => boolean | Promise<boolean>;
+  /** Selects among the dead letters of unknown state, instead of the open ones. */
+  readonly takesUnknown?: boolean | undefined;
   readonly to?: string | undefined;
   readonly forGroup?: string | undefined;
   /** Called with the selected dead letters, and awaited before they are replayed or discarded. */
@@ -42,6 +45,12 @@ export function countsWith(before: ReturnedCounts, choices: readonly Choice[]): 
   const counts = { ...before };
   for (const { count } of choices) counts[count]++;
   return counts;
+}
+
+/** With `takesUnknown`, narrows a selection to the dead letters of unknown state. */
+export function narrowedByState(selection: Selection, resolutions: Resolutions | null): Selection {
+  if (!selection.takesUnknown) return selection;
+  return { ...selection, select: (letter) => resolutions?.isUnknown(letter) === true && selection.select(letter) };
 }
 
 /** Decides which dead letters a run or a dry run takes, and where they go. */
