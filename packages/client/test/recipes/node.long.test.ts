@@ -4,13 +4,14 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { inspect } from 'node:util';
 import { create, createFileRegistry, toBinary } from '@bufbuild/protobuf';
-import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt';
+import { FileDescriptorProtoSchema, file_google_protobuf_timestamp } from '@bufbuild/protobuf/wkt';
 import * as confluent from '@confluentinc/schemaregistry';
+import { memoryStore } from '@sendonce/consumer-dedup';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { CloudEvent, Kafka } from 'cloudevents';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
-import { type Client, defineTopic } from '../../src/index.ts';
+import { type AnyTopicDefinition, type Client, defineTopic } from '../../src/index.ts';
 import { reading, recipeFile, until } from './recipes.testkit.ts';
 
 const { VALUE } = confluent.SerdeType;
@@ -98,6 +99,71 @@ it("Avro: a running client does not take a proxy's page for a new schema", async
   expect([seen, failures]).toEqual([[{ id: 'a' }, { id: 'b' }], []]);
 });
 
+it('Avro: events wait while a restarted registry has not loaded their schema', async () => {
+  const { faults } = await startRegistry(avroSchemas);
+  const { payments } = await import(recipeFile('Avro', setup));
+  const { sendonce, consumer, seen, failures } = await reading(createMemoryCluster(), payments);
+  const reported = (what: string) =>
+    until(() => expect(inspect([consumer.health(), failures], { depth: 5 })).toContain(what));
+  faults.registry = (response) => response.destroy();
+  await sendonce.producer.send({ topic, value: Buffer.of(0, 0, 0, 0, 1, 2, 0x61) });
+  await reported('schema registry');
+  faults.registry = (response) => response.writeHead(404).end('{"error_code":40403,"message":"Schema not found"}');
+  await reported('Schema not found');
+  faults.registry = undefined;
+  await sendonce.idle();
+  expect([seen, failures]).toEqual([[{ id: 'a' }], []]);
+});
+
+it.each([
+  { before: 'default', after: 'default', conflicts: ['resend', 'other amount'] },
+  { before: 'recipe', after: 'recipe', conflicts: ['other amount'] },
+  { before: 'default', after: 'recipe', conflicts: ['repeat', 'resend', 'other amount'] },
+  { before: 'default', after: 'none', conflicts: [] },
+] as const)(
+  "Avro's new defaults, with the fingerprint $before and then $after",
+  async ({ before, after, conflicts }) => {
+    const fields = [
+      { name: 'id', type: 'string' },
+      { name: 'cents', type: 'int' },
+      { name: 'currency', type: 'string', default: 'EUR' },
+    ];
+    const { registry } = await startRegistry(
+      [2, 3].map((count) => ({
+        schema: JSON.stringify({ type: 'record', name: 'Payment', fields: fields.slice(0, count) }),
+      })),
+    );
+    const { dedup } = await import(recipeFile("Avro's new defaults"));
+    const rules = { default: { key: dedup.key }, recipe: dedup, none: { ...dedup, fingerprint: false } };
+    const reader = new confluent.AvroDeserializer(registry, VALUE, {});
+    const store = memoryStore();
+    const outcomes = { handled: [] as string[], conflicts: [] as string[] };
+    const kafka = createMemoryCluster();
+    for (const [name, fingerprint, useSchemaId, cents] of [
+      ['first', before, 1, 5],
+      ['repeat', after, 1, 5],
+      ['resend', after, 2, 5],
+      ['other amount', after, 2, 6],
+    ] as const) {
+      const payments = defineTopic(topic, {
+        events: { payment: z.object({ id: z.string(), cents: z.number() }) },
+        type: false,
+        dedup: rules[fingerprint],
+        codec: { decode: (bytes) => reader.deserialize(topic, bytes) },
+      });
+      const { sendonce, seen, failures } = await reading(kafka, payments, store);
+      const writer = new confluent.AvroSerializer(registry, VALUE, { useSchemaId });
+      await sendonce.producer.send({ topic, value: await writer.serialize(topic, { id: 'a', cents }) });
+      await sendonce.idle();
+      await sendonce.close();
+      for (const failure of failures) expect(failure).toMatchObject({ code: 'CONFLICT' });
+      if (seen.length > 0) outcomes.handled.push(name);
+      if (failures.length > 0) outcomes.conflicts.push(name);
+    }
+    expect(outcomes).toEqual({ handled: ['first'], conflicts });
+  },
+);
+
 it("Avro's long, also as a logical type and in a union", async () => {
   const fields = [
     { name: 'id', type: 'long' },
@@ -158,6 +224,60 @@ it('Protobuf, with 64-bit IDs and a newer schema', async () => {
     id: id + 1n,
   });
   expect([seen, failures]).toEqual([[{ id }, { id: id + 1n }], []]);
+});
+
+/** A file whose second message has a Timestamp and an enum. Karapace gives such fields a type name but no type. */
+const paymentFile = (source: 'protoc' | 'karapace') =>
+  create(FileDescriptorProtoSchema, {
+    name: 'payment.proto',
+    syntax: 'proto3',
+    dependency: ['google/protobuf/timestamp.proto'],
+    enumType: [{ name: 'Method', value: ['CASH', 'CARD'].map((name, number) => ({ name, number })) }],
+    messageType: [
+      { name: 'Refund' },
+      {
+        name: 'Payment',
+        field: [
+          { name: 'id', number: 1, type: 9 },
+          { name: 'at', number: 2, typeName: '.google.protobuf.Timestamp', ...(source === 'protoc' && { type: 11 }) },
+          { name: 'method', number: 3, typeName: '.Method', ...(source === 'protoc' && { type: 14 }) },
+        ],
+      },
+    ],
+  });
+
+it("Protobuf on Karapace, also for a file's second message and with the schema ID in a header", async () => {
+  const type = createFileRegistry(paymentFile('protoc'), () => file_google_protobuf_timestamp).getMessage('Payment')!;
+  const schema = Buffer.from(toBinary(FileDescriptorProtoSchema, paymentFile('karapace'))).toString('base64');
+  const stored = { schemaType: 'PROTOBUF', schema };
+  const { registry } = await startRegistry([stored]);
+  const payment = z.object({ id: z.string(), at: z.object({ seconds: z.bigint() }), method: z.number() });
+  vi.stubGlobal('registry', registry).stubGlobal('PaymentSchema', type).stubGlobal('payment', payment);
+  const { payments } = await import(recipeFile('Protobuf'));
+  const { decode } = await import(recipeFile('Protobuf on Karapace'));
+  const dedup = { key: { jsonPointer: '/id' } };
+  const variant = defineTopic(topic, { events: { payment }, type: false, dedup, codec: { decode } });
+  const schemaIdSerializer = confluent.HeaderSchemaIdSerializer;
+  const writer = new confluent.ProtobufSerializer(registry, VALUE, { useLatestVersion: true, schemaIdSerializer });
+  writer.registry.add(type);
+  const events = ['ours', 'theirs'].map((id) => ({ id, at: { seconds: 1_798_000_000n }, method: 1 }));
+  const outcomesWith = async (definition: AnyTopicDefinition) => {
+    const { sendonce, seen, failures } = await reading(createMemoryCluster(), definition);
+    await sendonce.publish(payments.event('payment', events[0]));
+    for (const event of events) {
+      const headers = {};
+      await sendonce.producer.send({
+        topic,
+        value: await writer.serialize(topic, create(type, event), headers),
+        headers,
+      });
+    }
+    await sendonce.producer.send({ topic, value: '{"id":"not Protobuf"}' });
+    await sendonce.idle();
+    return [seen, failures];
+  };
+  expect(await outcomesWith(payments)).toMatchObject([[], Array(4).fill({ code: 'INVALID_VALUE' })]);
+  expect(await outcomesWith(variant)).toMatchObject([events, [{ code: 'INVALID_VALUE' }]]);
 });
 
 it.each<[string, string, Fault]>([

@@ -1,5 +1,6 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import {
@@ -68,6 +69,22 @@ async function database() {
   return { pool, url: new URL(postgres.url) };
 }
 
+function connectorSettings(name: string, url: URL) {
+  return {
+    name,
+    'connector.class': 'io.debezium.connector.postgresql.PostgresConnector',
+    'plugin.name': 'pgoutput',
+    'publication.autocreate.mode': 'filtered',
+    'database.hostname': url.hostname,
+    'database.port': url.port,
+    'database.user': url.username,
+    'database.dbname': url.pathname.slice(1),
+    'topic.prefix': name,
+    'offset.storage.file.filename': join(scratchFolder(), 'offsets'),
+    'offset.flush.interval.ms': 0,
+  };
+}
+
 it("Spring, with a long and the payload's own type", async () => {
   const { payments } = await import(
     recipeFile('Spring', 'const payment = z.object({ id: z.coerce.bigint(), type: z.string() });')
@@ -124,18 +141,8 @@ it('Debezium: a copy equals its table, and outbox events have one effect, after 
       fatalId,
     ]);
   const settings = {
-    name: 'shop',
-    'connector.class': 'io.debezium.connector.postgresql.PostgresConnector',
-    'plugin.name': 'pgoutput',
-    'publication.autocreate.mode': 'filtered',
-    'database.hostname': url.hostname,
-    'database.port': url.port,
-    'database.user': url.username,
-    'database.dbname': url.pathname.slice(1),
-    'topic.prefix': 'shop',
+    ...connectorSettings('shop', url),
     'table.include.list': 'public.accounts,public.outbox',
-    'offset.storage.file.filename': join(scratchFolder(), 'offsets'),
-    'offset.flush.interval.ms': 0,
     predicates: 'outbox',
     'predicates.outbox.type': 'org.apache.kafka.connect.transforms.predicates.TopicNameMatches',
     'predicates.outbox.pattern': 'shop.public.outbox',
@@ -167,6 +174,40 @@ it('Debezium: a copy equals its table, and outbox events have one effect, after 
   expect([effects.map(({ each }) => each), failures]).toEqual([['c9', 'd11', 'r20', 'u21'], []]);
   expect((await recordsOf('shop.public.accounts')).filter(({ value }) => value === null)).toHaveLength(22);
   expect((await recordsOf(payments.name)).length).toBeGreaterThan(3);
+});
+
+it("Debezium: an unchanged long text needs REPLICA IDENTITY FULL, and an incremental snapshot's rows repeat", async () => {
+  const { pool, url } = await database();
+  await pool.query(`CREATE TABLE accounts (id int PRIMARY KEY, balance int, notes text);
+    CREATE TABLE signals (id text PRIMARY KEY, type text, data text);
+    INSERT INTO accounts SELECT 1, 0, string_agg(md5(n::text), '') FROM generate_series(1, 500) n`);
+  const [{ notes }] = (await pool.query('TABLE accounts')).rows;
+  // The recipe's topic name is taken by the test above.
+  const recipe = recipeFile("Debezium's changes", 'const account = z.object({ id: z.number(), notes: z.string() });');
+  writeFileSync(recipe, readFileSync(recipe, 'utf8').replace('shop.', 'crm.'));
+  const { accounts } = await import(recipe);
+  const { sendonce, seen, failures } = await reading({ brokers: kafka.bootstrap }, accounts);
+  await sendonce.ensureTopics({ 'crm.public.signals': {} });
+  const handled = (count: number) => until(() => expect(seen.length + failures.length).toBe(count));
+  java('debezium', { ...connectorSettings('crm', url), 'signal.data.collection': 'public.signals' });
+  await handled(1);
+  await pool.query('UPDATE accounts SET balance = 1');
+  await handled(2);
+  await pool.query('ALTER TABLE accounts REPLICA IDENTITY FULL; UPDATE accounts SET balance = 2');
+  await pool.query(`INSERT INTO signals VALUES ('1', 'execute-snapshot', '{"data-collections":["public.accounts"]}')`);
+  await handled(4);
+  for (const { key, value } of await recordsOf(accounts.name))
+    await sendonce.producer.send({ topic: accounts.name, key, value });
+  await sendonce.idle();
+  const change = (type: string, text: string = notes) => ({ type, after: { id: 1, notes: text } });
+  expect(failures).toEqual([]);
+  expect(seen).toEqual([
+    change('r'),
+    change('u', '__debezium_unavailable_value'),
+    change('u'),
+    change('r'),
+    change('r'),
+  ]);
 });
 
 it('the relay puts each key in the same partition as librdkafka', async () => {

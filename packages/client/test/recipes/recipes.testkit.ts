@@ -29,7 +29,7 @@ export function recipeFile(heading: string, setup = ''): string {
 }
 
 /** A client that collects the topic's events, and the errors of those that fail. */
-export async function reading(kafka: object, topic: AnyTopicDefinition) {
+export async function reading(kafka: object, topic: AnyTopicDefinition, store = memoryStore()) {
   const sendonce = await createClient({ kafka, logger() {} });
   onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
   await sendonce.ensureTopics({ [topic.name]: {} });
@@ -38,7 +38,7 @@ export async function reading(kafka: object, topic: AnyTopicDefinition) {
   const consumer = await sendonce.consume({
     groupId: topic.name,
     topics: [topic],
-    dedup: { store: memoryStore() },
+    dedup: { store },
     handle: ({ value }) => void seen.push(value),
     onFailure({ error }) {
       failures.push(error);
