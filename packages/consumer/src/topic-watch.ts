@@ -1,4 +1,4 @@
-import { SendonceError, within } from '@sendonce/kafka-protocol/common';
+import { lossAdvice, SendonceError, within } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from './cluster/cluster-view.ts';
 import type { Membership } from './group/membership.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
@@ -154,7 +154,7 @@ export class TopicWatch {
     observer.event({ type: 'cluster-changed', from, to });
     errors.happened(
       clusterSource,
-      `The brokers now belong to cluster ${to} instead of ${from}. The consumer joins its group there, and continues at that group's offsets or else at the beginning of each topic. Unhandled messages of the old cluster are not read. If this is unexpected, check the broker addresses.`,
+      `The brokers now belong to cluster ${to} instead of ${from}. The consumer joins its group there, and continues at that group's offsets or else at the beginning of each topic. Unhandled messages of the old cluster are not read. If this is unexpected, check the broker addresses. ${lossAdvice}`,
       'SENDONCE_CLUSTER_CHANGED',
     );
   }

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { lossAdvice, SendonceError } from '@sendonce/kafka-protocol/common';
 import { sourceOf } from '../observe/error-sources.ts';
 import { limitedTo } from '../partition/commit-metadata.ts';
 import type { Position } from '../partition/leader-epochs.ts';
@@ -31,7 +31,7 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
       ? `The log of ${name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new.`
       : `Messages of ${name} from offset ${handling.handledTo} were deleted before they were handled; the next available offset is ${to}.`;
     if (to !== from && onRemovedMessages === 'block') {
-      const advice = 'Call seek() to choose where to continue.';
+      const advice = `Call seek() to choose where to continue. ${lossAdvice}`;
       errors.failed(sourceOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
       continue;
     }
@@ -39,7 +39,8 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
       const moved = { topic: partition.topic, partition: partition.partition, from: BigInt(from), to: BigInt(to) };
       if (isOutOfRange) observer.event({ type: 'messages-missed', ...moved });
       if (isTruncated) observer.event({ type: 'log-truncated', ...moved });
-      errors.happened(sourceOf(partition), what, isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED');
+      const code = isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED';
+      errors.happened(sourceOf(partition), `${what} ${lossAdvice}`, code);
     }
     if (isTruncated && commits.reading !== null) recordMoveBack(commits.reading, to, from, runtime);
     const held = handling.lanes?.heldKeys((offset) => fetching.epochs.before(offset)) ?? null;

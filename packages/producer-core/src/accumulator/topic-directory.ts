@@ -1,5 +1,5 @@
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
-import { type AnyErrorCode, inOneLine, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { type AnyErrorCode, inOneLine, lossAdvice, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
   maxPartitions,
@@ -100,7 +100,7 @@ export class TopicDirectory implements MetadataListener {
     this.#deferred.add(() => {
       this.#observer.event({ type: 'cluster-changed', from, to });
       this.#observer.warn(
-        `The cluster ID changed from ${inOneLine(from, 100)} to ${inOneLine(to, 100)}: previously acknowledged records are in the former cluster. Pending records go to the new one, and an open transaction is aborted.`,
+        `The cluster ID changed from ${inOneLine(from, 100)} to ${inOneLine(to, 100)}: previously acknowledged records are in the former cluster. Pending records go to the new one, and an open transaction is aborted. ${lossAdvice}`,
         'SENDONCE_CLUSTER_CHANGED',
       );
     });
@@ -238,7 +238,7 @@ export class TopicDirectory implements MetadataListener {
     this.#deferred.add(() => {
       this.#observer.event({ type: 'topic-recreated', topic: topic.name, topicId });
       this.#observer.warn(
-        `Topic ${topic.name} was deleted and recreated, so previously acknowledged records are gone. Pending records go to the new topic.`,
+        `Topic ${topic.name} was deleted and recreated, so previously acknowledged records are gone. Pending records go to the new topic. ${lossAdvice}`,
         'SENDONCE_TOPIC_RECREATED',
         { topic: topic.name },
       );

@@ -1,3 +1,4 @@
+import { lossAdvice } from '@sendonce/kafka-protocol/common';
 import type { BumpReport } from '../partition/decision.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';
@@ -55,7 +56,7 @@ export function reportDataLoss(
     if (!isFresh) return;
     observer.warn(
       `Partition ${topic.name}-${index} has lost records that it acknowledged to this producer (${trigger}). ` +
-        'Check for an unclean leader election or log truncation.',
+        `Check for an unclean leader election or log truncation. ${lossAdvice}`,
       'SENDONCE_DATA_LOSS_SUSPECTED',
       { topic: topic.name, partition: index },
     );
