@@ -1,0 +1,144 @@
+/**
+ * Decides which kept events Kafka lacks, and what speaks against resending each. Kafka does not say why a record is absent: a loss looks
+ * like a purge, a recreated topic or the wrong cluster. So every explanation that the evidence leaves open becomes a doubt.
+ */
+import { clockMarginMs, type KeptId, type OutboxEvent, type TopicEvidence } from './evidence.ts';
+import { fingerprintOf } from './fingerprints.ts';
+
+/** The reasons for which a missing event is resent only with `--accept`. */
+export const doubts = {
+  overtaken: 'Kafka has a later event of the same record key, so these would arrive out of order.',
+  expired: 'Retention or a purge may have removed these.',
+  deleted: 'Their topic is missing or has nothing older, so it may have been deleted on purpose.',
+  compacted: 'Their topic is or may be compacted, and another producer may have written a newer value.',
+  'no-key': 'These have no idempotency key, so a consumer that has read them would handle them again.',
+  renamed: 'A topic named ALIAS.TOPIC may be a mirror that has them. If so, add --mirror ALIAS.',
+  renumbered: 'The outbox’s ID sequence was reset, so the order of events is unknown.',
+  'none-found': 'Kafka has none of the events. Check that this is the right cluster.',
+} as const;
+export type Doubt = keyof typeof doubts;
+export const doubtNames = Object.keys(doubts) as readonly Doubt[];
+
+export interface Missing extends KeptId {
+  readonly doubts: readonly Doubt[];
+}
+
+/** It holds no keys, so that millions fit in memory. */
+interface Absent extends KeptId {
+  readonly topic: TopicEvidence;
+  readonly mayBeExpired: boolean;
+  readonly lacksKey: boolean;
+  /** The absent event of the same record key just before this one. */
+  readonly previous: Absent | undefined;
+  isOvertaken: boolean;
+  isSuperseded: boolean;
+}
+
+export class Comparison {
+  checked = 0;
+  waiting = 0;
+  readonly #topics: ReadonlyMap<string, TopicEvidence>;
+  readonly #lastAssignedId: number;
+  readonly #absent: Absent[] = [];
+  /** The latest event of each record key, if that event is absent. */
+  readonly #latest = new Map<number, Absent>();
+  /** When each topic's first present event was sent. */
+  readonly #firstPresentUs = new Map<TopicEvidence, number>();
+  #previousId: number | null = null;
+  #isRenumbered = false;
+
+  constructor(topics: readonly TopicEvidence[], lastAssignedId: number) {
+    this.#topics = new Map(topics.map((topic) => [topic.name, topic]));
+    this.#lastAssignedId = lastAssignedId;
+  }
+
+  get absent(): number {
+    return this.#absent.length;
+  }
+
+  /** Takes the events in the order of their IDs. */
+  add(event: OutboxEvent): void {
+    const { id, sentAtUs } = event;
+    this.#isRenumbered ||= id === this.#previousId || id > this.#lastAssignedId;
+    this.#previousId = id;
+    if (sentAtUs === null) this.waiting++;
+    const topic = this.#topics.get(event.topic);
+    if (topic === undefined) return;
+    if (sentAtUs === null) {
+      // A relay may have sent the event, and not yet deleted its row.
+      if (topic.records.has(event)) this.#overtake(event, topic);
+    } else if (sentAtUs > topic.lastSentAtUs || event.earliestMs < topic.earliestMs) {
+      // The event was kept after the command had started, so its record may lie outside what was read.
+      this.#overtake(event, topic);
+    } else this.#check(event, sentAtUs, topic);
+  }
+
+  /** Yields the absent events, except those that a later one has replaced in a compacted topic. */
+  *missing(): Generator<Missing> {
+    const isNoneFound = this.#firstPresentUs.size === 0;
+    for (const { id, sentAtUs, topic, mayBeExpired, lacksKey, isOvertaken, isSuperseded } of this.#absent) {
+      if (isSuperseded && !this.#isRenumbered) continue;
+      const precedesTopic = !topic.hasOlderRecords && sentAtUs < (this.#firstPresentUs.get(topic) ?? Infinity);
+      const applies: Record<Doubt, boolean> = {
+        overtaken: isOvertaken,
+        expired: mayBeExpired,
+        // Where another doubt explains why the topic has nothing older, one flag is enough.
+        deleted: topic.exists ? precedesTopic && !isNoneFound && !mayBeExpired : !topic.mayBeRenamed,
+        compacted: topic.isCompacted !== false,
+        'no-key': lacksKey,
+        renamed: topic.mayBeRenamed,
+        renumbered: this.#isRenumbered,
+        'none-found': isNoneFound,
+      };
+      yield { id, sentAtUs, doubts: doubtNames.filter((name) => applies[name]) };
+    }
+  }
+
+  #check(event: OutboxEvent, sentAtUs: number, topic: TopicEvidence): void {
+    this.checked++;
+    if (topic.records.has(event)) {
+      this.#firstPresentUs.set(topic, Math.min(sentAtUs, this.#firstPresentUs.get(topic) ?? Infinity));
+      this.#overtake(event, topic);
+      return;
+    }
+    const key = recordKeyOf(event, topic);
+    const previous = key === null ? undefined : this.#latest.get(key);
+    // An absent event replaces the previous one too, since it may be a tombstone that Kafka has removed after its work.
+    if (previous && topic.isCompacted) previous.isSuperseded = true;
+    const absent: Absent = {
+      id: event.id,
+      sentAtUs,
+      topic,
+      mayBeExpired: mayBeExpired(event, topic),
+      lacksKey: event.idempotencyKey === null,
+      previous,
+      isOvertaken: false,
+      isSuperseded: false,
+    };
+    this.#absent.push(absent);
+    if (key !== null) this.#latest.set(key, absent);
+  }
+
+  #overtake(event: OutboxEvent, topic: TopicEvidence): void {
+    const key = this.#latest.size === 0 ? null : recordKeyOf(event, topic);
+    if (key === null) return;
+    for (let earlier = this.#latest.get(key); earlier; earlier = earlier.previous) {
+      earlier.isOvertaken = true;
+      earlier.isSuperseded = topic.isCompacted === true;
+    }
+    this.#latest.delete(key);
+  }
+}
+
+/** Compaction replaces a record only within its partition. */
+function recordKeyOf({ key, partition }: OutboxEvent, { name, isCompacted }: TopicEvidence): number | null {
+  return key && fingerprintOf(`${name} ${isCompacted ? partition : null} ${key.toString('base64')}`);
+}
+
+/** The partitioner and the number of partitions at the time are unknown, so an event that names no partition may have been in any. */
+function mayBeExpired({ partition, earliestMs }: OutboxEvent, { cuts, maxBackdatedMs }: TopicEvidence): boolean {
+  return cuts.some(
+    (cut) =>
+      (partition ?? cut.partition) === cut.partition && earliestMs <= cut.firstMs + maxBackdatedMs + clockMarginMs,
+  );
+}
