@@ -110,6 +110,21 @@ test('relay publishes with the module’s producer options, although the service
   expect(await relay).toMatchObject({ code: 0 });
 });
 
+test('with kafka: false in the module, migrate needs no brokers, and relay takes them from KAFKA_BROKERS', async () => {
+  const { cluster, brokers } = await startCluster();
+  const { url, pool } = await createDatabase(postgres, 'serverless');
+  const file = exporting(`{ kafka: false, postgres: ${poolOf(url)} }`);
+  expect(await sendonce(['migrate', '--config', file])).toMatchObject({ code: 0 });
+  await using service = await createClient({ kafka: false, postgres: pool, migrate: false, logger });
+  await service.publish({ topic: 'orders', value: 'placed' });
+  const stop = new AbortController();
+  const relay = sendonce(['relay', '--config', file], { KAFKA_BROKERS: brokers }, stop.signal);
+  await service.idle();
+  stop.abort();
+  expect(await relay).toMatchObject({ code: 0 });
+  expect(cluster.records('orders')).toHaveLength(1);
+});
+
 test('the command exits although a TypeScript module holds a connection, and keeps its own type parsers', async () => {
   const { cluster, brokers } = await startCluster();
   const { url, pool } = await createDatabase(postgres, 'held');

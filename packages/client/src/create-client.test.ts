@@ -2,7 +2,7 @@ import type { Pool, PoolClient } from 'pg';
 import type { RedisClientType } from 'redis';
 import type { DataSource } from 'typeorm';
 import { expectTypeOf, it } from 'vitest';
-import { type Client, createClient, joined } from './index.ts';
+import { type Client, type ClientOptions, createClient, joined } from './index.ts';
 
 it('a joined pool or data source gives a typed client without a cast', () => {
   const ofPool = (pool: Pool) => createClient({ postgres: joined(pool) });
@@ -16,6 +16,20 @@ it('the options that a program derives from createClient take node-redis, and ha
   expectTypeOf<{ redis: RedisClientType }>().toExtend<Options>();
   expectTypeOf<{ redis: string }>().not.toExtend<Options>();
   expectTypeOf((options: Options) => options.redis?.call('PING')).toBeFunction();
+});
+
+it('createClient takes kafka: false, but the types from which programs read the option exclude it', () => {
+  const start = (postgres: Pool, isFunction: boolean) =>
+    createClient({ postgres, kafka: isFunction ? false : { brokers: 'localhost:9092' } });
+  const ofAnnotated = (options: ClientOptions<Pool, undefined, string, false>) => createClient(options);
+  expectTypeOf(start).returns.resolves.toEqualTypeOf<Client<PoolClient>>();
+  expectTypeOf(ofAnnotated).returns.resolves.toEqualTypeOf<Client<PoolClient>>();
+  type Read = ClientOptions | NonNullable<Parameters<typeof createClient | typeof createClient<Pool>>[0]>;
+  expectTypeOf<Read['kafka']>().toExtend<object | undefined>();
+  // @ts-expect-error A misspelled setting is refused.
+  expectTypeOf(() => createClient({ kafka: { brokers: 'localhost:9092', clientID: 'a' } })).toBeFunction();
+  // @ts-expect-error Only `false` is a flag.
+  expectTypeOf(() => createClient({ kafka: true })).toBeFunction();
 });
 
 it('createClient infers its database also when it is passed as a callback', () => {

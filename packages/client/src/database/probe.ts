@@ -20,6 +20,8 @@ export class Probe {
   #reason: string | null = null;
   #stop: (() => void) | null = null;
   #isClosed = false;
+  /** Starts the next check if it is due. It is `null` while a check runs, and if the checks are periodic. */
+  #onDemand: (() => void) | null = null;
 
   constructor(name: string, check: () => Promise<unknown>, isConnected: () => boolean = () => false) {
     this.#name = name;
@@ -28,11 +30,29 @@ export class Probe {
   }
 
   health(): DatabaseHealth {
+    if (!this.#isClosed) this.#onDemand?.();
     return { isAvailable: this.#reason === null, reason: this.#reason };
   }
 
   /** Starts the periodic checks. Resolves when the first has ended or timed out, and never rejects. */
-  async start(runtime: Runtime): Promise<void> {
+  start(runtime: Runtime): Promise<void> {
+    return this.#checkOnce(runtime, () => this.#schedule(runtime, intervalMs, () => void this.start(runtime)));
+  }
+
+  /** Like {@link start}, but leaves no timer: `health()` starts each further check, and a later call shows its result. */
+  startOnDemand(runtime: Runtime, untraced: <T>(work: () => T) => T): Promise<void> {
+    this.#onDemand = null;
+    const awaitDemand = (): void => {
+      const dueAtMs = runtime.monotonicMs() + intervalMs;
+      this.#stop?.();
+      this.#onDemand = () => {
+        if (runtime.monotonicMs() >= dueAtMs) void this.startOnDemand(runtime, untraced);
+      };
+    };
+    return untraced(() => this.#checkOnce(runtime, awaitDemand));
+  }
+
+  async #checkOnce(runtime: Runtime, planNext: () => void): Promise<void> {
     const checking = this.#check().then(
       () => null,
       (error: unknown) => `${this.#name} is unavailable: ${reasonOf(error)}`,
@@ -47,7 +67,7 @@ export class Probe {
     // The next check is scheduled only when this one has ended, or checks would queue up in the pool during an outage.
     void checking.then((late) => {
       this.#reason = late;
-      this.#schedule(runtime, intervalMs, () => void this.start(runtime));
+      planNext();
     });
   }
 
