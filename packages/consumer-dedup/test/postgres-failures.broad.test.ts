@@ -549,19 +549,19 @@ describe('the durability of Postgres commits', () => {
       await createDeduplicator({ store: postgresStore({ pool }), namespace: 'n', logger }).ready();
       return warnings;
     };
-    const follower = async () => {
+    const follower = async (replication: 'database' | 'true') => {
       const options: pg.ClientConfig & { replication: string } = {
         connectionString: service.url,
-        replication: 'database',
+        replication,
       };
       const client = new pg.Client(options);
       await client.connect();
       return client;
     };
-    const reader = await follower();
+    const reader = await follower('database');
     await reader.query('CREATE_REPLICATION_SLOT reader TEMPORARY LOGICAL test_decoding');
     expect(await warningsAtStart()).toEqual([]);
-    const replica = await follower();
+    const replica = await follower('true');
     expect(await warningsAtStart()).toEqual([expect.stringMatching(/synchronous_standby_names is empty/)]);
     await replica.end();
     await reader.end();

@@ -15,6 +15,7 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => db.close());
 
+const lastMigration = migrations.at(-1)!.version;
 const shipped = join(import.meta.dirname, '..', '..', 'migrations');
 const fileOf = (version: number): string => join(shipped, 'postgres', `${String(version).padStart(3, '0')}.sql`);
 const run = async (version: number, table: string): Promise<unknown> =>
@@ -44,7 +45,7 @@ it('the shipped SQL files match what ensureSchema() runs for the default table, 
     expect(version).toBe(index + 2);
     await expect(sql(tableNames())).toMatchFileSnapshot(fileOf(version));
   }
-  expect((await readdir(join(shipped, 'postgres'))).length).toBeLessThanOrEqual(schemaVersion);
+  expect((await readdir(join(shipped, 'postgres'))).length).toBeLessThanOrEqual(lastMigration);
 });
 
 it.each([
@@ -55,12 +56,13 @@ it.each([
   for (const version of before) await run(version, table);
   await pgliteStore({ db, table }).ensureSchema();
   await pgliteStore({ db, table }).ensureSchema();
-  const applied = migrations.map(({ version }) => version);
+  const applied = migrations.filter(({ isUnrecorded }) => !isUnrecorded).map(({ version }) => version);
+  for (const epoch of tableNames(table).epochs) expect((await db.query(`TABLE ${epoch}`)).fields).toHaveLength(1);
   expect(await versionsOf(table)).toEqual(before[0] === 1 ? [1, ...applied] : applied);
 });
 
 it('the numbered migration files can be applied one by one, up to the current schema version', async () => {
-  for (let version = 1; version <= schemaVersion; version++) await run(version, 'stepwise');
+  for (let version = 1; version <= lastMigration; version++) await run(version, 'stepwise');
   expect((await versionsOf('stepwise')).at(-1)).toBe(schemaVersion);
 });
 

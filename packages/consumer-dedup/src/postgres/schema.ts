@@ -6,11 +6,14 @@ import { migration4 } from './migration-4.ts';
 import { migration5 } from './migration-5.ts';
 import { migration6 } from './migration-6.ts';
 import { migration7 } from './migration-7.ts';
+import { migration8 } from './migration-8.ts';
 import { trustedOnly } from './migration-sql.ts';
 import type { TableNames } from './names.ts';
 
 export interface Migration {
   readonly version: number;
+  /** Whether the migration leaves the schema version as it is, because it adds no row to the versions table. */
+  readonly isUnrecorded?: boolean;
   sql(names: TableNames): string;
 }
 
@@ -25,12 +28,13 @@ export const migrations: readonly Migration[] = [
   recorded(5, migration5),
   recorded(6, migration6),
   recorded(7, migration7),
+  { version: 8, sql: migration8, isUnrecorded: true },
 ];
 
 /** The oldest schema version that this release works with, although more slowly and without detecting groups that share a namespace. */
 export const requiredVersion = 3;
 /** The latest schema version that this release can install. It also works with tables of later versions. */
-export const schemaVersion: number = migrations.at(-1)!.version;
+export const schemaVersion: number = migrations.findLast(({ isUnrecorded }) => !isUnrecorded)!.version;
 
 /** Brings an empty database, or one of any earlier release, to {@link schemaVersion}. For PostgreSQL 13 and later. */
 export function schemaSql(names: TableNames): string {

@@ -18,13 +18,22 @@ export function selectSetup({ state }: TableNames, { earlier, later }: Clocks): 
   ${inMs(`${later} - ${earlier}`)} AS clocks_differ_ms,
   current_setting('synchronous_standby_names') = '' AND has_function_privilege('pg_stat_get_wal_senders()', 'EXECUTE')
     AND has_table_privilege('pg_replication_slots', 'SELECT')
-    AND has_function_privilege('pg_get_replication_slots()', 'EXECUTE') AS may_find_late_replicas
+    AND has_function_privilege('pg_get_replication_slots()', 'EXECUTE') AS may_find_late_replicas,
+  has_function_privilege('pg_stat_get_activity(integer)', 'EXECUTE') AS may_read_activity
 FROM ${state}`;
 }
 
-/** Finds a row for each replica. It asks only whether they exist, because an unprivileged role cannot see their state. */
-export const selectReplicas = `SELECT 1 FROM pg_stat_get_wal_senders() AS sender
-WHERE NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = sender.pid AND slot_type = 'logical')`;
+/**
+ * Returns a query that finds a row for each replica. It asks only whether they exist, because an unprivileged role cannot see their state.
+ * A logical reader, such as Debezium, connects to a database, and a standby to none. The reader's slot is a weaker sign, because it is not
+ * active during a snapshot.
+ */
+export function selectReplicas(mayReadActivity: boolean): string {
+  const isPhysical = mayReadActivity
+    ? 'EXISTS (SELECT FROM pg_stat_get_activity(sender.pid) WHERE datid IS NULL)'
+    : "NOT EXISTS (SELECT FROM pg_replication_slots WHERE active_pid = sender.pid AND slot_type = 'logical')";
+  return `SELECT 1 FROM pg_stat_get_wal_senders() AS sender WHERE ${isPhysical}`;
+}
 
 /** Throws for a setup that cannot work, and returns warnings about weakened guarantees. */
 export function checkSetup(row: Row | undefined, { state }: TableNames, hasLateReplicas: boolean): readonly string[] {
