@@ -4,12 +4,14 @@ import { postgresChecks, redisChecks } from './database-checks.ts';
 import type { Finding } from './finding.ts';
 import { internalTopicsCheck } from './internal-topic-checks.ts';
 import { producerChecks } from './producer-checks.ts';
+import { publicationsCheck } from './publication-checks.ts';
 import { writeCachingCheck } from './replication-checks.ts';
 import { topicChecks } from './topic-checks.ts';
 
 const checks: readonly string[] = [
   ...[...connectionChecks, internalTopicsCheck, 'kafka.topics', ...topicChecks, writeCachingCheck, ...producerChecks],
-  ...['postgres', 'postgres.connection', ...postgresChecks, 'redis', 'redis.connection', ...redisChecks],
+  ...['postgres', 'postgres.connection', ...postgresChecks, publicationsCheck],
+  ...['redis', 'redis.connection', ...redisChecks],
 ];
 
 /** @throws {ConfigError} for a name that no check has, which would otherwise accept nothing without a word. */

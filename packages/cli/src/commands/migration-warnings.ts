@@ -1,0 +1,16 @@
+import { findTablesWithoutColumns, warnOfPublishedTables } from '@sendonce/client/tables';
+import type { Pool } from 'pg';
+import { assessColumns } from '../doctor/publication-checks.ts';
+
+/** Runs `migrate`, and returns warnings about the tools that copy the database. */
+export async function migrationWarnings(
+  pool: Pool,
+  parts: readonly { readonly table: string }[],
+  migrate: () => Promise<void>,
+): Promise<string[]> {
+  const prefixes = parts.map(({ table }) => table);
+  const warnings: string[] = [];
+  await warnOfPublishedTables(pool, prefixes, (message) => warnings.push(message), migrate);
+  const aboutColumns = assessColumns(await findTablesWithoutColumns(pool, prefixes));
+  return [...warnings, ...aboutColumns.map(({ message, remedy }) => `${message} ${remedy}`)];
+}
