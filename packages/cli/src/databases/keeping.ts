@@ -12,14 +12,13 @@ export const keepingPrivileges = (table: string): Privileges => [
   ['TABLE', sentStatementsOf(table).table, 'SELECT, DELETE'],
 ];
 
-/** Sets for how long sent events are kept, unless `check` is set. Without `keepSent`, it repairs what the database has. */
-export async function migrateKeeping(
-  pool: Pool,
-  table: string,
-  { check, keepSent }: { readonly check?: boolean; readonly keepSent?: number },
-): Promise<KeepingVerdict | null> {
-  const before = await readKeeping(pool, table);
-  if (check || (keepSent === undefined && before.keptMs === 0)) return judgeKeeping(before, keepSent);
-  await pool.query(sentStatementsOf(table).keepFor(keepSent ?? before.keptMs));
-  return judgeKeeping(await readKeeping(pool, table), keepSent);
+/** Compares how the database keeps sent events with `wantedMs`, if that is given. */
+export async function inspectKeeping(pool: Pool, table: string, wantedMs?: number): Promise<KeepingVerdict | null> {
+  return judgeKeeping(await readKeeping(pool, table), wantedMs);
+}
+
+/** Sets for how long sent events are kept. Without `wantedMs`, it repairs what the database has. */
+export async function migrateKeeping(pool: Pool, table: string, wantedMs?: number): Promise<void> {
+  const { keptMs } = await readKeeping(pool, table);
+  if (wantedMs !== undefined || keptMs > 0) await pool.query(sentStatementsOf(table).keepFor(wantedMs ?? keptMs));
 }
