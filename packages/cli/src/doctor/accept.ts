@@ -1,6 +1,6 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { connectionChecks } from './connection-checks.ts';
-import { postgresChecks, redisChecks } from './database-checks.ts';
+import { keptEventsCheck, postgresChecks, redisChecks } from './database-checks.ts';
 import type { Finding } from './finding.ts';
 import { internalTopicsCheck } from './internal-topic-checks.ts';
 import { producerChecks } from './producer-checks.ts';
@@ -10,7 +10,7 @@ import { topicChecks } from './topic-checks.ts';
 
 const checks: readonly string[] = [
   ...[...connectionChecks, internalTopicsCheck, 'kafka.topics', ...topicChecks, writeCachingCheck, ...producerChecks],
-  ...['postgres', 'postgres.connection', ...postgresChecks, publicationsCheck],
+  ...['postgres', 'postgres.connection', ...postgresChecks, keptEventsCheck, publicationsCheck],
   ...['redis', 'redis.connection', ...redisChecks],
 ];
 
