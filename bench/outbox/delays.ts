@@ -12,15 +12,12 @@ import { createProducer } from '@sendonce/producer-core';
 import { startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import pg from 'pg';
+import { countsOf } from './measuring.ts';
 
 const { values } = parseArgs({
   options: { due: { type: 'string', default: '100000' }, pending: { type: 'string', default: '1000000' } },
 });
-const [due, pending] = (['due', 'pending'] as const).map((name) => {
-  const count = Number(values[name]);
-  if (Number.isSafeInteger(count) && count > 0) return count;
-  throw new RangeError(`--${name} must be a positive integer, not ${values[name]}.`);
-}) as [number, number];
+const { due, pending } = countsOf(values, ['due', 'pending']);
 const idleMs = 10_000;
 
 await using postgres = await startPostgres({

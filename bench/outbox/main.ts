@@ -8,6 +8,7 @@ import { parseArgs } from 'node:util';
 import { startKafka } from '@sendonce/test-services';
 import { startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
+import { countsOf, drainRate, quantile } from './measuring.ts';
 import { bareLoop, type Subject, sendonce, transactionalOutbox } from './subjects.ts';
 
 const { values } = parseArgs({
@@ -21,11 +22,7 @@ const { values } = parseArgs({
     peer: { type: 'boolean', default: true },
   },
 });
-const [backlog, keys, rounds, commits] = (['backlog', 'keys', 'rounds', 'commits'] as const).map((name) => {
-  const count = Number(values[name]);
-  if (Number.isSafeInteger(count) && count > 0) return count;
-  throw new RangeError(`--${name} must be a positive integer, not ${values[name]}.`);
-}) as [number, number, number, number];
+const { backlog, keys, rounds, commits } = countsOf(values, ['backlog', 'keys', 'rounds', 'commits']);
 /** The peer's polling scans its whole backlog for every batch, so it gets a small one, which favours it. */
 const peerBacklog = Math.min(backlog, 1_000);
 
@@ -49,24 +46,9 @@ const peers = values.peer
   ? [transactionalOutbox(services, 'polling'), transactionalOutbox(services, 'replication')]
   : [];
 
-const quantile = (samples: readonly number[], share: number): number =>
-  samples.toSorted((a, b) => a - b)[Math.floor(samples.length * share)]!;
-
-/** Records per second, from the first acknowledgement to the last, so that no relay's start-up counts. */
 async function drain(subject: Subject, rows: number): Promise<number> {
-  console.error(`${subject.name}: ${rows} rows`);
   await subject.prepare(rows);
-  const done = Promise.withResolvers<number>();
-  let left = rows;
-  let first: { readonly atMs: number; readonly left: number } | undefined;
-  const stop = await subject.start((records) => {
-    first ??= { atMs: performance.now(), left: rows - records };
-    left -= records;
-    if (left <= 0) done.resolve(performance.now());
-  });
-  const endMs = await done.promise;
-  await stop();
-  return (first!.left / (endMs - first!.atMs)) * 1_000;
+  return drainRate(subject, rows);
 }
 
 /** Milliseconds from sending COMMIT to Kafka's acknowledgement, for one record at a time at about ten commits a second. */

@@ -44,9 +44,10 @@ function sendonceProducer({ brokers }: Services, onAcknowledged: (records: numbe
 
 export function sendonce(
   services: Services,
+  keepSentMs?: number,
 ): Subject & { addMany(client: pg.PoolClient, records: number): Promise<void> } {
   const { pool, topic, keys } = services;
-  const outbox = createOutbox({ pool, table: 'sendonce.outbox' });
+  const outbox = createOutbox({ pool, table: 'sendonce.outbox', keepSentMs });
   // As in another instance, whose `add` does not wake the relay.
   const writer = createOutbox({ pool, table: 'sendonce.outbox' });
   return {
