@@ -1,5 +1,6 @@
 import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join, posix } from 'node:path';
+import { assertLoads } from '../bundle-checks.ts';
 import { commonjsDeclarations } from '../bundle-commonjs.ts';
 import { entryPointsOf, readManifest, repositoryRoot, sdkWorkspaces, type Workspace } from '../workspaces.ts';
 import { bundleSdk } from './bundle-sdk.ts';
@@ -66,3 +67,7 @@ for (const [name, module] of Object.entries(entryPoints)) {
 const targets = JSON.stringify(readManifest(repositoryRoot).exports?.['./*']).replaceAll('./dist/', './');
 const exports = { './*': JSON.parse(targets) as object };
 write('package.json', JSON.stringify({ name: 'sendonce', type: 'module', exports, imports }));
+
+// A folder outside the repository has no dependencies yet.
+if (process.argv[2] === undefined)
+  assertLoads(Object.keys(entryPoints).flatMap((name) => [join(sdk, `${name}.js`), join(sdk, `${name}.cjs`)]));

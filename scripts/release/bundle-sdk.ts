@@ -1,5 +1,6 @@
-import { isAbsolute, join } from 'node:path';
+import { join } from 'node:path';
 import { type OutputOptions, type PreRenderedChunk, rolldown } from 'rolldown';
+import { externalExcept } from '../bundle-checks.ts';
 import { commonjsOutput } from '../bundle-commonjs.ts';
 import { repositoryRoot } from '../workspaces.ts';
 
@@ -14,7 +15,7 @@ async function bundle(inputs: Inputs, included: RegExp, output: OutputOptions): 
     cwd: repositoryRoot,
     input: Object.fromEntries(Object.entries(inputs).map(([name, file]) => [name, join(repositoryRoot, file)])),
     platform: 'node',
-    external: (id) => !isAbsolute(id) && !included.test(id),
+    external: externalExcept(included),
     preserveEntrySignatures: 'strict',
     checks: { emptyImportMeta: false },
   });
