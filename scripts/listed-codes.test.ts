@@ -26,7 +26,8 @@ function expectToCompile(config: string, lines: readonly string[]): void {
   const project = { extends: join(repositoryRoot, config), include: ['program.ts'] };
   writeFileSync(join(scratch.path, 'tsconfig.json'), JSON.stringify(project));
   writeFileSync(join(scratch.path, 'program.ts'), [prelude, ...lines].join('\n'));
-  const { status, stdout } = spawnSync('tsc', ['-p', scratch.path, '--noEmit'], { encoding: 'utf8' });
+  const tsc = join(repositoryRoot, 'node_modules/typescript/bin/tsc');
+  const { status, stdout } = spawnSync(process.execPath, [tsc, '-p', scratch.path, '--noEmit'], { encoding: 'utf8' });
   expect({ status, stdout }).toEqual({ status: 0, stdout: '' });
 }
 

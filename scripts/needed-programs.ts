@@ -3,10 +3,10 @@
  * if it starts that program, or if test code that it imports does.
  */
 import { readFileSync } from 'node:fs';
-import { dirname, join, relative } from 'node:path';
+import { dirname, join } from 'node:path';
 import { type Program, programs } from '@sendonce/test-services/programs';
 import { importsOf } from './boundaries/imports.ts';
-import { repositoryRoot } from './workspaces.ts';
+import { repositoryPath } from './workspaces.ts';
 
 const testCode = /(\.testkit|\/test\/.*)\.ts$/;
 const kafka = [programs.java, programs.maven];
@@ -32,7 +32,7 @@ export function programsNeededBy(testFile: string, env: NodeJS.ProcessEnv): Prog
       if (call.test(source) && !env[variable]) for (const program of needs) needed.add(program);
     for (const { specifier } of importsOf(file, source)) {
       const imported = join(dirname(file), specifier);
-      if (specifier.startsWith('.') && testCode.test(relative(repositoryRoot, imported))) files.add(imported);
+      if (specifier.startsWith('.') && testCode.test(repositoryPath(imported))) files.add(imported);
     }
   }
   return [...needed];

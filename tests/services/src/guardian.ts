@@ -23,6 +23,7 @@ for file in "$1"/*.pid; do [ -f "$file" ] && kill -9 "$(cat "$file")" 2> /dev/nu
 for try in 1 2 3 4 5; do rm -rf "$1" 2> /dev/null && break; sleep 0.2; done`;
 
 export function startGuardian(folder: string): Guardian {
+  if (process.platform === 'win32') throw new Error('Servers are not started on Windows, which has no sh. Use WSL.');
   const shell = spawn('sh', ['-c', script, 'guardian', folder], {
     detached: true,
     stdio: ['pipe', 'ignore', 'ignore'],

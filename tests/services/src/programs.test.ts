@@ -36,7 +36,8 @@ function addApt(...offered: readonly string[]): void {
 
 const asUser = (id: number) => vi.spyOn(process, 'getuid').mockReturnValue(id);
 
-describe('programs that tests start', () => {
+// The stand-ins are shell scripts.
+describe.skipIf(process.platform === 'win32')('programs that tests start', () => {
   it('as root with apt-get a missing one is installed', () => {
     asUser(0);
     addApt('redis-server');
@@ -94,5 +95,24 @@ describe('programs that tests start', () => {
     expect(missingPrograms()).toContain(programs.maven);
     add('docker');
     expect(missingPrograms()).not.toContain(programs.maven);
+  });
+});
+
+describe('on Windows', () => {
+  beforeEach(() => {
+    vi.spyOn(process, 'platform', 'get').mockReturnValue('win32');
+  });
+
+  it('a program is found by its .exe, and not by a shell script of its name', () => {
+    add('openssl');
+    expect(findProgram(programs.openssl)).toBeNull();
+    add('openssl.exe');
+    expect(findProgram(programs.openssl)).toBe(join(folder, 'openssl.exe'));
+  });
+
+  it('a server counts as missing although it and Docker are installed, and the advice is WSL', () => {
+    for (const name of ['postgres.exe', 'docker']) add(name);
+    expect(missingPrograms()).toContain(programs.postgres);
+    expect(() => provideProgram(programs.postgres)).toThrow(/^postgres is not started on Windows.*WSL/s);
   });
 });

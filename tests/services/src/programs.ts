@@ -29,6 +29,8 @@ export interface Program {
   readonly unpacked?: true;
   /** Only the long tests and the benchmarks start it, so `npm test` does without. */
   readonly long?: true;
+  /** Tests run it on Windows too. They control the others through `sh` and signals, so those count as missing there, even if installed. */
+  readonly windows?: true;
 }
 
 /** How Chromium is started: without a window, and without talking to anyone but the page. */
@@ -44,6 +46,7 @@ export const chromiumArguments = [
 ];
 
 const oldestJava = 17;
+const onWindows = (): boolean => process.platform === 'win32';
 
 /** What the tests, the demo and the benchmarks start. */
 export const programs = {
@@ -161,13 +164,16 @@ export const programs = {
     usedFor: 'certificates of brokers with TLS',
     debian: ['openssl'],
     homebrew: 'openssl',
+    windows: true,
   },
 } as const satisfies Readonly<Record<string, Program>>;
 
 /** The path of a program that is there and will do. */
-export function findProgram({ names, folders, suits = () => true }: Program): string | null {
+export function findProgram({ names, folders, windows, suits = () => true }: Program): string | null {
+  if (onWindows() && !windows) return null;
+  const extension = onWindows() ? '.exe' : '';
   const places = [...(folders?.() ?? []), ...(process.env.PATH ?? '').split(delimiter), '/usr/sbin', '/usr/local/sbin'];
-  const files = names.flatMap((name) => places.map((folder) => join(folder, name)));
+  const files = names.flatMap((name) => places.map((folder) => join(folder, name + extension)));
   return files.find((file) => isExecutable(file) && suits(file)) ?? null;
 }
 
@@ -210,8 +216,8 @@ export function installPrograms(missing: readonly Program[]): void {
   for (const program of missing) if (findProgram(program) === null) program.otherwise?.();
 }
 
-export function whatIsMissing({ names, usedFor }: Program): string {
-  return `${names[0]} is missing: needed for ${usedFor}`;
+export function whatIsMissing({ names, usedFor, windows }: Program): string {
+  return `${names[0]} is ${onWindows() && !windows ? 'not started on Windows' : 'missing'}: needed for ${usedFor}`;
 }
 
 /** One line for each way to get them. */
@@ -220,17 +226,21 @@ export function howToGet(missing: readonly Program[]): string {
   const homebrew = missing.map((program) => program.homebrew);
   const instead = missing.flatMap((program) => program.instead ?? []);
   const unset = missing.flatMap(({ variable }) => (variable === undefined || process.env[variable] ? [] : variable));
-  return [
-    `Debian, Ubuntu: sudo apt-get install ${debian.join(' ')}`,
+  const aptGet = `sudo apt-get install ${debian.join(' ')}`;
+  const ways = [
+    `Debian, Ubuntu: ${aptGet}`,
     `macOS: ${homebrew.map((name) => `brew install ${name}`).join(' && ')}`,
     ...(missing.every(({ docker }) => docker) ? ['or start Docker'] : []),
     ...instead.map((advice) => `or ${advice}`),
+  ];
+  return [
+    ...(onWindows() ? [`Windows: work in WSL, after ${aptGet}`] : ways),
     ...(unset.length > 0 ? [`Some tests can use a running server instead: set ${unset.join(', ')}`] : []),
   ].join('\n');
 }
 
 export function dockerIsAvailable(): boolean {
-  return spawnSync('docker', ['info'], { stdio: 'ignore', timeout: 10_000 }).status === 0;
+  return !onWindows() && spawnSync('docker', ['info'], { stdio: 'ignore', timeout: 10_000 }).status === 0;
 }
 
 function isExecutable(file: string): boolean {

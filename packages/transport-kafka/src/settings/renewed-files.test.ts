@@ -180,24 +180,30 @@ test('a new connection uses a renewed client certificate even when the CA file h
   expect(await nameSeen(settings)).toBe('second');
 });
 
-test('when a certificate is renewed by swapping a symbolic link, as in a Kubernetes secret, the next connection uses the new certificate', async () => {
-  const { path, save, fromVariables, nameSeen, warnings } = await start();
-  const publish = (version: string, { key, cert }: Identity): void => {
-    mkdirSync(path(version));
-    save({ [`${version}/key`]: key, [`${version}/cert`]: cert });
-    symlinkSync(version, path('..data_tmp'));
-    renameSync(path('..data_tmp'), path('..data'));
-  };
-  publish('one', first);
-  for (const name of ['key', 'cert']) symlinkSync(`..data/${name}`, path(`tls.${name}`));
-  const settings = fromVariables({ KAFKA_SSL_CERT: path('tls.cert'), KAFKA_SSL_KEY: path('tls.key') });
-  publish('two', second);
-  rmSync(path('one'), { recursive: true });
-  expect(await nameSeen(settings)).toBe('second');
-  expect(warnings).toEqual([]);
-});
+// Windows cannot rename one link to a folder over another, and has no mkfifo.
+const posixTest = test.skipIf(process.platform === 'win32');
 
-test('a private key from a named pipe is read only at startup, and not again for each connection', async () => {
+posixTest(
+  'when a certificate is renewed by swapping a symbolic link, as in a Kubernetes secret, the next connection uses the new certificate',
+  async () => {
+    const { path, save, fromVariables, nameSeen, warnings } = await start();
+    const publish = (version: string, { key, cert }: Identity): void => {
+      mkdirSync(path(version));
+      save({ [`${version}/key`]: key, [`${version}/cert`]: cert });
+      symlinkSync(version, path('..data_tmp'));
+      renameSync(path('..data_tmp'), path('..data'));
+    };
+    publish('one', first);
+    for (const name of ['key', 'cert']) symlinkSync(`..data/${name}`, path(`tls.${name}`));
+    const settings = fromVariables({ KAFKA_SSL_CERT: path('tls.cert'), KAFKA_SSL_KEY: path('tls.key') });
+    publish('two', second);
+    rmSync(path('one'), { recursive: true });
+    expect(await nameSeen(settings)).toBe('second');
+    expect(warnings).toEqual([]);
+  },
+);
+
+posixTest('a private key from a named pipe is read only at startup, and not again for each connection', async () => {
   const { path, fromVariables, nameSeen, warnings } = await start();
   execFileSync('mkfifo', [path('pipe')]);
   spawn('cp', [path('key'), path('pipe')]);
