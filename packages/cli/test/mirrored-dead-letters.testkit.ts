@@ -7,7 +7,7 @@ import { logger, sendonce } from './command.testkit.ts';
 const topic = 'billing.dlq';
 const groupId = `${topic}.return`;
 const resolutionsTopic = `__sendonce-resolutions.${topic}`;
-const requestOptions = { timeoutMs: 30_000 };
+const requestOptions = { timeoutMs: 30_000, connection: 'offsets' };
 
 async function startSite() {
   const kafka = createMemoryCluster({ brokers: 1, topics: { orders: {}, [topic]: {} } });

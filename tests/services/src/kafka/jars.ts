@@ -10,7 +10,7 @@ export const modelledKafkaVersion = '4.1.1';
 export type KafkaVersion = typeof defaultKafkaVersion | typeof modelledKafkaVersion | '3.9.1' | '3.5.2';
 
 // The jars come without a logging back end; without one a broker that can't start says nothing.
-const loggingBackEnd = (version: KafkaVersion): string =>
+export const loggingBackEnd = (version: KafkaVersion): string =>
   version.startsWith('3.') ? 'org.slf4j:slf4j-reload4j:1.7.36' : 'org.apache.logging.log4j:log4j-slf4j-impl:2.24.3';
 
 function projectFile(dependencies: readonly string[]): string {
