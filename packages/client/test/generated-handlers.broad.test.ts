@@ -1,4 +1,11 @@
-/** Other tests vary the faults. This one varies the program too. */
+/**
+ * Other tests vary the faults. This one varies the program too.
+ *
+ * 150 random handlers catch, fall back, compensate, race, loop and write through joined and other connections, on real Postgres. Errors,
+ * conflicts and crashes interrupt them anywhere. The provider's ledger must match the database, apart from the calls that are reported as
+ * unsettled, and each call's requests are bounded. Providers also throw errors of random shapes after acting, never respond, and change
+ * rows that were read at repeatable read. Slow functions take minutes of virtual time. Another 60 handlers run in two members at once.
+ */
 import { expect, it, vi } from 'vitest';
 import * as sdk from '../src/index.ts';
 import { order } from '../src/testkit/service.testkit.ts';

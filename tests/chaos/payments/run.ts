@@ -1,3 +1,16 @@
+/**
+ * Two instances of an HTTP service on `createClient` publish payments through the outbox. The ledger charges them through `call`, books
+ * them with Drizzle and publishes receipts, half of them delayed. One group stores the receipts, and one mails them with its keys in
+ * Redis. The test has two parts:
+ *
+ * 1. The instances are deployed in turn, and the provider ignores idempotency keys. No charge or mail may be repeated.
+ * 2. The provider honours keys. The instances, the brokers, Postgres and Redis fail in turn, a proxy loses and delays Kafka's requests,
+ *    and dead letters are replayed.
+ *
+ * Every accepted payment must have one charge, one debit, one credit and one receipt. A mail may be repeated only by a kill or a Redis
+ * outage, and memory and handles must not grow. A fourth group charges with a random key and the handler's own signal; `test:long`
+ * requires that both parts catch it. With more `--minutes` this is the soak test. Ctrl-C ends the faults and runs the audit.
+ */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { seededRandom } from '@sendonce/test-services';
 import { chaosPartitions, rates } from '../run.ts';

@@ -1,3 +1,16 @@
+/**
+ * A shop, a ledger and a bank run on `createClient`, on virtual time and PGlite, and the first two publish through their outboxes. The
+ * shop also schedules and cancels delayed events, and the ledger calls a provider. Each seed mixes consumer options, rollbacks, broken
+ * database connections, deployments and database failovers. The audit requires:
+ *
+ * - One effect for each committed event, none for one that was rolled back, and first deliveries in order.
+ * - One charge for each order. A call is repeated only if its result is not recorded, or a failover has lost the record.
+ * - No delayed event before its time, and a true result from `cancel`, unless the event was due shortly before a failover.
+ *
+ * The simulation has no broker faults, a crash is only a consumer that stops without draining, and PGlite runs one transaction at a time.
+ *
+ * One of the six seeds must catch each bug in `broken-paths.ts`. If a change makes them miss one, choose new `quickSeeds`.
+ */
 import { expect, test } from 'vitest';
 import { auditPath, payoutsOf } from './audit.ts';
 import { expectOneEffectEach, quickSeeds } from './seeds.testkit.ts';

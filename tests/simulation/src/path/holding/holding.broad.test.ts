@@ -1,3 +1,15 @@
+/**
+ * One group with `holdKeys` gets orders that succeed, fail until they are fixed or skipped, are invalid, or kill their process. Its
+ * members are deployed, killed, frozen and rolled back, its keys expire, and its database fails over. The audit requires:
+ *
+ * - One effect, dead letter or skip for each order, one charge at most, and each key's effects in order.
+ * - The other keys' orders finish while keys wait.
+ * - No repeat, except those that docs/guide/guarantees.md lists. `audit.ts` excuses each only after its own kind of fault.
+ *
+ * Some seeds end with an outage of all keys, whose requests, catch-up time and reported lag `outage.ts` checks.
+ *
+ * The five seeds must catch each bug in `broken-holdings.ts`.
+ */
 import { expect, test } from 'vitest';
 import { expectOneEffectEach } from '../seeds.testkit.ts';
 import { auditHolding, type Disruption, type Order, type Outcome, stalled } from './audit.ts';
