@@ -77,6 +77,7 @@ export async function startParts(
     createClient({
       kafka: commits,
       postgres: database.postgres,
+      failOnOverlap: true,
       logger: log,
       telemetry: telemetry.hooks,
       producer: {
