@@ -1,5 +1,6 @@
 /** Follows docs/reference/losing-a-cluster.md on two real clusters, with the page's own commands and MirrorMaker settings. */
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { type Client, createClient, UnprocessableError } from '@sendonce/client';
 import { createProducer } from '@sendonce/producer-core';
 import {
@@ -15,7 +16,7 @@ import type { Pool } from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
 
-const page = readFileSync(new URL('../../../docs/reference/losing-a-cluster.md', import.meta.url), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../../docs/reference/losing-a-cluster.md'), 'utf8');
 const mirrorSettings = Object.fromEntries(Array.from(page.matchAll(/^([\w.>-]+)=(.+)$/gm), (line) => line.slice(1)));
 const customers = ['a', 'b', 'c', 'd', 'e', 'f'];
 const patience = { timeout: 300_000, interval: 1_000 };

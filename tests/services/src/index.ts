@@ -19,7 +19,7 @@ export type { SecuredListeners } from './kafka/broker-properties.ts';
 export type { KafkaCluster, KafkaOptions, SecuredBootstrap } from './kafka/cluster.ts';
 export { describedProducers } from './kafka/described-producers.ts';
 export { defaultKafkaVersion, kafkaJars, mavenJars, modelledKafkaVersion } from './kafka/jars.ts';
-export { startMirrorMaker } from './kafka/mirror-maker.ts';
+export { startMirrorMaker } from './mirror-maker.ts';
 export { kafkaToolArgs } from './kafka/programs.ts';
 export { rawRequest } from './kafka/raw-request.ts';
 export { startKafka } from './kafka/start-kafka.ts';

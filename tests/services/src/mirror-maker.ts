@@ -1,6 +1,6 @@
-import { type JavaService, startJavaService } from '../java-service.ts';
-import type { KafkaCluster } from './cluster.ts';
-import { loggingBackEnd } from './jars.ts';
+import { type JavaService, startJavaService } from './java-service.ts';
+import type { KafkaCluster } from './kafka/cluster.ts';
+import { loggingBackEnd } from './kafka/jars.ts';
 
 const version = '4.1.1';
 const internalTopics = [
