@@ -345,3 +345,17 @@ it('on PGlite, a library’s setting also ends with the transaction', async () =
   await sendonce.transaction(() => libraries.Knex({}).send("SET search_path TO north; SET app.tenant = 'north'"));
   expect(await postgres.query(selectState)).toEqual(before);
 });
+
+it('on PGlite, a value that the client has reset does not return after a library’s setting', async () => {
+  const postgres = new PGlite();
+  onTestFinished(() => postgres.close());
+  const { sendonce } = await start({ postgres });
+  const setTenant = sending({}, "SET app.tenant = 'north'");
+  const left = [];
+  for (const sql of ['RESET app.tenant', 'RESET app.tenant', 'RESET ALL', 'RESET work_mem', "SET app.tenant = 'own'"]) {
+    await postgres.exec("SET app.tenant = 'south'");
+    await sendonce.transaction(({ client }) => client.query(sql).then(setTenant));
+    left.push((await postgres.query(selectState)).rows[0].tenant);
+  }
+  expect(left).toEqual([null, null, null, 'south', 'south']);
+});
