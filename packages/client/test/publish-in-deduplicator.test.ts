@@ -1,7 +1,7 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import type { PoolClient } from 'pg';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { type Client, outside } from '../src/index.ts';
 import { start, useDatabases } from './databases.testkit.ts';
 
@@ -53,4 +53,14 @@ it('publish does not warn after dedup.process has ended, or if its store has no 
   await inMemory.process(message, () => sendonce.publish(event));
   expect(await sendonce.outbox!.stats()).toMatchObject({ backlog: 2 });
   expect(warnings).toEqual([]);
+});
+
+it('the warning does not advise moving the event to the outbox of another database', async () => {
+  const { dedup } = await startFunction();
+  const logger = vi.fn();
+  const { sendonce } = await start((await newDatabase()).pool, { relay: false, logger });
+  await dedup.process(message, () => sendonce.publish(event));
+  expect(logger).toHaveBeenCalledWith(
+    expect.objectContaining({ message: expect.stringContaining('in another database, wrap the call in outside()') }),
+  );
 });
