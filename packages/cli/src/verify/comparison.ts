@@ -2,7 +2,7 @@
  * Decides which kept events Kafka lacks, and what speaks against resending each. Kafka does not say why a record is absent: a loss looks
  * like a purge, a recreated topic or the wrong cluster. So every explanation that the evidence leaves open becomes a doubt.
  */
-import { clockMarginMs, type KeptId, type OutboxEvent, type TopicEvidence } from './evidence.ts';
+import { clockMarginMs, type KeptId, KeptIds, type OutboxEvent, type TopicEvidence } from './evidence.ts';
 import { fingerprintOf } from './fingerprints.ts';
 
 /** The reasons for which a missing event is resent only with `--accept`. */
@@ -23,25 +23,23 @@ export interface Missing extends KeptId {
   readonly doubts: readonly Doubt[];
 }
 
-/** It holds no keys, so that millions fit in memory. */
-interface Absent extends KeptId {
-  readonly topic: TopicEvidence;
-  readonly mayBeExpired: boolean;
-  readonly lacksKey: boolean;
-  /** The absent event of the same record key just before this one. */
-  readonly previous: Absent | undefined;
-  isOvertaken: boolean;
-  isSuperseded: boolean;
-}
+/** The bits that describe an absent event. */
+const traits = { mayBeExpired: 1, lacksKey: 2, isOvertaken: 4, isFollowed: 8 };
+const none = -1;
 
 export class Comparison {
   checked = 0;
   waiting = 0;
   readonly #topics: ReadonlyMap<string, TopicEvidence>;
   readonly #lastAssignedId: number;
-  readonly #absent: Absent[] = [];
-  /** The latest event of each record key, if that event is absent. */
-  readonly #latest = new Map<number, Absent>();
+  // These four lists have one entry for each absent event, so that millions fit in memory.
+  readonly #absent = new KeptIds();
+  readonly #topicOf: TopicEvidence[] = [];
+  readonly #traitsOf: number[] = [];
+  /** The index of the record key's previous event, if that is absent too. */
+  readonly #previousOf: number[] = [];
+  /** The index of each record key's latest event, if that is absent. */
+  readonly #latest = new Map<number, number>();
   /** When each topic's first present event was sent. */
   readonly #firstPresentUs = new Map<TopicEvidence, number>();
   #previousId: number | null = null;
@@ -76,21 +74,24 @@ export class Comparison {
   /** Yields the absent events, except those that a later one has replaced in a compacted topic. */
   *missing(): Generator<Missing> {
     const isNoneFound = this.#firstPresentUs.size === 0;
-    for (const { id, sentAtUs, topic, mayBeExpired, lacksKey, isOvertaken, isSuperseded } of this.#absent) {
-      if (isSuperseded && !this.#isRenumbered) continue;
+    for (const [at, topic] of this.#topicOf.entries()) {
+      const has = (trait: number): boolean => (this.#traitsOf[at]! & trait) !== 0;
+      // An absent event replaces the previous one too, since it may be a tombstone that Kafka has removed after its work.
+      if (topic.isCompacted && has(traits.isOvertaken | traits.isFollowed) && !this.#isRenumbered) continue;
+      const sentAtUs = this.#absent.timesUs[at]!;
       const precedesTopic = !topic.hasOlderRecords && sentAtUs < (this.#firstPresentUs.get(topic) ?? Infinity);
       const applies: Record<Doubt, boolean> = {
-        overtaken: isOvertaken,
-        expired: mayBeExpired,
+        overtaken: has(traits.isOvertaken),
+        expired: has(traits.mayBeExpired),
         // Where another doubt explains why the topic has nothing older, one flag is enough.
-        deleted: topic.exists ? precedesTopic && !isNoneFound && !mayBeExpired : !topic.mayBeRenamed,
+        deleted: topic.exists ? precedesTopic && !isNoneFound && !has(traits.mayBeExpired) : !topic.mayBeRenamed,
         compacted: topic.isCompacted !== false,
-        'no-key': lacksKey,
+        'no-key': has(traits.lacksKey),
         renamed: topic.mayBeRenamed,
         renumbered: this.#isRenumbered,
         'none-found': isNoneFound,
       };
-      yield { id, sentAtUs, doubts: doubtNames.filter((name) => applies[name]) };
+      yield { id: this.#absent.ids[at]!, sentAtUs, doubts: doubtNames.filter((name) => applies[name]) };
     }
   }
 
@@ -102,30 +103,21 @@ export class Comparison {
       return;
     }
     const key = recordKeyOf(event, topic);
-    const previous = key === null ? undefined : this.#latest.get(key);
-    // An absent event replaces the previous one too, since it may be a tombstone that Kafka has removed after its work.
-    if (previous && topic.isCompacted) previous.isSuperseded = true;
-    const absent: Absent = {
-      id: event.id,
-      sentAtUs,
-      topic,
-      mayBeExpired: mayBeExpired(event, topic),
-      lacksKey: event.idempotencyKey === null,
-      previous,
-      isOvertaken: false,
-      isSuperseded: false,
-    };
-    this.#absent.push(absent);
-    if (key !== null) this.#latest.set(key, absent);
+    const previous = key === null ? none : (this.#latest.get(key) ?? none);
+    if (previous !== none) this.#traitsOf[previous]! |= traits.isFollowed;
+    if (key !== null) this.#latest.set(key, this.#absent.length);
+    const expiry = mayBeExpired(event, topic) ? traits.mayBeExpired : 0;
+    this.#absent.push({ id: event.id, sentAtUs });
+    this.#topicOf.push(topic);
+    this.#traitsOf.push(expiry | (event.idempotencyKey === null ? traits.lacksKey : 0));
+    this.#previousOf.push(previous);
   }
 
   #overtake(event: OutboxEvent, topic: TopicEvidence): void {
     const key = this.#latest.size === 0 ? null : recordKeyOf(event, topic);
     if (key === null) return;
-    for (let earlier = this.#latest.get(key); earlier; earlier = earlier.previous) {
-      earlier.isOvertaken = true;
-      earlier.isSuperseded = topic.isCompacted === true;
-    }
+    for (let at = this.#latest.get(key) ?? none; at !== none; at = this.#previousOf[at]!)
+      this.#traitsOf[at]! |= traits.isOvertaken;
     this.#latest.delete(key);
   }
 }

@@ -21,6 +21,21 @@ export interface KeptId {
   readonly sentAtUs: number;
 }
 
+/** A list of primary keys. It is stored by column, since an object for each would take four times the memory. */
+export class KeptIds {
+  readonly ids: number[] = [];
+  readonly timesUs: number[] = [];
+
+  get length(): number {
+    return this.ids.length;
+  }
+
+  push({ id, sentAtUs }: KeptId): void {
+    this.ids.push(id);
+    this.timesUs.push(sentAtUs);
+  }
+}
+
 /** The times of a topic's kept events, before Kafka was read. */
 export interface KeptTopic {
   readonly name: string;

@@ -2,7 +2,7 @@ import type { HeaderPairs } from '@sendonce/kafka-protocol/record-batch';
 import { decodeHeaders, type SentStatements, sentStatementsOf } from '@sendonce/outbox/internal';
 import type { Pool, PoolClient, QueryConfig, QueryResult, QueryResultRow } from 'pg';
 import { businessKeyOf } from '../kafka/matching.ts';
-import type { Coverage, KeptId, KeptTopic, OutboxEvent } from './evidence.ts';
+import type { Coverage, KeptId, KeptIds, KeptTopic, OutboxEvent } from './evidence.ts';
 
 const rowsPerRequest = 2_000;
 /** A statement on millions of rows takes longer than `--timeout`. */
@@ -44,13 +44,14 @@ export class KeptEvents {
   }
 
   /** Returns the events to the outbox in one commit, and counts them. */
-  resend(ids: readonly KeptId[], onProgress: (count: number) => void): Promise<number> {
+  resend({ ids, timesUs }: KeptIds, onProgress: (count: number) => void): Promise<number> {
     return this.#inTransaction('READ COMMITTED', async (client) => {
       let count = 0;
       await query(client, this.#sql.beforeResend);
       for (let at = 0; at < ids.length; at += rowsPerRequest) {
         onProgress(at);
-        count += (await query(client, this.#sql.resend, columnsOf(ids.slice(at, at + rowsPerRequest)))).rowCount!;
+        const batch = [ids, timesUs].map((column) => column.slice(at, at + rowsPerRequest));
+        count += (await query(client, this.#sql.resend, batch)).rowCount!;
       }
       // In one request, a frozen command cannot keep the relay's lease locked.
       await query(client, `${this.#sql.afterResend}; COMMIT AND CHAIN`);

@@ -1,7 +1,7 @@
 /** Decides what `outbox verify` may resend, what it has left unchecked, and its exit code. */
 import { exitCodes } from '../model/session.ts';
 import type { Comparison, Doubt, Missing } from './comparison.ts';
-import type { Coverage, KeptId } from './evidence.ts';
+import { type Coverage, KeptIds } from './evidence.ts';
 
 export interface Verdict {
   readonly checked: number;
@@ -12,7 +12,7 @@ export interface Verdict {
   readonly undecided: number;
   readonly heldBack: Readonly<Partial<Record<Doubt, number>>>;
   /** The missing events that no doubt holds back. */
-  readonly ready: readonly KeptId[];
+  readonly ready: KeptIds;
   /** The first missing events, with the doubts that were not accepted. */
   readonly listed: readonly Missing[];
 }
@@ -27,7 +27,7 @@ const maxListed = 1_000;
 
 export function verdictOf(comparison: Comparison, accepted: readonly string[]): Verdict {
   const heldBack: Partial<Record<Doubt, number>> = {};
-  const ready: KeptId[] = [];
+  const ready = new KeptIds();
   const listed: Missing[] = [];
   let [missing, undecided] = [0, 0];
   for (const { id, sentAtUs, doubts } of comparison.missing()) {
