@@ -19,7 +19,6 @@ export type { SecuredListeners } from './kafka/broker-properties.ts';
 export type { KafkaCluster, KafkaOptions, SecuredBootstrap } from './kafka/cluster.ts';
 export { describedProducers } from './kafka/described-producers.ts';
 export { defaultKafkaVersion, kafkaJars, mavenJars, modelledKafkaVersion } from './kafka/jars.ts';
-export { startMirrorMaker } from './mirror-maker.ts';
 export { kafkaToolArgs } from './kafka/programs.ts';
 export { rawRequest } from './kafka/raw-request.ts';
 export { startKafka } from './kafka/start-kafka.ts';
@@ -33,6 +32,7 @@ export {
   withAdmin,
   withAdminOf,
 } from './kafka/topics.ts';
+export { startMirrorMaker } from './mirror-maker.ts';
 export { pickPorts } from './ports.ts';
 export { providePythonClient } from './python-client.ts';
 export { cacheFolder, servicesFolder } from './repository.ts';
