@@ -50,10 +50,14 @@ async function start(pool: Pool, options: ClientOptions<Pool, undefined> = {}) {
 /** Publishes, relays and consumes in every epoch of a key rotation. */
 async function expectServiceToWork({ owner, app }: Setup, schema: string): Promise<void> {
   const { client, kafka, warnings } = await start(app, { schema });
+  const operations = new Set<string>();
   await client.consume({
     groupId: 'billing',
     topics: ['orders'],
-    dedup: { keepResult: true },
+    dedup: {
+      keepResult: true,
+      hooks: { onStoreOperation: ({ operation }) => void operations.add(operation) },
+    },
     async handle({ value }, { client: sql, publish }) {
       await sql.query('INSERT INTO invoices VALUES ($1)', [String(value)]);
       await publish({ topic: 'invoices', value });
@@ -66,6 +70,8 @@ async function expectServiceToWork({ owner, app }: Setup, schema: string): Promi
     const event = { topic: 'orders', value: id, idempotencyKey: id };
     await client.transaction(({ publish }) => publish([event, event]));
     await client.idle();
+    // The consumer's first event starts maintenance in the background, which must not take one of these steps.
+    await expect.poll(() => operations.has('maintain'), { timeout: 30_000 }).toBe(true);
     if (id === 'a') await owner.query(`UPDATE ${schema}.sendonce_dedup_state SET rotated_at = '2000-01-01'`);
     steps.push(await store.maintain());
   }
