@@ -1,5 +1,5 @@
 import { globSync } from 'node:fs';
-import { basename } from 'node:path';
+import { basename, normalize } from 'node:path';
 import { expect, it } from 'vitest';
 import { isOfKind } from './test-kinds.ts';
 import { listWorkspaces, repositoryRoot } from './workspaces.ts';
@@ -16,5 +16,5 @@ it('no test file has a misspelt or a second ending, which would give it to anoth
 it('npm test keeps tests of every package, and the whole path on real servers', () => {
   const kept = (folder: string) => testsIn(folder).filter((file) => !isOfKind(file, 'broad', 'guarantee', 'long'));
   expect(listWorkspaces().filter(({ folder }) => kept(folder).length === 0)).toEqual([]);
-  expect(kept('packages/client')).toContain('packages/client/test/services.test.ts');
+  expect(kept('packages/client')).toContain(normalize('packages/client/test/services.test.ts'));
 });

@@ -11,7 +11,8 @@ const keyKinds = { ec: 'ec -pkeyopt ec_paramgen_curve:prime256v1', ed25519: 'ed2
 /** `altNames` is in OpenSSL's form, such as `DNS:kafka.test`. */
 export function createIdentity(name: string, altNames = 'IP:127.0.0.1', kind: keyof typeof keyKinds = 'ec'): Identity {
   const request = `req -x509 -newkey ${keyKinds[kind]} -nodes -keyout - -days 2 -subj /CN=${name} -addext subjectAltName=${altNames}`;
-  const pem = execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' });
+  // OpenSSL ends its lines with CRLF on Windows.
+  const pem = execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' }).replaceAll('\r', '');
   const start = pem.indexOf('-----BEGIN CERTIFICATE');
   return { key: pem.slice(0, start), cert: pem.slice(start) };
 }
