@@ -4,6 +4,7 @@
  */
 import { clockMarginMs, type KeptId, KeptIds, type OutboxEvent, type TopicEvidence } from './evidence.ts';
 import { fingerprintOf } from './fingerprints.ts';
+import { indexInSorted, NumberList } from './number-list.ts';
 
 /** The reasons for which a missing event is resent only with `--accept`. */
 export const doubts = {
@@ -32,14 +33,14 @@ export class Comparison {
   waiting = 0;
   readonly #topics: ReadonlyMap<string, TopicEvidence>;
   readonly #lastAssignedId: number;
-  // These four lists have one entry for each absent event, so that millions fit in memory.
+  // These three lists have one entry for each absent event, so that millions fit in memory.
   readonly #absent = new KeptIds();
   readonly #topicOf: TopicEvidence[] = [];
-  readonly #traitsOf: number[] = [];
-  /** The index of the record key's previous event, if that is absent too. */
-  readonly #previousOf: number[] = [];
-  /** The index of each record key's latest event, if that is absent. */
-  readonly #latest = new Map<number, number>();
+  readonly #traitsOf = new NumberList();
+  // These two have one entry for each event with a record key, from the first absent event on.
+  readonly #recordKeys = new NumberList();
+  /** The event's index among the absent ones, or `none` if Kafka has it. */
+  readonly #absentAt = new NumberList();
   /** When each topic's first present event was sent. */
   readonly #firstPresentUs = new Map<TopicEvidence, number>();
   #previousId: number | null = null;
@@ -73,12 +74,13 @@ export class Comparison {
 
   /** Yields the absent events, except those that a later one has replaced in a compacted topic. */
   *missing(): Generator<Missing> {
+    this.#markSuccessors();
     const isNoneFound = this.#firstPresentUs.size === 0;
     for (const [at, topic] of this.#topicOf.entries()) {
-      const has = (trait: number): boolean => (this.#traitsOf[at]! & trait) !== 0;
+      const has = (trait: number): boolean => (this.#traitsOf.at(at) & trait) !== 0;
       // An absent event replaces the previous one too, since it may be a tombstone that Kafka has removed after its work.
       if (topic.isCompacted && has(traits.isOvertaken | traits.isFollowed) && !this.#isRenumbered) continue;
-      const sentAtUs = this.#absent.timesUs[at]!;
+      const sentAtUs = this.#absent.timesUs.at(at);
       const precedesTopic = !topic.hasOlderRecords && sentAtUs < (this.#firstPresentUs.get(topic) ?? Infinity);
       const applies: Record<Doubt, boolean> = {
         overtaken: has(traits.isOvertaken),
@@ -91,7 +93,7 @@ export class Comparison {
         renumbered: this.#isRenumbered,
         'none-found': isNoneFound,
       };
-      yield { id: this.#absent.ids[at]!, sentAtUs, doubts: doubtNames.filter((name) => applies[name]) };
+      yield { id: this.#absent.ids.at(at), sentAtUs, doubts: doubtNames.filter((name) => applies[name]) };
     }
   }
 
@@ -102,23 +104,34 @@ export class Comparison {
       this.#overtake(event, topic);
       return;
     }
-    const key = recordKeyOf(event, topic);
-    const previous = key === null ? none : (this.#latest.get(key) ?? none);
-    if (previous !== none) this.#traitsOf[previous]! |= traits.isFollowed;
-    if (key !== null) this.#latest.set(key, this.#absent.length);
+    this.#noteRecordKey(event, topic, this.#absent.length);
     const expiry = mayBeExpired(event, topic) ? traits.mayBeExpired : 0;
     this.#absent.push({ id: event.id, sentAtUs });
     this.#topicOf.push(topic);
     this.#traitsOf.push(expiry | (event.idempotencyKey === null ? traits.lacksKey : 0));
-    this.#previousOf.push(previous);
   }
 
   #overtake(event: OutboxEvent, topic: TopicEvidence): void {
-    const key = this.#latest.size === 0 ? null : recordKeyOf(event, topic);
+    if (this.#absent.length > 0) this.#noteRecordKey(event, topic, none);
+  }
+
+  #noteRecordKey(event: OutboxEvent, topic: TopicEvidence, absentAt: number): void {
+    const key = recordKeyOf(event, topic);
     if (key === null) return;
-    for (let at = this.#latest.get(key) ?? none; at !== none; at = this.#previousOf[at]!)
-      this.#traitsOf[at]! |= traits.isOvertaken;
-    this.#latest.delete(key);
+    this.#recordKeys.push(key);
+    this.#absentAt.push(absentAt);
+  }
+
+  /** Tells each absent event what came later for its record key. A `Map` of a million record keys would exceed the memory of all the lists. */
+  #markSuccessors(): void {
+    const sorted = this.#recordKeys.view.slice().sort();
+    const later = new Uint8Array(sorted.length);
+    for (let event = sorted.length - 1; event >= 0; event--) {
+      const key = indexInSorted(sorted, this.#recordKeys.at(event))!;
+      const at = this.#absentAt.at(event);
+      if (at !== none) this.#traitsOf.set(at, this.#traitsOf.at(at) | later[key]!);
+      later[key]! |= at === none ? traits.isOvertaken : traits.isFollowed;
+    }
   }
 }
 

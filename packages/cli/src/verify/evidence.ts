@@ -1,5 +1,6 @@
 /** What `outbox verify` reads from Postgres and Kafka. Times that end in `Us` are microseconds since 1970, by the database's clock. */
 import type { Fingerprints, Identity } from './fingerprints.ts';
+import { NumberList } from './number-list.ts';
 
 /** How far the clocks of Postgres, the relays and the brokers may differ. */
 export const clockMarginMs = 60_000;
@@ -23,8 +24,8 @@ export interface KeptId {
 
 /** A list of primary keys. It is stored by column, since an object for each would take four times the memory. */
 export class KeptIds {
-  readonly ids: number[] = [];
-  readonly timesUs: number[] = [];
+  readonly ids: NumberList = new NumberList();
+  readonly timesUs: NumberList = new NumberList();
 
   get length(): number {
     return this.ids.length;

@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { indexInSorted, NumberList } from './number-list.ts';
 
 /** What makes two records of a topic the same event. The idempotency key alone would let one of two conflicting events hide the other. */
 export interface Identity {
@@ -16,34 +17,21 @@ const ofEvent = ({ idempotencyKey, key, digest }: Identity): number =>
 
 /** A set of events, at eight bytes each. It is sorted at the first lookup, so add all events before that. */
 export class Fingerprints {
-  #all = new Float64Array(16);
-  #size = 0;
+  readonly #all = new NumberList();
   #isSorted = true;
 
   get size(): number {
-    return this.#size;
+    return this.#all.length;
   }
 
   add(event: Identity): void {
-    if (this.#size === this.#all.length) {
-      const larger = new Float64Array(this.#size * 2);
-      larger.set(this.#all);
-      this.#all = larger;
-    }
-    this.#all[this.#size++] = ofEvent(event);
+    this.#all.push(ofEvent(event));
     this.#isSorted = false;
   }
 
   has(event: Identity): boolean {
-    if (!this.#isSorted) this.#all.subarray(0, this.#size).sort();
+    if (!this.#isSorted) this.#all.view.sort();
     this.#isSorted = true;
-    const wanted = ofEvent(event);
-    let [low, high] = [0, this.#size];
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if (this.#all[middle]! < wanted) low = middle + 1;
-      else high = middle;
-    }
-    return low < this.#size && this.#all[low] === wanted;
+    return indexInSorted(this.#all.view, ofEvent(event)) !== null;
   }
 }

@@ -50,7 +50,7 @@ export class KeptEvents {
       await query(client, this.#sql.beforeResend);
       for (let at = 0; at < ids.length; at += rowsPerRequest) {
         onProgress(at);
-        const batch = [ids, timesUs].map((column) => column.slice(at, at + rowsPerRequest));
+        const batch = [ids, timesUs].map((column) => [...column.view.subarray(at, at + rowsPerRequest)]);
         count += (await query(client, this.#sql.resend, batch)).rowCount!;
       }
       // In one request, a frozen command cannot keep the relay's lease locked.
