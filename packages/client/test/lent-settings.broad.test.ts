@@ -2,7 +2,7 @@
 import { PGlite } from '@electric-sql/pglite';
 import { Pool } from 'pg';
 import { DataTypes } from 'sequelize';
-import { describe, expect, it, onTestFinished } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { joined, outside } from '../src/index.ts';
 import { billing, order, start } from '../src/testkit/service.testkit.ts';
 import { inUtc, useDatabases } from './databases.testkit.ts';
@@ -149,6 +149,33 @@ it('a connection is closed if a listener’s setting has arrived in the middle o
   await sendonce.transaction(() => setPath().then(() => listenersClient.query(setUpSql[0])));
   expect(await backend()).not.toEqual(before);
   expect(closings()).toEqual([expect.stringContaining('a listener of the pool')]);
+});
+
+it('a listener that waits before its setting is late on one connection, and not on those that replace it', async () => {
+  const service = await setUp({});
+  const { postgres, sendonce, closings } = service;
+  // Only the listener moves the clock, so that a busy machine cannot make the listener seem slower.
+  vi.useFakeTimers({ toFake: ['performance'] });
+  onTestFinished(() => vi.useRealTimers());
+  const [firstHandler, setUps, paths] = [Promise.withResolvers(), [], []];
+  async function setUpSlowly(client) {
+    await firstHandler.promise;
+    await new Promise((resolve) => setTimeout(resolve, 200));
+    vi.advanceTimersByTime(200);
+    await client.query(setUpSql[0]);
+  }
+  postgres.on('connect', (client) => void setUps.push(setUpSlowly(client)));
+  (await postgres.connect()).release(true);
+  const setPath = sending(service, 'SET search_path = north');
+  const work = async ({ client }) => {
+    paths.push((await client.query(selectState)).rows[0].path);
+    firstHandler.resolve();
+    await setUps.at(-1);
+    await setPath();
+  };
+  for (let i = 0; i < 4; i++) await sendonce.transaction(work);
+  expect(paths).toEqual(['"$user", public', 'public, north', 'public, north', 'public, north']);
+  expect([setUps.length, closings()]).toEqual([2, [expect.stringContaining('a listener of the pool')]]);
 });
 
 it.each([
