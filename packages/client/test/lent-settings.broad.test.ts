@@ -151,31 +151,61 @@ it('a connection is closed if a listener’s setting has arrived in the middle o
   expect(closings()).toEqual([expect.stringContaining('a listener of the pool')]);
 });
 
-it('a listener that waits before its setting is late on one connection, and not on those that replace it', async () => {
+it('a transaction commits although the request that it expects of a listener never arrives', async () => {
   const service = await setUp({});
-  const { postgres, sendonce, closings } = service;
-  // Only the listener moves the clock, so that a busy machine cannot make the listener seem slower.
-  vi.useFakeTimers({ toFake: ['performance'] });
-  onTestFinished(() => vi.useRealTimers());
-  const [firstHandler, setUps, paths] = [Promise.withResolvers(), [], []];
-  async function setUpSlowly(client) {
-    await firstHandler.promise;
-    await new Promise((resolve) => setTimeout(resolve, 200));
-    vi.advanceTimersByTime(200);
-    await client.query(setUpSql[0]);
-  }
-  postgres.on('connect', (client) => void setUps.push(setUpSlowly(client)));
-  (await postgres.connect()).release(true);
+  const { postgres, pool, sendonce, closings } = service;
+  const stray = await postgres.on('connect', ignore).connect();
+  stray.release();
   const setPath = sending(service, 'SET search_path = north');
-  const work = async ({ client }) => {
-    paths.push((await client.query(selectState)).rows[0].path);
-    firstHandler.resolve();
-    await setUps.at(-1);
-    await setPath();
-  };
-  for (let i = 0; i < 4; i++) await sendonce.transaction(work);
-  expect(paths).toEqual(['"$user", public', 'public, north', 'public, north', 'public, north']);
-  expect([setUps.length, closings()]).toEqual([2, [expect.stringContaining('a listener of the pool')]]);
+  await sendonce.transaction(() => setPath().then(() => stray.query('SELECT 1')));
+  await sendonce.transaction(({ client }) => client.query("INSERT INTO notes VALUES ('a')"));
+  expect([closings().length, (await pool.query('TABLE public.notes')).rows]).toEqual([1, [{ text: 'a' }]]);
+});
+
+describe('a listener that awaits something else before its setting', () => {
+  const [unset, set] = ['"$user", public', 'public, north'];
+
+  /** Runs four transactions. Each step of the listener is as late as it can be: it runs once sendonce or a handler is waiting. */
+  async function run(steps, between = ignore) {
+    const service = await setUp({});
+    const { postgres, sendonce, closings } = service;
+    const [paths, connections] = [[], []];
+    // The wait must end because the listener has finished, and not because its time is up.
+    const timeout = vi.spyOn(AbortSignal, 'timeout').mockReturnValue(new AbortController().signal);
+    onTestFinished(() => timeout.mockRestore());
+    postgres.on('connect', (client) => {
+      const left = [...steps];
+      const step = () => left.length > 0 && client.query(left.shift());
+      connections.push(step);
+      // sendonce waits with `events.once`, which also listens for errors.
+      client.connection.on('newListener', (event) => event === 'error' && setImmediate(step));
+    });
+    (await postgres.connect()).release(true);
+    const setPath = sending(service, 'SET search_path = north');
+    for (let i = 0; i < 4; i++) {
+      await sendonce.transaction(async ({ client }) => {
+        paths.push((await client.query(selectState)).rows[0].path);
+        for (const _ of steps) await connections.at(-1)();
+        await setPath();
+      });
+      await between(service);
+    }
+    expect(closings()).toEqual([expect.stringContaining('a listener of the pool')]);
+    return { paths, connections: connections.length };
+  }
+
+  it('is late on one connection, and not on its replacement', async () => {
+    expect(await run([setUpSql[0]])).toEqual({ paths: [unset, set, set, set], connections: 2 });
+  });
+
+  it('is late on two connections if it awaits twice', async () => {
+    expect(await run([setUpSql[1], setUpSql[0]])).toEqual({ paths: [unset, unset, set, set], connections: 3 });
+  });
+
+  it('is not late on a replacement that a health check has opened', async () => {
+    const result = await run([setUpSql[0]], ({ sendonce }) => sendonce.health());
+    expect(result).toEqual({ paths: [unset, set, set, set], connections: 2 });
+  });
 });
 
 it.each([
