@@ -31,6 +31,19 @@ test('nothing is installed without the option, and only migrate shortens the tim
   expect(await installed()).toBe(0);
 });
 
+test('if a role may not read the catalogs, doctor names kept events only when they are wanted, and migrate gives the remedy', async () => {
+  const { pool, run, schema: role } = await setUp(postgres);
+  await pool.query(`CREATE ROLE ${role} LOGIN`);
+  await pool.query(`CREATE DATABASE ${role} OWNER ${role}`);
+  const url = Object.assign(new URL(postgres.url), { pathname: role });
+  await connect(url.href).query('REVOKE SELECT ON pg_trigger, pg_attribute FROM PUBLIC');
+  const asRole = `--postgres ${Object.assign(url, { username: role })}`;
+  const config = writeConfig('options.mjs', `export default { outbox: { keepSentMs: ${hourMs} } };`);
+  expect((await run(`doctor ${asRole} --config ${config}`)).out).toMatch(/unknown +postgres.kept-events/);
+  expect((await run(`doctor ${asRole}`)).out).not.toContain('postgres.kept-events');
+  expect((await run(`migrate --check ${asRole}`)).err).toContain('pg_attribute; grant it');
+});
+
 test('rows that are discarded or deleted by hand are not kept', async () => {
   const { pool, outbox, sent, start, sendOnce, valuesIn } = await setUp(postgres);
   const client = await start({ relay: false });

@@ -11,6 +11,7 @@ export async function migrationWarnings(
   const prefixes = parts.map(({ table }) => table);
   const warnings: string[] = [];
   await warnOfPublishedTables(pool, prefixes, (message) => warnings.push(message), migrate);
-  const aboutColumns = assessColumns(await findTablesWithoutColumns(pool, prefixes));
+  // The command reads the same catalogs next, and reports a failure with its remedy.
+  const aboutColumns = assessColumns(await findTablesWithoutColumns(pool, prefixes).catch(() => []));
   return [...warnings, ...aboutColumns.map(({ message, remedy }) => `${message} ${remedy}`)];
 }
