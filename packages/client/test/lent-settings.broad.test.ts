@@ -202,8 +202,8 @@ describe('a listener that awaits something else before its setting', () => {
     expect(await run([setUpSql[1], setUpSql[0]])).toEqual({ paths: [unset, unset, set, set], connections: 3 });
   });
 
-  it('is not late on a replacement that a health check has opened', async () => {
-    const result = await run([setUpSql[0]], ({ sendonce }) => sendonce.health());
+  it('is not late on a replacement that a query of the outbox has opened', async () => {
+    const result = await run([setUpSql[0]], ({ sendonce }) => sendonce.outbox.stats());
     expect(result).toEqual({ paths: [unset, set, set, set], connections: 2 });
   });
 });
