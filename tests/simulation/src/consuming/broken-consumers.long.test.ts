@@ -33,10 +33,10 @@ describe('H8: the simulation can fail: it notices when', () => {
   );
 });
 
-// `simulation.broad.test.ts` shows that they pass with it.
+// `pinned-seeds.guarantee.test.ts` shows that they pass with it.
 describe('a pinned seed fails without its fix', () => {
-  test.concurrent.each(pinnedSeeds)('$name', async ({ name, patches, mode, seed, variant }) => {
-    const { failed } = await simulate({ name, patches, mode, from: seed, count: 1, variant });
+  test.concurrent.each(pinnedSeeds)('$name', async ({ name, patches, mode, seed, variant, isOnWire = false }) => {
+    const { failed } = await simulate({ name, patches, mode, from: seed, count: 1, variant, isOnWire });
     expect(
       failed,
       'It no longer reaches its fault. Replace it with a seed that does, or a direct test.',

@@ -7,6 +7,7 @@ export interface PinnedSeed {
   readonly mode: ConsumingMode;
   readonly seed: number;
   readonly variant?: number;
+  readonly isOnWire?: boolean;
   /** These undo the fix. */
   readonly patches: readonly Patch[];
 }
@@ -91,5 +92,18 @@ export const pinnedSeeds: readonly PinnedSeed[] = [
     mode: 'rough',
     seed: 30_001_125,
     patches: [{ file: checker, find: "hasJustEnded('the group')", replace: 'false' }],
+  },
+  {
+    name: 'the checker counts a commit on a connection that was given up as one without a response',
+    mode: 'rough',
+    seed: 461_833_713,
+    patches: [{ file: 'simulation/src/consuming/watch-commits.ts', find: 'options.signal?.aborted', replace: 'false' }],
+  },
+  {
+    name: 'the checker accepts a copy of a produce request that is still waiting',
+    mode: 'operations',
+    seed: 461_833_557,
+    isOnWire: true,
+    patches: [{ file: 'simulation/src/wire/arrival-monitor.ts', find: 'if (isCopy) return;', replace: '' }],
   },
 ];

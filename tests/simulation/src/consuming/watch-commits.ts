@@ -31,6 +31,8 @@ export function watchCommits(transport: ProtocolTransport, ledger: MessageLedger
     for (const { name: topic, partitions } of (response.body as unknown as CommitResponse).topics) {
       for (const { partitionIndex, errorCode } of partitions) {
         const partition = ledger.partition({ topic, partition: partitionIndex });
+        // The member never sees the response on a connection that it has given up, and may have sent a newer commit since.
+        if (errorCode === 0 && options.signal?.aborted) continue;
         partition.commitEnds(commits.get(partition)!, errorCode === 0);
       }
     }

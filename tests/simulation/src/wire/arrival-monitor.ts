@@ -9,6 +9,8 @@ interface Requested {
   callIndex: number;
   times: number;
   arrivals: number;
+  /** Where the batch has arrived during its pending request, or `null` unless that request may be copied. */
+  copyPoints: ArrivalPoint[] | null;
 }
 
 /** Where a client's connection ends, at a broker. */
@@ -58,6 +60,8 @@ export class ArrivalMonitor {
     } catch (error) {
       this.#failed(requested, error);
       throw error;
+    } finally {
+      for (const each of requested) each.copyPoints = null;
     }
   }
 
@@ -70,14 +74,15 @@ export class ArrivalMonitor {
     };
   }
 
-  #request(brokerId: number, { partitions }: ProduceRequest): readonly Requested[] {
+  #request(brokerId: number, { partitions, mayBeCopied }: ProduceRequest): readonly Requested[] {
     const callIndex = (this.#callCounts.get(brokerId) ?? 0) + 1;
     this.#callCounts.set(brokerId, callIndex);
     return partitions.map(({ partition, batch }) => {
       const key = keyOf(partition, batch);
-      const requested = this.#requested.get(key) ?? { callIndex, times: 0, arrivals: 0 };
+      const requested = this.#requested.get(key) ?? { callIndex, times: 0, arrivals: 0, copyPoints: null };
       requested.callIndex = callIndex;
       requested.times++;
+      requested.copyPoints = mayBeCopied ? [] : null;
       this.#requested.set(key, requested);
       return requested;
     });
@@ -95,19 +100,26 @@ export class ArrivalMonitor {
     }
   }
 
-  #arrived(frame: Buffer, { brokerId, isGivenUp }: ArrivalPoint): void {
+  #arrived(frame: Buffer, point: ArrivalPoint): void {
+    const { brokerId, isGivenUp } = point;
     const { apiKey, version } = peekRequest(frame)!;
     if (apiKey !== produce.key) return;
     const { acks, topicData } = produce.decodeRequest(version, frame).body;
     if (isGivenUp() && acks !== 0)
       this.#report({ property: 'T4: nothing arrives that was given up', message: `a request at broker ${brokerId}` });
     for (const { partitionData } of topicData) {
-      for (const { index, records } of partitionData) this.#batchArrived(brokerId, index, records![0]!);
+      for (const { index, records } of partitionData) this.#batchArrived(point, index, records![0]!);
     }
   }
 
-  #batchArrived(brokerId: number, partition: number, batch: Uint8Array): void {
+  #batchArrived(point: ArrivalPoint, partition: number, batch: Uint8Array): void {
+    const { brokerId } = point;
     const requested = this.#requested.get(keyOf(partition, batch));
+    const earlier = requested?.copyPoints ?? [];
+    // Rule T1 allows a copy on a new connection while the request still waits on another. A repetition after a failure is no copy.
+    const isCopy = !earlier.includes(point) && earlier.some(({ isGivenUp }) => !isGivenUp());
+    earlier.push(point);
+    if (isCopy) return;
     const what = `a batch for partition ${partition} at broker ${brokerId}`;
     if (requested === undefined || ++requested.arrivals > requested.times) {
       this.#report({ property: 'T1: a transport sends nothing by itself', message: what });
