@@ -151,15 +151,32 @@ it('a connection is closed if a listener’s setting has arrived in the middle o
   expect(closings()).toEqual([expect.stringContaining('a listener of the pool')]);
 });
 
-it('a transaction commits although the request that it expects of a listener never arrives', async () => {
-  const service = await setUp({});
-  const { postgres, pool, sendonce, closings } = service;
-  const stray = await postgres.on('connect', ignore).connect();
-  stray.release();
-  const setPath = sending(service, 'SET search_path = north');
-  await sendonce.transaction(() => setPath().then(() => stray.query('SELECT 1')));
-  await sendonce.transaction(({ client }) => client.query("INSERT INTO notes VALUES ('a')"));
-  expect([closings().length, (await pool.query('TABLE public.notes')).rows]).toEqual([1, [{ text: 'a' }]]);
+describe('if the request that is expected of a listener never arrives', () => {
+  async function expectCommit(listener) {
+    const service = await setUp({});
+    const { postgres, pool, sendonce, closings } = service;
+    const stray = await postgres.on('connect', ignore).connect();
+    stray.release();
+    postgres.once('connect', (client) => listener(client, service));
+    const setPath = sending(service, 'SET search_path = north');
+    await sendonce.transaction(() => setPath().then(() => stray.query('SELECT 1')));
+    await sendonce.transaction(({ client }) => client.query("INSERT INTO notes VALUES ('a')"));
+    expect([closings().length, (await pool.query('TABLE public.notes')).rows]).toEqual([1, [{ text: 'a' }]]);
+  }
+
+  it('the transaction commits', () => expectCommit(ignore));
+
+  it('a connection that dies during the wait is replaced', () =>
+    expectCommit((client) => setImmediate(() => client.connection.stream.destroy())));
+
+  it('the wait ends after its first step once another caller needs the connection', async () => {
+    const timeout = vi.spyOn(AbortSignal, 'timeout');
+    onTestFinished(() => timeout.mockRestore());
+    const other = Promise.withResolvers();
+    await expectCommit((_, { backend }) => other.resolve(outside(backend)));
+    await other.promise;
+    expect(timeout.mock.calls.filter(([ms]) => ms === 100)).toHaveLength(1);
+  });
 });
 
 describe('a listener that awaits something else before its setting', () => {
