@@ -9,8 +9,8 @@ interface Requested {
   callIndex: number;
   times: number;
   arrivals: number;
-  /** Where the batch has arrived during its pending request, or `null` unless that request may be copied. */
-  copyPoints: ArrivalPoint[] | null;
+  /** The batch's arrivals during its pending request, or `null` unless that request may be copied. */
+  copies: Arrival[] | null;
 }
 
 /** Where a client's connection ends, at a broker. */
@@ -18,6 +18,13 @@ export interface ArrivalPoint {
   readonly brokerId: number;
   /** Whether the client has ended the connection. */
   readonly isGivenUp: () => boolean;
+}
+
+/** One request as a broker has received it. */
+interface Arrival {
+  readonly point: ArrivalPoint;
+  /** Whether the client has neither got the response nor ended the connection. */
+  readonly isWaiting: () => boolean;
 }
 
 const frameBytesMax = 64 * 1024 * 1024;
@@ -61,16 +68,16 @@ export class ArrivalMonitor {
       this.#failed(requested, error);
       throw error;
     } finally {
-      for (const each of requested) each.copyPoints = null;
+      for (const each of requested) each.copies = null;
     }
   }
 
-  /** Reads what arrives on one connection. */
-  at(point: ArrivalPoint): (chunk: Buffer) => void {
-    const frames = new FrameSplitter(frameBytesMax);
-    return (chunk) => {
-      frames.push(chunk);
-      for (let frame = frames.next(); frame !== null; frame = frames.next()) this.#arrived(frame, point);
+  /** Reads what arrives at each end of one connection. */
+  at(point: ArrivalPoint): Record<'atBroker' | 'atClient', (chunk: Buffer) => void> {
+    const answered = new Set<number>();
+    return {
+      atBroker: readFrames((frame) => this.#arrived(frame, point, answered)),
+      atClient: readFrames((frame) => frame.length >= 4 && answered.add(frame.readInt32BE(0))),
     };
   }
 
@@ -79,10 +86,10 @@ export class ArrivalMonitor {
     this.#callCounts.set(brokerId, callIndex);
     return partitions.map(({ partition, batch }) => {
       const key = keyOf(partition, batch);
-      const requested = this.#requested.get(key) ?? { callIndex, times: 0, arrivals: 0, copyPoints: null };
+      const requested = this.#requested.get(key) ?? { callIndex, times: 0, arrivals: 0, copies: null };
       requested.callIndex = callIndex;
       requested.times++;
-      requested.copyPoints = mayBeCopied ? [] : null;
+      requested.copies = mayBeCopied ? [] : null;
       this.#requested.set(key, requested);
       return requested;
     });
@@ -100,25 +107,28 @@ export class ArrivalMonitor {
     }
   }
 
-  #arrived(frame: Buffer, point: ArrivalPoint): void {
+  #arrived(frame: Buffer, point: ArrivalPoint, answered: ReadonlySet<number>): void {
     const { brokerId, isGivenUp } = point;
-    const { apiKey, version } = peekRequest(frame)!;
+    const { apiKey, version, correlationId } = peekRequest(frame)!;
     if (apiKey !== produce.key) return;
     const { acks, topicData } = produce.decodeRequest(version, frame).body;
     if (isGivenUp() && acks !== 0)
       this.#report({ property: 'T4: nothing arrives that was given up', message: `a request at broker ${brokerId}` });
+    const arrival: Arrival = { point, isWaiting: () => !isGivenUp() && !answered.has(correlationId) };
     for (const { partitionData } of topicData) {
-      for (const { index, records } of partitionData) this.#batchArrived(point, index, records![0]!);
+      for (const { index, records } of partitionData) this.#batchArrived(arrival, index, records![0]!);
     }
   }
 
-  #batchArrived(point: ArrivalPoint, partition: number, batch: Uint8Array): void {
-    const { brokerId } = point;
+  #batchArrived(arrival: Arrival, partition: number, batch: Uint8Array): void {
+    const { brokerId } = arrival.point;
     const requested = this.#requested.get(keyOf(partition, batch));
-    const earlier = requested?.copyPoints ?? [];
+    const earlier = requested?.copies ?? [];
     // Rule T1 allows a copy on a new connection while the request still waits on another. A repetition after a failure is no copy.
-    const isCopy = !earlier.includes(point) && earlier.some(({ isGivenUp }) => !isGivenUp());
-    earlier.push(point);
+    const isCopy =
+      earlier.every(({ point }) => point !== arrival.point && point.brokerId === brokerId) &&
+      earlier.some(({ isWaiting }) => isWaiting());
+    earlier.push(arrival);
     if (isCopy) return;
     const what = `a batch for partition ${partition} at broker ${brokerId}`;
     if (requested === undefined || ++requested.arrivals > requested.times) {
@@ -129,6 +139,14 @@ export class ArrivalMonitor {
       this.#report({ property: 'T3: requests arrive in the order of the calls', message: what });
     this.#lastArrived.set(brokerId, requested.callIndex);
   }
+}
+
+function readFrames(onFrame: (frame: Buffer) => void): (chunk: Buffer) => void {
+  const frames = new FrameSplitter(frameBytesMax);
+  return (chunk) => {
+    frames.push(chunk);
+    for (let frame = frames.next(); frame !== null; frame = frames.next()) onFrame(frame);
+  };
 }
 
 /** The same batch has the same key, whichever attempt carries it. */

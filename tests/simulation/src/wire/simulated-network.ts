@@ -99,12 +99,13 @@ export class SimulatedNetwork {
               return;
             }
             const [socket, atBroker] = SimulatedSocket.pair(this.#path, (what) => process.deliver(what));
-            atBroker.on('data', monitor.at({ brokerId, isGivenUp: () => socket.destroyed }));
+            const readers = monitor.at({ brokerId, isGivenUp: () => socket.destroyed });
+            atBroker.on('data', readers.atBroker);
             this.#cluster.serve(brokerId, atBroker);
             resolve({
               socket: socket.asSocket,
               tcpSocket: socket.asSocket,
-              onData: (listener) => socket.on('data', listener),
+              onData: (listener) => socket.on('data', readers.atClient).on('data', listener),
               sessionLifetimeMs: this.#plan.sessionLifetimeMs,
             });
           };
