@@ -23,6 +23,7 @@ test.each([
   ['4fa77225', true],
   ['b5440984', true],
   ['aa18da1b', true],
+  ['4261953c', true],
 ])(
   'with holdKeys, each event has one outcome and each key stays in order beside members of %s',
   async (commit, holdsKeys) => {

@@ -131,7 +131,11 @@ declare interface Connection<Client> {
     readonly isLeaseLost: boolean;
     readonly isOutsideTransaction: boolean;
     readonly mayBeKept: boolean;
+    readonly mayBeUsedByOthers?: boolean;
+    awaitSetUp?(): Promise<void> | undefined;
+    noteLateSetUp?(): void;
     noteBackend?(processId: unknown): void;
+    mayHaveDiedInPool?(error: unknown): boolean;
     send(statements: readonly Statement[], timeoutMs: number | null): Promise<Response_2>;
     sendWithNext(statements: readonly Statement[], onResults: (results: Results) => void): boolean;
     keepAlive(leaseMs: number, isBusy: () => boolean): void;
@@ -139,6 +143,7 @@ declare interface Connection<Client> {
     clientFor(session: HandlerSession): Client;
     confirmRefusal?(cleanUp: readonly Statement[]): Promise<boolean>;
     rollback(cleanUp?: readonly Statement[]): Promise<void>;
+    retire?(): Promise<void>;
     release(isBroken: boolean): void;
 }
 declare type Control = {
@@ -169,6 +174,12 @@ declare type DestinationCheck = (host: {
     exec(sql: string): Promise<readonly Row[]>;
 }, request: Request_2) => Promise<void> | undefined;
 declare type Element = Buffer | string | number | bigint | null;
+declare class ExpectedSetUp {
+    #private;
+    get requests(): number;
+    noteLateRequest(awaited: number): void;
+    noteTimeout(arrived: number): void;
+}
 export declare function explain(cause: unknown): unknown;
 declare interface ExplainedStatement extends Statement {
     explain(error: unknown): unknown;
@@ -379,8 +390,10 @@ export declare type OutboxClient = {
     unsafe(sql: string): unknown;
 };
 export declare function outside<T>(work: () => T): Promise<Awaited<T>>;
-declare interface OwningPool extends PoolSessionState {
+declare interface OwningPool extends PoolSessionState, SetUpPool {
     readonly mayKeepConnection: boolean;
+    readonly maySetUpConnections: boolean;
+    readonly hasConnectListener: boolean;
     readonly stream: unknown;
 }
 export declare const ownRefusal = "SDUP1";
@@ -415,6 +428,10 @@ declare class PgConnection<Client extends PostgresClient> implements Connection<
     get mayBeKept(): boolean;
     get preparesStatements(): boolean | null;
     noteBackend(processId: unknown): void;
+    get mayBeUsedByOthers(): boolean;
+    mayHaveDiedInPool(error: unknown): boolean;
+    noteLateSetUp(): void;
+    awaitSetUp(): Promise<void> | undefined;
     send(given: readonly Statement[], timeoutMs: number | null): Promise<Response_2>;
     sendWithNext(statements: readonly Statement[], onResults: (results: Results) => void): boolean;
     clientFor(session: HandlerSession): Client;
@@ -422,6 +439,7 @@ declare class PgConnection<Client extends PostgresClient> implements Connection<
     keepAlive(leaseMs: number, isBusy: () => boolean): void;
     confirmRefusal(cleanUp: readonly Statement[]): Promise<boolean>;
     rollback(cleanUp?: readonly Statement[]): Promise<void>;
+    retire(): Promise<void>;
     release(isBroken: boolean): void;
 }
 export declare class PgDatabase<Client extends PostgresClient> implements SqlDatabase<Client>, OwningPool {
@@ -430,6 +448,7 @@ export declare class PgDatabase<Client extends PostgresClient> implements SqlDat
     readonly isRemote = true;
     readonly size: number | null;
     readonly limiter: PoolLimiter;
+    readonly expectedSetUp: ExpectedSetUp;
     hasChangingSessions: boolean;
     lateConnections: number;
     lastConnection: PgConnection<Client> | undefined;
@@ -444,6 +463,8 @@ export declare class PgDatabase<Client extends PostgresClient> implements SqlDat
     hasAddressOf(other: object | undefined): boolean;
     get stream(): unknown;
     get maySetUpConnections(): boolean;
+    get hasConnectListener(): boolean;
+    get hasWaitingCallers(): boolean;
     get mayKeepConnection(): boolean;
 }
 export declare class PGliteDatabase<Transaction extends PGliteTransaction> implements SqlDatabase<Transaction> {
@@ -618,10 +639,15 @@ export declare function setTimeoutAfterIo(delayMs: number, callback: () => void)
 declare interface Setting {
     readonly name: string | null;
     readonly isLocal: boolean;
+    readonly mayOutlast: boolean;
 }
 export declare interface Setup {
     readonly sql: string;
     readonly privileges: readonly (readonly [kind: string, name: string, privileges: string])[];
+}
+declare interface SetUpPool {
+    readonly expectedSetUp: ExpectedSetUp;
+    readonly hasWaitingCallers: boolean;
 }
 declare interface SlotWaiter {
     readonly successor: Successor | null;

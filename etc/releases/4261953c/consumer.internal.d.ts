@@ -356,6 +356,7 @@ export declare class Coordinator {
     readonly admin: Admin;
     constructor(transport: ProtocolTransport, groupId: string, runtime: Runtime, timeoutMs?: number, connection?: string);
     request<Q extends Fields, R extends Fields>(api: Api<Q, R>, body: Given<ValueOf<Q>>, options?: Partial<WatchedOptions>): Promise<ProtocolResponse<R>>;
+    get silentBrokerId(): number | null;
     heartbeatTimeoutMs(sessionTimeoutMs: number): number;
     deliver(timeoutMs: number, send: (options: Partial<ProtocolRequestOptions>) => Promise<{
         readonly body: {
@@ -588,6 +589,7 @@ declare interface Incarnation {
     readonly topicId: string | undefined;
     readonly tag: string | null;
     readonly recreatedCount: number;
+    readonly isMoved?: boolean;
 }
 declare interface Incident {
     readonly name: string;

@@ -4,6 +4,7 @@ import { OutboxClient } from './postgres.js';
 import type { Producer } from './producer-core.js';
 import type { ProducerOptions } from './producer-core.js';
 import type { ProducerRecord } from './producer-core.js';
+import { RecordHeaders } from './producer-core.js';
 import { Runtime } from './kafka-protocol.common.js';
 import { SendonceError } from './kafka-protocol.common.js';
 import { Setup } from './postgres.js';
@@ -41,6 +42,7 @@ declare interface ConflictingClient {
     readonly stamp: string;
     readonly isSlowMark: boolean;
 }
+export declare function decodeHeaders(text: string): RecordHeaders;
 declare interface FailedRow {
     readonly id: string;
     readonly topic: string;
@@ -94,6 +96,7 @@ declare interface OutboxStats {
 }
 declare type Parameter = (value: string | number) => string;
 export declare const readGeneratedKeys: FieldReader<GeneratedKeys>;
+export declare const readKeepSentMs: (given: unknown, name: string) => number;
 declare interface Registration {
     readonly clusterId: string;
     readonly state: 'confirmed' | 'asked' | 'due';
@@ -141,8 +144,21 @@ declare type RowSelector = {
     readonly topic: string;
 };
 declare type RunStatements = (kind: StatementKind | null, ...statements: readonly Sql[]) => Promise<Results>;
+export declare interface SentStatements {
+    readonly table: string;
+    keepFor(keepMs: number): string;
+    readonly state: string;
+    readonly topics: string;
+    readonly rows: string;
+    readonly coverage: string;
+    readonly lookUp: string;
+    readonly beforeResend: string;
+    readonly resend: string;
+    readonly afterResend: string;
+}
+export declare function sentStatementsOf(table: string): SentStatements;
 declare type Sql = string | Template;
-declare type StatementKind = 'lease' | 'committers' | 'read' | 'scan' | 'write' | 'stats' | 'ids' | 'clients';
+declare type StatementKind = 'lease' | 'committers' | 'read' | 'scan' | 'write' | 'stats' | 'ids' | 'clients' | 'prune';
 declare interface TableNames {
     readonly label: string;
     readonly schema: string;
@@ -153,6 +169,9 @@ declare interface TableNames {
     readonly clients: string;
     readonly delayed: string;
     readonly dueIndex: string;
+    readonly sent: string;
+    readonly markerIndex: string;
+    readonly keep: string;
     readonly assignId: string;
     readonly release: string;
     readonly failedIndex: string;

@@ -14,7 +14,7 @@ import type { DeduplicatorOptions } from './consumer-dedup.js';
 import { ErrorCode } from './kafka-protocol.common.js';
 import type { FailureAction } from './consumer.js';
 import { joined } from './postgres.js';
-import { KafkaTransportOptions } from './transport-kafka.js';
+import type { KafkaTransportOptions } from './transport-kafka.js';
 import type { LeaseBatchContext } from './consumer-dedup.js';
 import type { LeaseContext } from './consumer-dedup.js';
 import type { LeaseStore } from './consumer-dedup.js';
@@ -113,10 +113,10 @@ export declare interface ClientHealth {
         readonly groupId: string;
     })[];
 }
-export declare interface ClientOptions<Database extends Postgres | DataSource | undefined = Postgres | undefined, Redis extends AnyRedisClient | undefined = RedisClient | undefined, Password extends SaslPassword = string> {
+export declare interface ClientOptions<Database extends Postgres | DataSource | undefined = Postgres | undefined, Redis extends AnyRedisClient | undefined = RedisClient | undefined, Password extends SaslPassword = string, NoKafka extends false = never> {
     readonly kafka?: (Partial<KafkaTransportOptions<Password>> & {
         readonly propertiesFile?: string | undefined;
-    }) | TransportSource | undefined;
+    }) | TransportSource | NoKafka | undefined;
     readonly postgres?: Database;
     readonly redis?: Redis;
     readonly schema?: string | undefined;
@@ -166,7 +166,7 @@ export declare interface ConsumeOptions<Value = Buffer | null, Sql = SqlClient, 
 }
 export { Consumer }
 export { ConsumerMessage }
-export declare function createClient<Database extends Postgres | DataSource | undefined = undefined, Redis extends AnyRedisClient | undefined = undefined>(options?: ClientOptions<Database, Redis, SaslPasswordParameter> & ReadableRedis<Redis>): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>>;
+export declare function createClient<Database extends Postgres | DataSource | undefined = undefined, Redis extends AnyRedisClient | undefined = undefined, Kafka = never>(options?: ClientOptions<Database, Redis, SaslPasswordParameter, FalseIn<Kafka>> & ReadableRedis<Redis>): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>>;
 export declare function currentContext(): Pick<HandlerContext, 'publish' | 'cancel' | 'call'> | null;
 export declare interface DatabaseHealth {
     readonly isAvailable: boolean;
@@ -214,6 +214,7 @@ export declare type EventsWith<Events extends EventSchemas, TypeOption> = {
 export declare type EventUnion<Events extends EventSchemas> = {
     [Type in keyof Events & string]: Tagged<Type, FieldsOf<Events[Type], 'output'>>;
 }[keyof Events & string];
+declare type FalseIn<Kafka> = Kafka extends false ? Kafka : never;
 export declare type FetchJson = <T = unknown, Erased = never>(url: string | URL, init?: unknown extends Erased ? // biome-ignore lint/suspicious/noExplicitAny: Options that are typed without a result must fit every call.
 FetchJsonInit & {
     readonly schema?: any;

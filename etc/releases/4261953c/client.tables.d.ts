@@ -12,12 +12,21 @@ export declare interface ClientTables {
         readonly keys: boolean;
     };
 }
+export declare function findPublications(postgres: Postgres, prefixes: readonly string[]): Promise<Publication[]>;
+export declare function findTablesWithoutColumns(postgres: Postgres, prefixes: readonly string[]): Promise<string[]>;
 export declare function locateTables(postgres: Postgres, schema?: string): Promise<ClientTables>;
 declare type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & {
     query(sql: string): Promise<unknown>;
 };
 declare type Pool = PostgresPool & OutboxPool;
 export declare type Postgres = Pool | PGlite;
+export declare interface Publication {
+    readonly name: string;
+    readonly schemas: readonly string[];
+}
+export declare const publicationRemedy = "Leave sendonce\u2019s tables out of the publication (in Debezium, with schema.exclude.list or table.exclude.list), or run \"sendonce migrate\" on each subscriber first. Migrating also resumes a stopped subscriber; see \"Logical replication\" in the manual.";
+export declare const publicationRisk = "A subscriber that lacks one stops replicating every table, and Debezium copies them, payloads included.";
 export declare const readPostgres: FieldReader<Postgres>;
 export declare const readSchema: FieldReader<string>;
+export declare function warnOfPublishedTables(postgres: Postgres, prefixes: readonly string[], warn: (message: string) => void, migrate: () => Promise<void>): Promise<void>;
 export { }

@@ -45,7 +45,7 @@ declare class ClusterView {
     noteFailures(partition: TopicPartition, failures: number): void;
     topicIdOf(topic: string): string | undefined;
     incarnationOf(topic: string): Incarnation | undefined;
-    noteRecreated(topic: string): void;
+    noteRecreated(topic: string, isMoved?: boolean): void;
     isSubscribed(topic: string): boolean;
     isMissing(topic: string): boolean;
     firstCountOf(topic: string): number | undefined;
@@ -155,11 +155,13 @@ export declare class DeadLetterTopic {
     constructor(access: KafkaAccess, topic: string, groupId?: string);
     get hasLog(): boolean;
     get isMarked(): boolean;
+    get mirroredMetadata(): string | null;
     get gap(): string | null;
     get group(): GroupMetadata;
     resolutions({ isStable }?: {
         isStable?: boolean | undefined;
     }): Promise<Resolutions>;
+    mirrorNotice(resolutions: Resolutions): Promise<string | null>;
     open(resolutions: Resolutions): AsyncGenerator<ConsumerMessage[]>;
     isNext({ value }: MovedRecord): Promise<boolean>;
 }
@@ -210,6 +212,7 @@ declare interface Incarnation {
     readonly topicId: string | undefined;
     readonly tag: string | null;
     readonly recreatedCount: number;
+    readonly isMoved?: boolean;
 }
 export declare function isOfEarlierTopic(metadata: string, clusterId: string | undefined, topic: string, topicId: string): boolean;
 export declare type JsonBytes = string | {
@@ -288,7 +291,8 @@ declare interface PartitionProgress {
     readonly partition: number;
     readonly committed: number;
     readonly openFrom: number;
-    readonly passed: readonly (readonly [from: number, to: number])[];
+    readonly passed: readonly Span[];
+    readonly mirrored?: readonly Span[];
 }
 export declare function print(stdout: Writable, lines: readonly string[]): Promise<boolean>;
 export declare const printable: (line: string) => string;
@@ -297,6 +301,7 @@ declare class RequestWatch {
     #private;
     constructor(transport: ProtocolTransport, runtime: Runtime);
     request<Q extends Fields, R extends Fields>(brokerId: number, api: Api<Q, R>, body: Given<ValueOf<Q>>, { checkAfterMs, fallbackId, ...options }: WatchedOptions): Promise<ProtocolResponse<R>>;
+    isSilent(brokerId: number): boolean;
 }
 export declare type Resolution = {
     readonly action: 'replayed' | 'discarded';
@@ -306,12 +311,16 @@ export declare type Resolution = {
     readonly action: 'unknown';
     readonly atMs: null;
     readonly to: null;
+    readonly isMirrored?: true;
 };
 export declare class Resolutions {
     #private;
     readonly topicId: string | undefined;
     constructor(topic: string, topicId: string | undefined, groupId: string);
     of(letter: LetterPosition): Resolution | null;
+    isUnknown(letter: LetterPosition): boolean;
+    openUnknown(): void;
+    get unknownRanges(): OffsetRange[];
     destinationsOf(letter: LetterPosition): Destination[];
     get destinations(): Destination[];
     reopen(isVoid: (resolution: Resolution) => boolean): void;
@@ -319,7 +328,7 @@ export declare class Resolutions {
     get openRanges(): OffsetRange[];
     get version(): string;
     read({ key, value, offset }: ConsumerMessage): void;
-    update(ranges: readonly OffsetRange[], offsets: ReadonlyMap<number, number>): void;
+    update(ranges: readonly OffsetRange[], offsets: ReadonlyMap<number, number>, mirroredPartitions?: readonly number[]): void;
     progressRecord(partitions: readonly PartitionProgress[], nonce: number): MovedRecord;
     batchRecords(batch: Batch): MovedRecord[];
 }
@@ -334,6 +343,7 @@ export declare interface Skip {
 }
 export declare const skipGroupOf: (groupId: string) => string;
 export declare function skipsIn(metadata: string | null | undefined): Skip[];
+declare type Span = readonly [from: number, to: number];
 export declare interface Surroundings {
     readonly environment: Environment;
     readonly stdout: Writable;

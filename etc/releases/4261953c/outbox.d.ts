@@ -56,6 +56,7 @@ export declare interface OutboxOptions {
     readonly maxRecordBytes?: number | undefined;
     readonly idempotencyKey?: IdempotencyKeyReader | undefined;
     readonly generatedKeys?: 'random' | 'time-ordered' | undefined;
+    readonly keepSentMs?: number | undefined;
     readonly hooks?: OutboxHooks | undefined;
 }
 export declare interface OutboxPGlite {
