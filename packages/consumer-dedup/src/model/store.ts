@@ -291,6 +291,8 @@ export interface DedupTransaction<Client> {
   savepoint<T>(work: () => Promise<T>): Promise<T>;
   /** Whether the error is a serialization failure or a deadlock, after which the work must be retried in a new transaction. */
   wantsRetry(error: unknown): boolean;
+  /** Returns the store's outage, such as a full disk, that has caused the handler to fail with `error`, or `null` if there is none. */
+  outageBehind?(error: unknown): Error | null;
 }
 
 /**

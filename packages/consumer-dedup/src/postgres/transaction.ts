@@ -119,6 +119,10 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     return wantsRestart(error);
   }
 
+  outageBehind(error: unknown): Error | null {
+    return this.#transaction.outageBehind(error);
+  }
+
   expectKey(key: CommittedKey): void {
     if (this.#hasKeyFunction) this.#expectedKey = key;
   }

@@ -3,6 +3,7 @@
  * the first error, that refusal is all that reaches the log and the dead letter. So each refusal gets a hint that names the first error.
  */
 import { type StoreError, transactionEnded } from './errors.ts';
+import { fullDiskOutage } from './full-disk.ts';
 import { describeSqlError, isDataError, sqlState, transactionAborted } from './sql-state.ts';
 
 const remedy =
@@ -10,6 +11,8 @@ const remedy =
 
 /** Remembers the error that has aborted a transaction. */
 export class AbortCause {
+  /** The outage if the latest SQL error was a full disk. It outlasts a rollback to a savepoint, which an ORM makes before it rethrows. */
+  fullDisk: StoreError | null = null;
   #hint: string | null = null;
 
   get isAborted(): boolean {
@@ -19,8 +22,10 @@ export class AbortCause {
   /** Records that a statement has failed. `autosave` is the value of that option, or `null` if the option does not apply to the statement. */
   noteFailure(error: unknown, autosave: boolean | null): void {
     if (sqlState(error) === transactionAborted) this.explain(error);
-    else
+    else {
+      this.fullDisk = fullDiskOutage(error);
       this.#hint ??= `an earlier statement has failed (${describeSqlError(error)}). ${remedy}${autosaveAdvice(error, autosave)}`;
+    }
   }
 
   noteRollback(): void {

@@ -2,6 +2,7 @@
 import { reasonOf } from '@sendonce/kafka-protocol/common';
 import { endedEarly } from './abort-cause.ts';
 import { LeaseLostError, networkCode, StoreError, StoreSetupError, StoreUnavailableError } from './errors.ts';
+import { fullDiskOutage } from './full-disk.ts';
 import { insufficientPrivilege, isLeaseLost, sqlState, transactionAborted, wantsRetry } from './sql-state.ts';
 
 /** Wraps a driver's error in the matching `StoreError`. An error that asks for a retry of the transaction is returned unchanged. */
@@ -11,9 +12,12 @@ export function explain(cause: unknown): unknown {
   const state = sqlState(cause);
   if (state === insufficientPrivilege) return new StoreSetupError(missingPrivilege(cause), { cause });
   if (state === transactionAborted) return endedEarly(cause);
-  return new StoreUnavailableError(
-    `the database ${state === null ? `is unreachable${networkCode(cause)}` : `rejected the request (SQLSTATE ${state})`}; nothing was committed`,
-    { cause },
+  return (
+    fullDiskOutage(cause) ??
+    new StoreUnavailableError(
+      `the database ${state === null ? `is unreachable${networkCode(cause)}` : `rejected the request (SQLSTATE ${state})`}; nothing was committed`,
+      { cause },
+    )
   );
 }
 

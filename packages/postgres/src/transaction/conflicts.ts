@@ -15,13 +15,16 @@ const isUnprocessable = (error: unknown): boolean => unprocessableMark in Object
 const involves = (error: unknown, matches: (cause: unknown) => boolean): boolean =>
   [error, ...causesOf(error)].some(matches);
 
+/** Whether the error, or one of its causes, is the handler's own verdict that its event can never succeed. */
+export const rejectsEvent = (error: unknown): boolean => involves(error, isUnprocessable);
+
 /** Whether the error asks for a retry of the transaction, and does not merely name a conflict as the reason for rejecting an event. */
 export function isConflict(error: unknown): boolean {
-  return wantsRetry(error) && !(involves(error, isUnprocessable) && involves(error, isRaisedByApplication));
+  return wantsRetry(error) && !(rejectsEvent(error) && involves(error, isRaisedByApplication));
 }
 
 /** Chooses between what the handler has thrown and the `retryCause` that its session has recorded, which may be `null`. */
 export function decidingError(thrown: unknown, retryCause: unknown): unknown {
   if (retryCause === null) return thrown;
-  return isRaisedByApplication(retryCause) && involves(thrown, isUnprocessable) ? thrown : retryCause;
+  return isRaisedByApplication(retryCause) && rejectsEvent(thrown) ? thrown : retryCause;
 }
