@@ -10,6 +10,7 @@ test.for<[string, unknown]>([
   ['a timeout', new DOMException('timed out', 'TimeoutError')],
   ['refusals from all addresses', new AggregateError([errorWith({ code: 'ECONNREFUSED' })])],
   ['status 503 from axios', errorWith({ response: { status: 503 } })],
+  ['status 503 from got', errorWith({ response: { statusCode: 503 } })],
   ['expired credentials', errorWith({ statusCode: 401 })],
   ['an error that is marked as retriable', { retriable: true }],
 ])('%s is an outage', ([, error]) => {
@@ -21,6 +22,7 @@ test.for<[string, unknown]>([
   ['a read past the end of the value', errorWith({ code: 'ERR_BUFFER_OUT_OF_BOUNDS' })],
   ["a validator's status 400", errorWith({ status: 400 })],
   ['an unknown schema id', errorWith({ status: 404, url: 'get /schemas/ids/9' })],
+  ['an expired URL from got', errorWith({ response: { statusCode: 403 } })],
   ['undefined', undefined],
 ])('%s is not', ([, error]) => {
   expect(isOutage(error)).toBe(false);
