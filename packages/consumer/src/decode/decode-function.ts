@@ -102,7 +102,9 @@ export function parsedJson(value: Buffer): { readonly text: string; readonly jso
   try {
     text = decoder.decode(bytes);
     return { text, json: JSON.parse(text) };
-  } catch (cause) {
+  } catch (error) {
+    // The parser's message can quote the value, and failure policies and hooks may log this error themselves.
+    const cause = messageOf(error).includes('"') ? new SyntaxError('Unexpected token') : error;
     const format = text === undefined ? decoder.encoding.toUpperCase() : 'JSON';
     const hint =
       bytes === value ? '' : ' after its schema registry frame (Avro and Protobuf need a function as decode)';

@@ -1,4 +1,4 @@
-/** Each pattern's first group is kept: a URL's user name, a parameter's name, an authentication scheme. */
+/** Each pattern's first group is kept: a URL's user name, a parameter's name, an authentication scheme, a parser's complaint. */
 const credentials = [
   // A base64 password may have a slash that nobody encoded. Digits before the slash are taken for a port, and what follows for a path.
   // A leading bracket starts an IPv6 address.
@@ -8,9 +8,14 @@ const credentials = [
   // A value of exactly *** is left alone, so that masking twice does not remove the punctuation after it, or what `inOneLine` put there.
   /((?:password|passwd|pwd|secret|token|api[_-]?key|signature)(?:=|"\s?:\s?))(?!\*{3}[)\]}>"'.:]{0,20}(?:[\s&;,…]|\\u\{|$))(?:"[^"]{0,500}"|'[^']{0,500}'|[^\s&;,]+)/gi,
   /(\bBearer )[\w.~+/=-]{16,}/g,
+  // The errors of `JSON.parse` quote up to 20 characters of the text, which is enough for a card number. They may have been escaped since.
+  /(Unexpected token '.{1,10}?', )(?:\.{3})?".{0,200}?"(?:\.{3})?(?= is not valid JSON)/gs,
 ];
 
-/** Masks the passwords and tokens that drivers and HTTP clients quote in their errors. Call it before shortening, which could cut a pattern. */
+/**
+ * Masks the passwords and tokens that drivers and HTTP clients quote in their errors, and the text that `JSON.parse` quotes. Call it before
+ * shortening, which could cut a pattern.
+ */
 export function withoutCredentials(text: string): string {
   return credentials.reduce((masked, pattern) => masked.replace(pattern, '$1***'), text);
 }

@@ -19,6 +19,9 @@ test.each([
   ['host=db password=hunter2 user=app', 'host=db password=*** user=app'],
   ['GET /charge?api_key=hunter2&id=7 failed', 'GET /charge?api_key=***&id=7 failed'],
   ['invalid body {"secret":"hunter 2","id":7}', 'invalid body {"secret":***,"id":7}'],
+  [`Unexpected token 'p', "pan=4111" is not valid JSON`, "Unexpected token 'p', *** is not valid JSON"],
+  [`Unexpected token ''', ..."n":'4111"... is not valid JSON`, "Unexpected token ''', *** is not valid JSON"],
+  ['"undefined" is not valid JSON', '"undefined" is not valid JSON'],
   ['rejected Bearer hunter2hunter2hunter2', 'rejected Bearer ***'],
   ['password authentication failed for user "app"', 'password authentication failed for user "app"'],
 ])('an error that says %s reads %s, also when that is quoted again', (message, expected) => {
