@@ -1,5 +1,5 @@
-import { RunningItems } from '@sendonce/kafka-protocol/common';
-import { withTimeout } from '@sendonce/postgres';
+import { fieldOf, RunningItems, reasonOf } from '@sendonce/kafka-protocol/common';
+import { insufficientPrivilege, sqlState, withTimeout } from '@sendonce/postgres';
 import { LegacyMode } from '../legacy/legacy-mode.ts';
 import { DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
@@ -23,6 +23,7 @@ export class StoreLifecycle {
   #nextMaintenanceMs = 0;
   #opened: Promise<void> | null = null;
   #closed = false;
+  #hasWarnedOfPrivilege = false;
 
   constructor(store: DedupStore, settings: Settings) {
     this.#store = store;
@@ -47,8 +48,8 @@ export class StoreLifecycle {
   }
 
   /**
-   * Starts the store's maintenance, which removes expired keys, in the background if it is due. No message waits for it, and a failure only
-   * emits an event.
+   * Starts the store's maintenance, which removes expired keys, in the background if it is due. No message waits for it. A failure emits an
+   * event, and is logged only if a privilege is missing, which waiting does not cure.
    */
   afterClaim(keys: number): void {
     this.legacy.count(keys);
@@ -58,7 +59,14 @@ export class StoreLifecycle {
     this.#nextMaintenanceMs = performance.now() + intervalMs;
     void this.track(
       observed(this.#settings, store.name, 'maintain', 0, async () => asUpkeep(this.#settings, () => store.maintain())),
-    );
+    ).catch((error: unknown) => this.#warnIfForbidden(error));
+  }
+
+  #warnIfForbidden(err: unknown): void {
+    if (this.#hasWarnedOfPrivilege || sqlState(fieldOf(err, 'cause')) !== insufficientPrivilege) return;
+    this.#hasWarnedOfPrivilege = true;
+    const what = `This process cannot remove expired idempotency keys or call records, so they stay unless another process removes them. Removing them needs TRUNCATE and DELETE, and ${reasonOf(err)}`;
+    warn(this.#settings, 'SENDONCE_KEYS_NOT_REMOVED', what, { err });
   }
 
   async offsets(
