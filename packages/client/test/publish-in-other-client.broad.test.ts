@@ -1,0 +1,68 @@
+/** A handler uses a second client, which has an outbox table of its own. */
+import { expect, it } from 'vitest';
+import { outside } from '../src/index.ts';
+import { billing, order, start } from '../src/testkit/service.testkit.ts';
+import { useDatabases } from './databases.testkit.ts';
+
+const newDatabase = useDatabases();
+const event = { topic: 'invoices', value: 'a' };
+const keyed = { ...event, idempotencyKey: 'invoice-a' };
+const write = ({ client }) => client.query("INSERT INTO invoices VALUES ('a')");
+const read = ({ client }) => client.query('SELECT FROM invoices FOR UPDATE');
+
+/** Runs `work` in a handler that fails once. Resolves to the second client's backlog, and the warnings of both clients. */
+async function run(work, { options = {}, consuming = {} } = {}) {
+  const { pool } = await newDatabase();
+  const first = await start({ postgres: pool });
+  const outbox = { table: 'sendonce.invoice_outbox' };
+  const second = await start({ postgres: pool, kafka: first.kafka, outbox, relay: false, ...options });
+  async function handle(message, context) {
+    await work(second.sendonce, context, message, first.sendonce);
+    if (context.attempt === 1) throw new Error('a passing failure');
+  }
+  await first.sendonce.publish(order('a'));
+  await first.sendonce.consume({ ...billing, handle, ...consuming });
+  await first.sendonce.idle();
+  const warnings = [...first.warnings(), ...second.warnings()].filter((code) => code === 'SENDONCE_ESCAPED_WRITE');
+  return [(await second.sendonce.outbox.stats()).backlog, warnings.length];
+}
+
+it.each([
+  ['publish', 2, (second) => second.publish(event)],
+  ['publish of an event with a key and one without', 4, (second) => second.publish([keyed, event])],
+  ['publish with a key after a write', 2, (second, context) => write(context).then(() => second.publish(keyed))],
+  ['cancel after a write', 0, (second, context) => write(context).then(() => second.cancel('a'))],
+  ['a transaction that publishes', 2, (second) => second.transaction(({ publish }) => publish(event))],
+  ['a transaction that writes', 0, (second) => second.transaction(write)],
+])('%s commits by itself, leaves %i events, and warns once', async (_, backlog, work) => {
+  expect(await run(work)).toEqual([backlog, 1]);
+});
+
+it.each([
+  ['publish with { transaction }', 1, (second, { client }) => second.publish(event, { transaction: client })],
+  ['publish in outside()', 2, (second) => outside(() => second.publish(event))],
+  ['publish in a call', 1, (second, { call }) => call('forward', () => second.publish(event))],
+  ['publish with a key', 2, (second) => second.publish(keyed)],
+  [
+    'publish with a key in its header',
+    2,
+    (second) => second.publish({ ...event, headers: { 'idempotency-key': 'a' } }),
+  ],
+  ['publish with { message }', 2, (second, _, message) => second.publish(event, { message })],
+  ['a transaction that publishes with a key', 2, (second) => second.transaction(({ publish }) => publish(keyed))],
+  ['cancel', 0, (second) => second.cancel('a')],
+  ['a transaction that reads', 0, (second) => second.transaction(read)],
+  ['a transaction that writes in outside()', 0, (second) => outside(() => second.transaction(write))],
+  ['a transaction of the handler’s own client', 0, (...[, , , first]) => first.transaction(write)],
+])('%s leaves %i events, and does not warn', async (_, backlog, work) => {
+  expect(await run(work)).toEqual([backlog, 0]);
+});
+
+it('publish does not warn if the producer’s option gives the idempotency key', async () => {
+  const options = { producer: { idempotencyKey: ({ value }) => String(value) } };
+  expect(await run((second) => second.publish(event), { options })).toEqual([2, 0]);
+});
+
+it('publish does not warn in a handler without a transaction', async () => {
+  expect(await run((second) => second.publish(event), { consuming: { dedup: false } })).toEqual([2, 0]);
+});
