@@ -17,7 +17,8 @@ run('npm pack --workspace packages --ignore-scripts --loglevel=error --pack-dest
 const copy = mkdtempSync(join(tmpdir(), 'sendonce-'));
 const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
 for (const name of [...manifest.files, 'README.md', 'LICENSE']) cpSync(name, join(copy, name), { recursive: true });
-for (const field of ['scripts', 'workspaces', 'devDependencies', 'devEngines', 'allowScripts']) delete manifest[field];
+for (const field of ['scripts', 'workspaces', 'devDependencies', 'devEngines', 'overrides', 'allowScripts'])
+  delete manifest[field];
 writeFileSync(join(copy, 'package.json'), JSON.stringify(manifest, null, 2));
 run(`npm pack "${copy}" --loglevel=error --pack-destination tarballs`);
 rmSync(copy, { recursive: true });

@@ -19,8 +19,12 @@ const dependencies = {
   sequelize: '6.1.0',
   typeorm: '0.3.0',
 };
-/** Prisma's adapter takes a pool from another copy of pg for options, and then connects to pg's default address. */
-const overrides = { '@prisma/adapter-pg': { pg: dependencies.pg } };
+const overrides = {
+  // Prisma's adapter takes a pool from another copy of pg for options, and then connects to pg's default address.
+  '@prisma/adapter-pg': { pg: dependencies.pg },
+  // An old pg would otherwise get the newest pool, with options such as `onConnect` that its users do not have.
+  'pg-pool': '3.6.0',
+};
 
 /**
  * Installs the oldest libraries once, and returns the `require` that loads them. They get a project of their own, because under aliases
