@@ -1,3 +1,4 @@
+import { noteJoinedPool } from '../pg/connect-listeners.ts';
 import { poolBehind, poolView } from '../pg/pool-view.ts';
 import { observePool } from '../pg/pool-watch.ts';
 import type { JoinedPool } from './destination.ts';
@@ -16,5 +17,6 @@ export function joinedPool<Pool extends object>(pool: Pool): Pool {
   const behind = poolBehind(pool) as Pool & JoinedPool;
   const poolOf = (): JoinedPool => behind;
   observePool(behind);
+  noteJoinedPool(behind);
   return poolView(pool, () => joinedConnection(database, poolOf), refusePrismaAdapter);
 }

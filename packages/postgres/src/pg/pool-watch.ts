@@ -3,6 +3,7 @@ import { observedQuery } from '../escape/statements.ts';
 import { sharedInVersion } from '../model/copies.ts';
 import { Attempt } from '../session/attempt.ts';
 import { type CheckedOut, watchCheckout } from './checkout-watch.ts';
+import { watchConnectListeners } from './connect-listeners.ts';
 
 /** Called before a use of the pool. If it returns an error, that use fails with it instead of running. */
 type OnUse = () => Error | null;
@@ -50,9 +51,12 @@ export function observePool(pool: object): void {
   interceptMethods(pool, () => ({
     connect: asCaller(connect),
     query: asCaller(observedQuery),
-    // A socket's events keep the async context in which it was opened. A new connection is therefore opened outside any handler's context,
-    // or its later events would seem to belong to that handler.
-    newClient: (proceed, args) => Attempt.within(Attempt.noScope, () => proceed(...args)),
+    newClient(proceed, args) {
+      watchConnectListeners(pool);
+      // A socket's events keep the async context in which it was opened. A new connection is therefore opened outside any handler's
+      // context, or its later events would seem to belong to that handler.
+      return Attempt.within(Attempt.noScope, () => proceed(...args));
+    },
     end(proceed, args) {
       const uses = Array.from(lastUses.get(pool) ?? [], (use) => use());
       return uses.length === 0 ? proceed(...args) : Promise.allSettled(uses).then(() => proceed(...args));
