@@ -2,7 +2,7 @@ import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
 import { callLine, shellWord, skipCommand, textOf } from '../model/key-text.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText, type RecordedCall } from '../model/sightings.ts';
-import { counted } from '../model/text.ts';
+import { counted, coverageNote } from '../model/text.ts';
 import { type Timeline, timelineOf } from '../reports/find.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
 import type { FoundEvent } from '../timeline/events.ts';
@@ -48,6 +48,7 @@ function linesOf({ matchedBy, events, hasMore, searched, databases, unknown }: T
     `Found ${counted(events.length, 'event')}${hasMore ? ', and there are more: raise --limit' : ''}.`,
     ...(matchedBy === 'value' ? ['No record has this key or header. These have it in a field of their value.'] : []),
     `Searched ${counted(records, 'record')} in ${partitions} of ${counted(ofPartitions, 'partition')}.${rest}`,
+    coverageNote,
     `Databases searched: ${databases.join(', ') || 'none'}. Add others with --postgres.`,
     ...(events.length === 0
       ? [

@@ -2,7 +2,7 @@ import { alignedRows, type ConnectionFlags } from '@sendonce/consumer/program';
 import { shellWord } from '../model/key-text.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { positionText } from '../model/sightings.ts';
-import { ageText, listed } from '../model/text.ts';
+import { ageText, coverageNote, listed } from '../model/text.ts';
 import { openSources, type SourceFlags } from '../reports/sources.ts';
 import { type Status, statusOf } from '../reports/status.ts';
 import { waitingKeyHeads, waitingKeyRow } from './waiting-key-rows.ts';
@@ -78,5 +78,6 @@ function linesOf({ outboxes, groups, deadLetters, problems, unknown }: Status): 
     ...(outboxes.length > 0 ? [] : ['Found no outbox. If there is one, set --postgres or DATABASE_URL.']),
     ...(groups.length > 0 ? [] : ['Found no consumer group that this user may describe.']),
     ...(notes.length > 0 ? notes : ['No problems.']),
+    coverageNote,
   ];
 }

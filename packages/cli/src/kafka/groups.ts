@@ -1,8 +1,9 @@
 import { type Blockage, blockageIn } from '@sendonce/consumer/program';
-import { consumerSubscription } from '@sendonce/kafka-protocol';
+import { consumerSubscription, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { type AnyErrorCode, fieldOf } from '@sendonce/kafka-protocol/common';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type Fact, factOf, Unknown } from '../model/facts.ts';
-import { type Cluster, checkResponse } from './cluster.ts';
+import { type Cluster, checkResponse, returned } from './cluster.ts';
 import { commitsOf, type Offsets } from './offsets.ts';
 import { concurrentReads } from './records.ts';
 import { isSkipGroup } from './skips.ts';
@@ -13,6 +14,8 @@ export interface Group {
   readonly members: number | null;
   /** Those that its members subscribe to. If that is unknown or it has none, also those in which it has committed. */
   readonly topics: readonly string[];
+  /** Set if a member is known to read a topic that this user may not describe. It lists the names of those that Kafka reveals. */
+  readonly hiddenTopics?: readonly string[];
   readonly commits: Offsets;
   /** Both by `topic-partition`. */
   readonly metadata: ReadonlyMap<string, string>;
@@ -44,6 +47,20 @@ export async function readGroups(
   return groups.flat().sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
+/**
+ * Adds the topics that the group reads and this user may not describe. Kafka leaves those out of its list, `listed`, like topics that do not
+ * exist, but refuses them when they are asked for by name.
+ */
+export async function withHiddenTopics(cluster: Cluster, group: Group, listed: ReadonlySet<string>): Promise<Group> {
+  const unlisted = group.topics.filter((name) => !listed.has(name));
+  if (unlisted.length === 0) return group;
+  const { reason } = returned(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED);
+  const hiddenTopics = (await cluster.topics(unlisted)).flatMap(({ name, partitions }) =>
+    partitions instanceof Unknown && partitions.reason === reason ? name : [],
+  );
+  return hiddenTopics.length === 0 ? group : { ...group, hiddenTopics };
+}
+
 async function groupsOf(cluster: Cluster, coordinator: number): Promise<Listed[]> {
   const { errorCode, groups } = await cluster.admin(coordinator).listGroups();
   checkResponse(errorCode);
@@ -56,7 +73,12 @@ async function groupsOf(cluster: Cluster, coordinator: number): Promise<Listed[]
 
 async function describe(cluster: Cluster, group: Listed): Promise<Group> {
   const { topics, offsets, metadata } = await commitsOf(cluster, group.id);
-  const subscriptions = await subscriptionsOf(cluster, group).catch(() => null);
+  let isHidden = false;
+  const subscriptions = await subscriptionsOf(cluster, group).catch((error: unknown) => {
+    // With the consumer group protocol, Kafka refuses to describe the members if one of their topics is hidden.
+    isHidden = fieldOf(error, 'code') === ('TOPIC_AUTHORIZATION_FAILED' satisfies AnyErrorCode);
+    return null;
+  });
   const areKnown = subscriptions?.length && subscriptions.every((each) => each.length > 0);
   const blockages = [...metadata].flatMap(([name, text]) => {
     // A member that was killed leaves its report behind.
@@ -67,6 +89,7 @@ async function describe(cluster: Cluster, group: Listed): Promise<Group> {
     id: group.id,
     members: subscriptions?.length ?? null,
     topics: [...new Set([...(areKnown ? [] : topics), ...(subscriptions ?? []).flat()])].sort(),
+    ...(isHidden && { hiddenTopics: [] }),
     commits: offsets,
     metadata,
     blockages: new Map(blockages),

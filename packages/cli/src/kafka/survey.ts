@@ -4,7 +4,7 @@ import { type PartitionLayout, partitionsOf, type TopicLayout, Unknown } from '.
 import type { Session } from '../model/session.ts';
 import { isToolName } from '../model/topic-names.ts';
 import { type Cluster, type ClusterIdentity, nameOf } from './cluster.ts';
-import { type Group, readGroups } from './groups.ts';
+import { type Group, readGroups, withHiddenTopics } from './groups.ts';
 import { boundsOf, type LogBounds } from './offsets.ts';
 import { concurrentReads } from './records.ts';
 import { roleOf, type TopicRole } from './topic-roles.ts';
@@ -29,6 +29,8 @@ export interface SurveyOptions {
   readonly deadLetterTopics?: readonly string[] | undefined;
   /** Topics that must exist. */
   readonly topics?: readonly string[] | undefined;
+  /** The groups whose hidden topics are looked for. Other teams' groups are spared, since a broker logs each refusal. */
+  readonly groups?: readonly string[] | undefined;
 }
 
 export const replayGroupOf = (topic: string): string => `${topic}.return`;
@@ -36,7 +38,7 @@ export const replayGroupOf = (topic: string): string => `${topic}.return`;
 /** `onUnknown` gets each part that could not be read. */
 export async function survey(
   cluster: Cluster,
-  { deadLetterTopics = [], topics: wanted = [] }: SurveyOptions,
+  { deadLetterTopics = [], topics: wanted = [], groups: wantedGroups = [] }: SurveyOptions,
   session: Session,
   onUnknown: (subject: string, unknown: Unknown) => void,
 ): Promise<Survey> {
@@ -49,6 +51,8 @@ export async function survey(
   for (const name of [...wanted, ...deadLetterTopics].filter((each) => !names.has(each)))
     onUnknown(`topic ${name}`, new Unknown('it does not exist, or this user may not describe it'));
   for (const { name, partitions } of layouts) if (partitions instanceof Unknown) onUnknown(`topic ${name}`, partitions);
+  for (const group of wantedGroups.flatMap((id) => all.get(id) ?? []))
+    all.set(group.id, await withHiddenTopics(cluster, group, names));
   const bounds = await boundsOf(cluster, layouts.flatMap(partitionsOf));
   const identity = await cluster.identity();
 

@@ -23,3 +23,6 @@ export function durationText(ms: number): string {
 
 /** The age of the oldest item, where 0 means that there is none. */
 export const ageText = (ms: number | null): string => (ms === null ? 'unknown' : ms === 0 ? '-' : durationText(ms));
+
+/** Kafka leaves the others out of its responses, and gives no sign of them. */
+export const coverageNote = 'This covers only the groups and topics that this user may describe.';

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { positionText } from '../model/sightings.ts';
+import { coverageNote } from '../model/text.ts';
 import type { Problem } from '../reports/problems.ts';
 import type { Status } from '../reports/status.ts';
 import { figure, timelineLink, visible } from './text.tsx';
@@ -16,7 +17,7 @@ interface ProblemsProps {
 
 export function Problems({ status: { problems, unknown, outboxes }, onShowTopic }: ProblemsProps): VNode | null {
   const [limit, setLimit] = useState(firstLimit);
-  if (problems.length === 0) return unknown.length > 0 ? null : <p class="notice good">No problems.</p>;
+  if (problems.length === 0) return unknown.length > 0 ? null : <p class="notice good">No problems. {coverageNote}</p>;
   const linkOf = ({ part, name, position }: Problem): VNode | null => {
     if (position) return <a href={timelineLink(positionText(position))}>Show the event</a>;
     const isOutbox =

@@ -6,6 +6,7 @@ import { concurrentReads } from '../kafka/records.ts';
 import { type Survey, type SurveyOptions, survey as surveyOf } from '../kafka/survey.ts';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { Unknown } from '../model/facts.ts';
+import { listed } from '../model/text.ts';
 import {
   type DeadLetterStatus,
   deadLetterStatusOf,
@@ -97,6 +98,12 @@ function narrowed(survey: Survey, ids: readonly string[], gaps: Gaps): Survey {
   const groups = survey.groups.filter(({ id }) => ids.includes(id));
   for (const id of ids.filter((each) => !groups.some(({ id }) => id === each)))
     gaps.add(`group ${id}`, new Unknown('it does not exist, or this user may not describe it'));
+  for (const { id, hiddenTopics } of groups) {
+    if (hiddenTopics === undefined) continue;
+    const which = `the ${hiddenTopics.length === 1 ? 'topic' : 'topics'} ${listed(hiddenTopics)}, which`;
+    const reason = `it reads ${hiddenTopics.length === 0 ? 'a topic that' : which} this user may not describe`;
+    gaps.add(`group ${id}`, new Unknown(reason));
+  }
   const consumed = new Set(groups.flatMap(({ topics }) => topics));
   const isNamedAfter = (some: Survey['groups'], topic: string): boolean =>
     some.some(({ id }) => topic.startsWith(`${id}.`));
