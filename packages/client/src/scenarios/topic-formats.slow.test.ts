@@ -241,3 +241,22 @@ it.each([
 ])('defineTopic refuses an invalid format (%#)', (options, message) => {
   expect(() => invoicesWith(options)).toThrow(message);
 });
+
+it.each([
+  ['the right pointer has one effect', '/id', 'fail', 1, []],
+  ['a misspelt pointer fails with MISSING_KEY', '/ID', 'fail', 0, ['MISSING_KEY', 'MISSING_KEY']],
+  ['a misspelt pointer has two effects without onMissingKey', '/ID', undefined, 2, []],
+])('a payment that is published twice with %s', async (_, jsonPointer, onMissingKey, effects, codes) => {
+  const invoices = invoicesWith({ dedup: { key: { jsonPointer } } });
+  const failures = [];
+  const { publish, seen } = await consuming([invoices], {
+    dedup: { store: memoryStore(), onMissingKey },
+    deadLetterTopic: undefined,
+    onFailure({ error }) {
+      failures.push(error.code);
+      return { outcome: 'skipped' };
+    },
+  });
+  await publish(invoices.event('paid', { id: 'a' }), invoices.event('paid', { id: 'a' }));
+  expect([seen.length, failures]).toEqual([effects, codes]);
+});

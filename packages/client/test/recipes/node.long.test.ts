@@ -310,6 +310,7 @@ it.each<[string, string, Fault]>([
   const payments = defineTopic(topic, {
     events: { payment: z.object({ id: z.string() }) },
     type: false,
+    dedup: { key: { jsonPointer: '/id' } },
     codec: { encode: (value) => writer.serialize(topic, value), decode: (bytes) => reader.deserialize(topic, bytes) },
   });
   const { sendonce, consumer, seen, failures } = await reading(createMemoryCluster(), payments);

@@ -38,7 +38,8 @@ export async function reading(kafka: object, topic: AnyTopicDefinition, store = 
   const consumer = await sendonce.consume({
     groupId: topic.name,
     topics: [topic],
-    dedup: { store },
+    // The page advises this option for every recipe but that of Debezium's changes.
+    dedup: { store, ...(topic.name !== 'shop.public.accounts' && { onMissingKey: 'fail' }) },
     handle: ({ value }) => void seen.push(value),
     onFailure({ error }) {
       failures.push(error);
