@@ -1,5 +1,5 @@
 /** An operator may describe the groups, but not all of their topics. */
-import { createClient } from '@sendonce/client';
+import { type Client, createClient } from '@sendonce/client';
 import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
 import { AclOperationTypes, AclPermissionTypes, AclResourceTypes, ResourcePatternTypes } from 'kafkajs';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
@@ -9,7 +9,7 @@ const password = 'correct-horse-battery';
 const protocols = ['classic', 'consumer'] as const;
 const scope = 'This covers only the groups and topics that this user may describe.';
 let kafka: KafkaCluster;
-let service;
+let service: Client<never, 'none'>;
 
 const asOperator = (args: string) =>
   sendonce(args, {
