@@ -66,7 +66,7 @@ describe.each(protocols)('with the %s group protocol', (protocol) => {
     const { code, out } = await asOperator(`status --group ${group}`);
     const topic = protocol === 'classic' ? 'the topic hidden, which' : 'a topic that';
     expect(out).toContain(`Unknown: group ${group}: it reads ${topic} this user may not describe.`);
-    expect(out).toMatch(new RegExp(`^${group} +\\w+ +unknown +unknown`, 'm'));
+    expect(out).toMatch(new RegExp(`^${group} +\\w+ +unknown +unknown +unknown`, 'm'));
     expect([code, out]).toEqual([3, expect.not.stringContaining('No problems')]);
   });
 

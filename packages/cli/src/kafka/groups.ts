@@ -1,6 +1,6 @@
 import { type Blockage, blockageIn } from '@sendonce/consumer/program';
 import { consumerSubscription, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type AnyErrorCode, fieldOf } from '@sendonce/kafka-protocol/common';
+import { messageOf } from '@sendonce/kafka-protocol/common';
 import { mapConcurrently } from '../model/concurrency.ts';
 import { type Fact, factOf, Unknown } from '../model/facts.ts';
 import { type Cluster, checkResponse, returned } from './cluster.ts';
@@ -54,11 +54,12 @@ export async function readGroups(
 export async function withHiddenTopics(cluster: Cluster, group: Group, listed: ReadonlySet<string>): Promise<Group> {
   const unlisted = group.topics.filter((name) => !listed.has(name));
   if (unlisted.length === 0) return group;
-  const { reason } = returned(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED);
-  const hiddenTopics = (await cluster.topics(unlisted)).flatMap(({ name, partitions }) =>
-    partitions instanceof Unknown && partitions.reason === reason ? name : [],
-  );
-  return hiddenTopics.length === 0 ? group : { ...group, hiddenTopics };
+  const refused = (await cluster.topics(unlisted)).filter(({ partitions }) => isTopicRefused(partitions));
+  return refused.length === 0 ? group : { ...group, hiddenTopics: refused.map(({ name }) => name) };
+}
+
+function isTopicRefused(fact: unknown): boolean {
+  return fact instanceof Unknown && fact.reason === returned(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED).reason;
 }
 
 async function groupsOf(cluster: Cluster, coordinator: number): Promise<Listed[]> {
@@ -73,12 +74,8 @@ async function groupsOf(cluster: Cluster, coordinator: number): Promise<Listed[]
 
 async function describe(cluster: Cluster, group: Listed): Promise<Group> {
   const { topics, offsets, metadata } = await commitsOf(cluster, group.id);
-  let isHidden = false;
-  const subscriptions = await subscriptionsOf(cluster, group).catch((error: unknown) => {
-    // With the consumer group protocol, Kafka refuses to describe the members if one of their topics is hidden.
-    isHidden = fieldOf(error, 'code') === ('TOPIC_AUTHORIZATION_FAILED' satisfies AnyErrorCode);
-    return null;
-  });
+  const described = await subscriptionsOf(cluster, group).catch((error: unknown) => new Unknown(messageOf(error)));
+  const subscriptions = described instanceof Unknown ? null : described;
   const areKnown = subscriptions?.length && subscriptions.every((each) => each.length > 0);
   const blockages = [...metadata].flatMap(([name, text]) => {
     // A member that was killed leaves its report behind.
@@ -89,7 +86,8 @@ async function describe(cluster: Cluster, group: Listed): Promise<Group> {
     id: group.id,
     members: subscriptions?.length ?? null,
     topics: [...new Set([...(areKnown ? [] : topics), ...(subscriptions ?? []).flat()])].sort(),
-    ...(isHidden && { hiddenTopics: [] }),
+    // With the consumer group protocol, Kafka refuses to describe the members if one of their topics is hidden.
+    ...(isTopicRefused(described) && { hiddenTopics: [] }),
     commits: offsets,
     metadata,
     blockages: new Map(blockages),
