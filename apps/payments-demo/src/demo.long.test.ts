@@ -55,8 +55,16 @@ describe('the demo', () => {
       '  ✗ 3 payments, each with a crash, without sendonce: 1 lost, 2 charged twice, 1 booked twice',
       '  ✓ 3 payments, each with a crash, with sendonce: each charged once and booked once',
     ]);
+    const [trace = ''] = /\nThis is the trace of a lost response.*?\n(?=\nChapter 4)/s.exec(stdout) ?? [];
+    expect(trace).toMatch(/░.*failed.*█.*the retry.*█.*the handler/s);
+    expect(stdout).toMatch(/npm run demo:traces\n$/);
+    const linesWithoutTracing = stdout
+      .replace(trace, '')
+      .replace(/.*demo:traces\n$/, '')
+      .split('\n').length;
+    expect(stdout.split('\n').length - linesWithoutTracing).toBeLessThanOrEqual(15);
     // npm prints four lines of its own first.
-    expect(stdout.split('\n').length + 4).toBeLessThanOrEqual(240);
+    expect(linesWithoutTracing + 4).toBeLessThanOrEqual(240);
     expect(stdout).toBe(stripVTControlCharacters(stdout));
     expect([status, stderr]).toEqual([0, '']);
   });

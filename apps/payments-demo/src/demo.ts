@@ -25,6 +25,7 @@ const kafkaPayments = 3_000;
 const whatElse = `
 More chapters:  npm run demo -- --all
 In a browser:   npm run demo:web
+In a tracer:    npm run demo:traces
 `;
 
 /** Runs the demo and returns its exit status. */

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Check, PictureRow, Result, ScriptItem, Table } from './script.ts';
+import type { Check, PictureRow, Result, ScriptItem, Table, WaterfallRow } from './script.ts';
 
 /** What a scene shows the reader, item by item. */
 export class Narration {
@@ -24,6 +24,10 @@ export class Narration {
   /** A picture without a line is not shown. */
   picture(title: string, rows: readonly PictureRow[]): void {
     if (rows.length > 0) this.#show({ type: 'picture', title, rows });
+  }
+
+  waterfall(rows: readonly WaterfallRow[]): void {
+    this.#show({ type: 'waterfall', rows });
   }
 
   check(claim: string, held: boolean, detail?: string): void {

@@ -22,9 +22,7 @@ const rowMs = 500;
 /** How long somebody takes to read an item. */
 export function readingTimeMs(item: ScriptItem): number {
   const neededMs =
-    item.type === 'table' || item.type === 'picture'
-      ? rowMs * item.rows.length
-      : characterMs * (item.type === 'check' ? item.claim : item.text).length;
+    'rows' in item ? rowMs * item.rows.length : characterMs * (item.type === 'check' ? item.claim : item.text).length;
   return Math.min(longestMs, Math.max(shortestMs, neededMs));
 }
 

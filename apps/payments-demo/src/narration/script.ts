@@ -12,6 +12,18 @@ export interface PictureRow {
   readonly text: string;
 }
 
+/** One span of a trace. Its times count from the trace's start. */
+export interface WaterfallRow {
+  readonly name: string;
+  /** How many ancestors the span has. */
+  readonly depth: number;
+  readonly startMs: number;
+  readonly durationMs: number;
+  readonly hasFailed: boolean;
+  /** What the span's attributes say, in a few words. */
+  readonly note: string;
+}
+
 /** One line of the main result, which is shown when all chapters have ended. */
 export interface Result {
   readonly text: string;
@@ -36,6 +48,8 @@ export type ScriptItem =
   | ({ readonly type: 'table' } & Table)
   /** What one would see, in letters. The title stands before each line of it. */
   | { readonly type: 'picture'; readonly title: string; readonly rows: readonly PictureRow[] }
+  /** The spans of one trace, each after its parent. */
+  | { readonly type: 'waterfall'; readonly rows: readonly WaterfallRow[] }
   | ({ readonly type: 'check' } & Check)
   | ({ readonly type: 'result' } & Result);
 

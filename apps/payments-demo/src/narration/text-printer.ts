@@ -1,6 +1,7 @@
 import { styleText } from 'node:util';
 import type { ChapterHeading, PictureRow, Printer, ScriptItem, WalkthroughSummary } from './script.ts';
 import { squeezed, tableLines, wrap } from './text-layout.ts';
+import { waterfallLines } from './waterfall-layout.ts';
 
 type Style = Parameters<typeof styleText>[0];
 
@@ -58,6 +59,11 @@ export class TextPrinter implements Printer {
       }
       case 'picture':
         return this.#picture(item.title, item.rows);
+      case 'waterfall': {
+        const lines = waterfallLines(item.rows, this.#width - 3);
+        const painted = lines.map(({ text, hasFailed }) => `  ${hasFailed ? this.#paint('red', text) : text}\n`);
+        return `\n${painted.join('')}\n`;
+      }
       case 'check': {
         if (item.held) return this.#outcome(item.claim, item.isBad === true);
         const words = item.detail === undefined ? item.claim : `${item.claim}: ${item.detail}`;

@@ -23,13 +23,19 @@ const idempotentProducer: Scene = {
   },
 };
 
+const mechanismsAndTrace: Scene = {
+  ...mechanisms,
+  // OpenTelemetry's SDK takes about half a second to load, so only this chapter loads it.
+  ending: async (stage) => (await import('./lost-response-trace.ts')).lostResponseTrace(stage),
+};
+
 type Entry = readonly [scene: Scene, sceneNumber: number];
 
 /** The default walkthrough, for somebody who is new to Kafka. */
 const story: readonly Entry[] = [
   [wholePath, 12],
   [idempotentProducer, 1],
-  [mechanisms, 13],
+  [mechanismsAndTrace, 13],
   [fromPage('The service restarts', { restart: 'twice', 'business-key': 'once' }), 3],
 ];
 

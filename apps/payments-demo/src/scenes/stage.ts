@@ -10,6 +10,8 @@ export interface Scene {
   readonly hasOwnClock?: true;
   /** Plays the scene on the stage's runtime, and checks what it claims. */
   readonly play: (stage: Stage) => Promise<void>;
+  /** Plays after the scene, while the stage's clock stands still, so it can wait for a module to load. */
+  readonly ending?: (stage: Stage) => Promise<void>;
 }
 
 /** A scene at its position in the walkthrough. */
@@ -80,6 +82,7 @@ async function playOn(stage: Stage, scene: Scene): Promise<void> {
   try {
     const playing = scene.play(stage);
     await (scene.hasOwnClock ? playing : stage.runtime.runUntilSettled(playing));
+    await scene.ending?.(stage);
   } catch (error) {
     const { name, message } = error as Error;
     stage.check('the scene came to its end', false, `${name}: ${message}`);
