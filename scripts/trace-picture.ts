@@ -18,6 +18,8 @@ const demo = spawn('npm', ['run', '--silent', 'demo:traces'], {
   cwd: repositoryRoot,
   stdio: ['ignore', 'pipe', 'inherit'],
   detached: true,
+  // With an endpoint, the demo would send there and start no Zipkin.
+  env: { ...process.env, OTEL_EXPORTER_OTLP_ENDPOINT: '', OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: '' },
 });
 const ended = once(demo, 'exit');
 try {

@@ -10,7 +10,7 @@ const main = join(import.meta.dirname, '../src/traces.ts');
 function start(environment: NodeJS.ProcessEnv) {
   return spawn(process.execPath, ['--conditions=@sendonce/source', main], {
     stdio: ['ignore', 'pipe', 'pipe'],
-    env: { ...process.env, ...environment },
+    env: { ...process.env, OTEL_EXPORTER_OTLP_ENDPOINT: '', OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: '', ...environment },
   });
 }
 

@@ -19,13 +19,7 @@ const variables = { Postgres: 'DATABASE_URL', Kafka: 'KAFKA_BROKERS', Redis: 'RE
  * it was stopped before it had started.
  */
 export async function runUntilStopped(start: () => Promise<Running>): Promise<void> {
-  if (process.argv.length > 2) {
-    process.stderr.write(
-      'It takes no arguments. Settings come from the environment: PORT, and for demo:real KAFKA_BROKERS, DATABASE_URL, REDIS_URL.\n',
-    );
-    process.exitCode = 2;
-    return;
-  }
+  if (refusesArguments()) return;
   const stop = new AbortController();
   let isStarted = false;
   const onSignal = (): void => {
@@ -50,9 +44,28 @@ export async function runUntilStopped(start: () => Promise<Running>): Promise<vo
     clearInterval(alive);
     await running.close();
   } catch (error) {
-    process.exitCode = 1;
-    process.stderr.write(`${explain(error, process.env)}\n`);
+    fail(error);
   }
+}
+
+/** Runs something that ends by itself and has nothing to drain. Sets the exit status: 1 when it fails, and 2 when it was given arguments. */
+export async function runOnce(work: () => Promise<void>): Promise<void> {
+  if (!refusesArguments()) await work().catch(fail);
+}
+
+function refusesArguments(): boolean {
+  if (process.argv.length <= 2) return false;
+  process.stderr.write(
+    'It takes no arguments. Settings come from the environment: PORT, and for demo:real KAFKA_BROKERS, DATABASE_URL, REDIS_URL. ' +
+      'demo:traces reads OTEL_EXPORTER_OTLP_ENDPOINT.\n',
+  );
+  process.exitCode = 2;
+  return true;
+}
+
+function fail(error: unknown): void {
+  process.exitCode = 1;
+  process.stderr.write(`${explain(error, process.env)}\n`);
 }
 
 /** What went wrong, and what to do about it. */

@@ -34,7 +34,7 @@ export function readSettings(environment: Readonly<Record<string, string | undef
 }
 
 /** `docker run --env-file` keeps a value's quotes, and a file from Windows leaves a carriage return. */
-function unquoted(text: string): string {
+export function unquoted(text: string): string {
   const trimmed = text.trim();
   return /^("[^"]*"|'[^']*')$/.test(trimmed) ? trimmed.slice(1, -1).trim() : trimmed;
 }

@@ -1,6 +1,6 @@
 import { W3CTraceContextPropagator } from '@opentelemetry/core';
 import { resourceFromAttributes } from '@opentelemetry/resources';
-import { BatchSpanProcessor, type SpanExporter, TracerProvider } from '@opentelemetry/sdk-trace';
+import { type SpanProcessor, TracerProvider } from '@opentelemetry/sdk-trace';
 import { createTelemetry } from '@sendonce/otel';
 import type { ScriptItem } from '../narration/script.ts';
 import { chaos } from '../scenes/chaos.ts';
@@ -10,8 +10,6 @@ import { type ChaosTraces, TraceFinder } from './trace-finder.ts';
 export const serviceName = 'payments-demo';
 /** The scene's clock is virtual; it shall have ended when it is looked at. */
 const chaosLastsMs = 120_000;
-/** The scene does not let the process breathe, so everything waits here until it is over. */
-const spansMax = 100_000;
 
 export interface TracedChaos {
   readonly script: readonly ScriptItem[];
@@ -19,11 +17,11 @@ export interface TracedChaos {
 }
 
 /** Plays the chaos run with telemetry on, every payment with a trace of its own. */
-export async function playTracedChaos(seed: number, exporter: SpanExporter): Promise<TracedChaos> {
+export async function playTracedChaos(seed: number, processor: SpanProcessor): Promise<TracedChaos> {
   const finder = new TraceFinder();
   const tracerProvider = new TracerProvider({
     resource: resourceFromAttributes({ 'service.name': serviceName }),
-    spanProcessors: [finder, new BatchSpanProcessor({ exporter, maxQueueSize: spansMax, maxExportBatchSize: 1_000 })],
+    spanProcessors: [finder, processor],
   });
   const beganMs = Date.now() - chaosLastsMs;
   const script = await playScene(chaos, seed, (runtime) => {
