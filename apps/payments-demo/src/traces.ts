@@ -2,10 +2,10 @@ import { ZipkinExporter } from '@opentelemetry/exporter-zipkin';
 import { BatchSpanProcessor, type SpanProcessor } from '@opentelemetry/sdk-trace';
 import { startZipkin } from '@sendonce/test-services/observability';
 import { TextPrinter } from './narration/text-printer.ts';
+import { SpanList } from './spans/span-list.ts';
 import { type Running, runOnce, runUntilStopped } from './start/run.ts';
 import { checkCollector, sendSpans } from './traces/otlp/send-spans.ts';
 import { namesCollector, readCollector } from './traces/otlp/settings.ts';
-import { SpanList } from './traces/span-list.ts';
 import type { ChaosTraces } from './traces/trace-finder.ts';
 import { playTracedChaos, serviceName } from './traces/traced-chaos.ts';
 

@@ -1,8 +1,8 @@
 import { context, propagation, trace } from '@opentelemetry/api';
 import { TracerProvider } from '@opentelemetry/sdk-trace';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { startPrivateSdk } from '../src/traces/private-sdk.ts';
-import { SpanList } from '../src/traces/span-list.ts';
+import { startPrivateSdk } from '../src/spans/private-sdk.ts';
+import { SpanList } from '../src/spans/span-list.ts';
 
 const namesIn = ({ spans }: SpanList): string[] => spans.map(({ name }) => name);
 

@@ -3,7 +3,7 @@ import { createServer } from 'node:net';
 import { inspect } from 'node:util';
 import { type ReadableSpan, TracerProvider } from '@opentelemetry/sdk-trace';
 import { describe, expect, it } from 'vitest';
-import { SpanList } from '../span-list.ts';
+import { SpanList } from '../../spans/span-list.ts';
 import { listen, type Responder, startMockCollector } from './mock-collector.testkit.ts';
 import { CollectorError, checkCollector, sendSpans } from './send-spans.ts';
 import { type Collector, readCollector } from './settings.ts';
