@@ -137,7 +137,7 @@ function checkRetention(topics: readonly TopicFacts[], keyRetentionMs: Fact<numb
       if (retentionMs <= keyRetentionMs) return null;
       return warning(
         `Records are kept for ${durationText(retentionMs)} and keys for ${keys}: a replay of older records repeats their effects.`,
-        'Raise the deduplicator’s retentionMs, or lower the topic’s retention.ms.',
+        'Raise the deduplicator’s retentionMs, or lower the topic’s retention.ms, but not below any group’s lag.',
       );
     });
   return checkEach(

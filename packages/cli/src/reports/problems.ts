@@ -154,7 +154,9 @@ function losses({ missed }: GroupStatus): Finding[] {
   if (missed.length === 0) return [];
   const total = missed.reduce((sum, { count }) => sum + count, 0);
   const reason = `Kafka deleted up to ${counted(total, 'message')} before the group committed them, from ${listed(missed.map(({ from }) => positionText(from)))}.`;
-  return [{ reason, remedy: 'Publish them again from their source, and raise the topic’s retention.' }];
+  const remedy =
+    'Raise the topic’s retention, and publish them again with their original idempotency keys. Groups that no longer store those keys handle them twice.';
+  return [{ reason, remedy }];
 }
 
 export function callProblems(calls: readonly UnsettledCall[]): Problem[] {

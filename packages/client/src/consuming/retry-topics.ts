@@ -76,7 +76,7 @@ export async function warnOfUnreadRetryTopic(
   const found = await transport.metadata([topic], { allowAutoTopicCreation: false }).catch(() => null);
   if (found?.topics[0]?.errorCode !== protocolErrorCodes.NONE) return;
   log(
-    `Retry topic "${topic}" exists, but retryDelaysMs has no delay for it, so messages in it are not handled. Restore the delay until the topic is drained, then delete the topic.`,
+    `Retry topic "${topic}" exists, but retryDelaysMs has no delay for it, so messages in it are not handled. Restore the delay until the topic is drained. Delete the topic only if "sendonce lag" shows none of its messages after the last consumer with that delay has stopped.`,
     { code: 'SENDONCE_UNREAD_RETRY_TOPIC', groupId, topic },
   );
 }

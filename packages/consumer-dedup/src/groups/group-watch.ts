@@ -157,7 +157,7 @@ export class StoreGroupWatch implements GroupWatch {
       other === undefined
         ? null
         : new DedupError(
-            `The consumer groups ${names(this.#consumer.groupId, other)} both use the deduplication namespace ${names(this.#context.settings.namespace)}, so each skips the events that the other has handled. Give each group its own namespace. If one group is replacing the other, stop the old one; if they are meant to share their keys, set allowSharedNamespace.`,
+            `The consumer groups ${names(this.#consumer.groupId, other)} both use the deduplication namespace ${names(this.#context.settings.namespace)}, so each skips the events that the other has handled. Give each group a new namespace, since one that keeps this namespace goes on skipping. If one group is replacing the other, stop the old one; if they are meant to share their keys, set allowSharedNamespace.`,
             { code: 'SHARED_NAMESPACE' },
           );
     return this.#error;

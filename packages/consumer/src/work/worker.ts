@@ -45,7 +45,9 @@ function unreadable({ baseOffset, nextOffset }: FetchedBatch, error: unknown): U
 
 function adviceOn(error: unknown): string {
   const isTooLarge = fieldOf(error, 'code') === 'DECOMPRESSED_TOO_LARGE';
-  return isTooLarge ? '. Raise maxDecompressedBytes, or skip these offsets with seek().' : '';
+  return isTooLarge
+    ? '. Raise maxDecompressedBytes, or skip these offsets with seek(). First resolve any held keys, or seek() skips their messages too.'
+    : '';
 }
 
 interface Dependencies {
