@@ -156,14 +156,29 @@ test('after a planned move, discarded events have no effect, and their dead lett
 }, async () => {
   const { old, mirror, pool, run, start } = await startShop();
   const before = await start(old);
-  await bill(before, { isFixed: false });
+  const draining = await bill(before, { isFixed: false });
   await order(before, 0, 6, [...customers, 'UNWANTED']);
   await before.idle({ timeoutMs: patience.timeout });
   expect(await run(old, 'dead-letters discard billing.dlq --force')).toMatchObject({ code: 0 });
+
+  // Delayed events fall due while the clients stop. The reset below would skip them.
+  await before.publish(customers.map((key) => ({ topic: 'orders', key, value: '6', delayMs: 3_600_000 })));
+  await draining.close();
+  await before.outbox!.makeDue();
+  await before.relay!.flush();
   await before.close();
+  const lag = async (): Promise<number> =>
+    JSON.parse((await run(old, 'status --group billing --json')).out).groups[0].lag;
+  expect(page).toContain('If `sendonce status` then shows lag');
+  expect(await lag()).toBe(6);
+  const restarted = await start(old);
+  await bill(restarted, { isFixed: false });
+  await restarted.idle({ timeoutMs: patience.timeout });
+  await restarted.close();
+  expect(await lag()).toBe(0);
 
   await using mirrorMaker = await startMirrorMaker({ old, new: mirror }, mirrorSettings);
-  await expect.poll(() => lengthOf(mirror, 'orders'), patience).toBe(42);
+  await expect.poll(() => lengthOf(mirror, 'orders'), patience).toBe(48);
   await expect.poll(() => lengthOf(mirror, 'billing.dlq'), patience).toBe(6);
   await expect.poll(() => committedBy(mirror, 'billing.dlq.return', 'billing.dlq'), patience).not.toContain(-1);
   await mirrorMaker.close();
@@ -174,9 +189,9 @@ test('after a planned move, discarded events have no effect, and their dead lett
 
   const after = await start(mirror);
   const billing = await bill(after, { isFixed: true });
-  await order(after, 6, 8);
+  await order(after, 7, 9);
   await after.idle({ timeoutMs: patience.timeout });
-  expect(await invoicesIn(pool)).toEqual(stepsUpTo(8));
+  expect(await invoicesIn(pool)).toEqual(stepsUpTo(9));
   expect(billing.health().incidents).toEqual([]);
   expect(await run(mirror, 'dead-letters list billing.dlq')).toMatchObject({ code: 0, out: '' });
 });

@@ -1,12 +1,8 @@
-import { execFile } from 'node:child_process';
-import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { createClient } from '@sendonce/client';
-import { type KafkaCluster, kafkaToolArgs, startKafka } from '@sendonce/test-services';
+import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
-import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { applyOffsets, blocksOf, runScript } from './advice/manual.testkit.ts';
 import { createDatabase, logger, sendonce } from './command.testkit.ts';
 
 let kafka: KafkaCluster;
@@ -16,20 +12,7 @@ beforeAll(async () => {
 });
 afterAll(() => Promise.all([kafka?.stop(), postgres?.close()]));
 
-/** Runs the shell block under a heading of the runbook. */
-async function follow(heading: string, environment: Record<string, string>): Promise<void> {
-  const runbook = await readFile(join(import.meta.dirname, '..', '..', '..', 'docs/reference/runbook.md'), 'utf8');
-  const script = /```sh\n(.*?)```/s.exec(runbook.split(`# ${heading}\n`)[1]!)![1]!;
-  const tool = [...(await kafkaToolArgs()), 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand'];
-  const cwd = await mkdtemp(join(tmpdir(), 'runbook-'));
-  onTestFinished(() => rm(cwd, { recursive: true }));
-  const main = join(import.meta.dirname, '../src/program/main.ts');
-  const local = script
-    .replaceAll('kafka-consumer-groups.sh', 'java "$@"')
-    .replaceAll('npx sendonce', `'${process.execPath}' --conditions=@sendonce/source '${main}'`);
-  const args = ['-ec', local, 'bash', ...tool];
-  await promisify(execFile)('bash', args, { cwd, env: { ...process.env, ...environment } });
-}
+const scriptOf = (heading: string): string => blocksOf('runbook.md', heading)[0]!;
 
 test('the runbook gets past a poison message, and handles the last hour again without a second charge', {
   timeout: 480_000,
@@ -66,7 +49,7 @@ test('the runbook gets past a poison message, and handles the last hour again wi
     .poll(async () => (await sendonce('status', environment)).out, { timeout: 120_000, interval: 1_000 })
     .toMatch(/blocked by SyntaxError for .*orders:0:17 \(key order-17\).*\n.*\n +-> sendonce find orders:0:17/);
   expect((await sendonce('find orders:0:17', environment)).out).toContain('blocked by SyntaxError, at this event');
-  await follow('Skip a failing event', environment);
+  await runScript(scriptOf('Skip a failing event'), environment);
   await client.idle();
   expect(await taxes()).toHaveLength(19);
   expect(await sendonce('find order-17', environment)).toMatchObject({
@@ -78,7 +61,7 @@ test('the runbook gets past a poison message, and handles the last hour again wi
   for (let id = 20; id < 26; id++) await send(id, Number(id > 22));
   await client.idle();
   await buggy.close();
-  await follow('Handle events again', environment);
+  await runScript(scriptOf('Handle events again') + applyOffsets, environment);
   await deploy(19);
   await client.idle();
   expect(await taxes()).toEqual([...Array(19).fill(0), ...Array(6).fill(19)]);
