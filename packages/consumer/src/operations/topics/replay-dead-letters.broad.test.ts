@@ -395,3 +395,19 @@ test('a resolution is deleted once its dead letters are, and does not count in a
     expect(await runOnce(group)).toMatchObject({ returned: 4 });
   });
 });
+
+test('a foreign record in the resolutions topic stops replays until its key is deleted, as the error advises', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await deadLetter(group, ['a']);
+    await runOnce(group);
+    await deadLetter(group, ['b']);
+    const producer = await group.producer();
+    const write = (key: string, value: string | null) => producer.send({ topic: resolutionsTopic, key, value });
+    await write('foreign', 'not JSON');
+    await write('another', null);
+    await expect(runOnce(group)).rejects.toMatchObject({ code: 'UNREADABLE', message: /Delete its key/ });
+    await write('foreign', null);
+    expect(await runOnce(group)).toEqual({ returned: 1, left: 0, withoutOrigin: 0 });
+  });
+});

@@ -154,8 +154,7 @@ export class DeadLetterTopic {
         if (pauseMs > longestPauseMs) this.#access.onRetry?.(notRead(range, 'another run has an open transaction'));
         await new Condition(this.#access.runtime).wait(Math.min(pauseMs, longestPauseMs));
       }
-      for await (const page of this.log.pages([{ ...range, from: Math.max(range.from, this.#logReadTo) }]))
-        for (const record of page) resolutions.read(record);
+      await resolutions.readAll(this.log.pages([{ ...range, from: Math.max(range.from, this.#logReadTo) }]));
       this.#logReadTo = range.to;
       return true;
     } catch (error) {

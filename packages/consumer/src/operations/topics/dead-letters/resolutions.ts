@@ -193,6 +193,25 @@ export class Resolutions {
     return JSON.stringify([this.topicId, this.#letters.size, this.#progress]);
   }
 
+  /**
+   * Applies the next records of the resolutions topic. A deleted record stays in the log until Kafka compacts it, so one that cannot be read
+   * is an error only if no later tombstone has its key.
+   */
+  async readAll(pages: AsyncIterable<readonly ConsumerMessage[]>): Promise<void> {
+    const errors = new Map<string, unknown>();
+    for await (const page of pages) {
+      for (const record of page) {
+        if (record.value === null) errors.delete(String(record.key));
+        try {
+          this.read(record);
+        } catch (error) {
+          errors.set(String(record.key), error);
+        }
+      }
+    }
+    for (const error of errors.values()) throw error;
+  }
+
   /** Applies the next record of the resolutions topic. Record types that a later release adds are ignored. */
   read({ key, value, offset }: ConsumerMessage): void {
     if (value === null) return void this.#batches.delete(String(key));
