@@ -1,12 +1,19 @@
 /** A handler uses a second client, which has an outbox table of its own. */
 import { expect, it } from 'vitest';
-import { outside } from '../src/index.ts';
+import { z } from 'zod';
+import { defineTopic, outside } from '../src/index.ts';
 import { billing, order, start } from '../src/testkit/service.testkit.ts';
 import { useDatabases } from './databases.testkit.ts';
 
 const newDatabase = useDatabases();
 const event = { topic: 'invoices', value: 'a' };
 const keyed = { ...event, idempotencyKey: 'invoice-a' };
+const typed = (key, options = {}) =>
+  defineTopic('invoices', { events: { made: z.object({ id: z.string() }) }, dedup: { key } }).event(
+    'made',
+    { id: 'a' },
+    options,
+  );
 const write = ({ client }) => client.query("INSERT INTO invoices VALUES ('a')");
 const read = ({ client }) => client.query('SELECT FROM invoices FOR UPDATE');
 
@@ -31,6 +38,8 @@ it.each([
   ['publish', 2, (second) => second.publish(event)],
   ['publish of an event with a key and one without', 4, (second) => second.publish([keyed, event])],
   ['publish with a key after a write', 2, (second, context) => write(context).then(() => second.publish(keyed))],
+  ['publish of a typed event', 2, (second) => second.publish(typed(undefined))],
+  ['publish without the header of its topic’s dedup.key', 2, (second) => second.publish(typed({ header: 'id' }))],
   ['cancel after a write', 0, (second, context) => write(context).then(() => second.cancel('a'))],
   ['a transaction that publishes', 2, (second) => second.transaction(({ publish }) => publish(event))],
   ['a transaction that writes', 0, (second) => second.transaction(write)],
@@ -50,6 +59,12 @@ it.each([
   ],
   ['publish with { message }', 2, (second, _, message) => second.publish(event, { message })],
   ['a transaction that publishes with a key', 2, (second) => second.transaction(({ publish }) => publish(keyed))],
+  ['publish with the field of its topic’s dedup.key', 2, (second) => second.publish([typed({ jsonPointer: '/id' })])],
+  [
+    'publish with the header of its topic’s dedup.key',
+    2,
+    (second) => second.publish(typed({ header: 'id' }, { headers: { id: 'a' } })),
+  ],
   ['cancel', 0, (second) => second.cancel('a')],
   ['a transaction that reads', 0, (second) => second.transaction(read)],
   ['a transaction that writes in outside()', 0, (second) => outside(() => second.transaction(write))],
@@ -58,9 +73,12 @@ it.each([
   expect(await run(work)).toEqual([backlog, 0]);
 });
 
-it('publish does not warn if the producer’s option gives the idempotency key', async () => {
-  const options = { producer: { idempotencyKey: ({ value }) => String(value) } };
-  expect(await run((second) => second.publish(event), { options })).toEqual([2, 0]);
+it.each([
+  ['a', 0],
+  [undefined, 1],
+])('if the producer’s option gives the idempotency key %s, publish warns %i times', async (key, count) => {
+  const options = { producer: { idempotencyKey: () => key } };
+  expect(await run((second) => second.publish(event), { options })).toEqual([2, count]);
 });
 
 it('publish does not warn in a handler without a transaction', async () => {

@@ -22,3 +22,6 @@ export const wireFormat: unique symbol = Symbol.for('sendonce.wire-format');
 export function wireFormatOf(event: unknown): WireFormat | undefined {
   return Object(event)[wireFormat];
 }
+
+/** The property that marks an event whose topic definition has a `dedup.key`. It is not enumerable, so that tests can compare events. */
+export const hasDedupKey: unique symbol = Symbol.for('sendonce.has-dedup-key');

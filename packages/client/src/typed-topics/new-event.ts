@@ -4,7 +4,7 @@ import type { OutgoingEvent } from '../model/event.ts';
 import { jsonCopyOf, jsonOf } from '../model/json.ts';
 import { keyBasis } from '../model/key-basis.ts';
 import { validating } from '../model/validating.ts';
-import { type WireFormat, wireFormat } from '../model/wire-format.ts';
+import { hasDedupKey, type WireFormat, wireFormat } from '../model/wire-format.ts';
 import { andThen, type Fields, isFields, plainCopyOf } from './event-fields.ts';
 import { sentFields } from './sent-fields.ts';
 import type { Topic } from './topic-options.ts';
@@ -58,9 +58,9 @@ export function newEvent(topic: Topic, type: string, value: unknown, options: un
   const typeHeader = location.header === undefined ? undefined : ([location.header, type] as const);
   const format: WireFormat = { typeHeader, keyHeader, encode: codec.encode?.bind(codec) };
   const event = { ...options, topic: topic.name, ...(Object.values(format).some(Boolean) && { [wireFormat]: format }) };
-  return (
-    content instanceof Promise ? { ...event, value: validating(content) } : { ...event, ...content }
-  ) as OutgoingEvent;
+  const whole = content instanceof Promise ? { ...event, value: validating(content) } : { ...event, ...content };
+  if (topic.dedup.key !== undefined) Object.defineProperty(whole, hasDedupKey, { value: true });
+  return whole as OutgoingEvent;
 }
 
 /**
