@@ -2,6 +2,8 @@
 import { existsSync } from 'node:fs';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import Cursor from 'pg-cursor';
+import QueryStream from 'pg-query-stream';
 import { describe, expect, it } from 'vitest';
 import { joined, outside, UnprocessableError } from '../src/index.ts';
 import { billing, order } from '../src/testkit/service.testkit.ts';
@@ -90,6 +92,17 @@ describe('events wait, and health() names the full disk', () => {
     const service = await setUp();
     await service.sendonce.ensureTopics({ 'billing.retry-1': {} });
     await expectWait(service, { ...handling((id) => service.add(id, '1')), ...options });
+  });
+
+  it.each([
+    ['a cursor', (client, ...args) => client.query(new Cursor(...args)).read(2)],
+    ['a stream', (client, ...args) => client.query(new QueryStream(...args)).toArray()],
+  ])('if %s meets it', async (_, send) => {
+    const insert = "INSERT INTO legs VALUES ($1, '1') RETURNING *";
+    await expectWait(
+      await setUp(),
+      handling((id, { client }) => send(client, insert, [id])),
+    );
   });
 
   it('with handleBatch', async () => {
@@ -184,12 +197,28 @@ it('outside a handler, sendonce.transaction rejects with the driver’s error', 
   await expect(sendonce.transaction(() => add('a', '1'))).rejects.toMatchObject({ code: '53100' });
 });
 
-it('processBatch blames the store, also if it isolates each message', async () => {
-  const { pool, add } = await setUp();
-  const store = postgresStore({ pool, table: 'sendonce.sendonce_dedup' });
-  await using dedup = createDeduplicator({ store, namespace: 'billing' });
-  const messages = [...'ab'].map((id) => ({ value: id, headers: { 'idempotency-key': id } }));
-  const outcomes = await dedup.processBatch(messages, (_, { client }) => add('a', '1', client), { isolate: 'message' });
-  const failure = { reason: 'store', error: { code: 'STORE_UNAVAILABLE', cause: { code: '53100' } } };
-  expect(outcomes).toMatchObject([failure, failure]);
+describe('processBatch that isolates each message', () => {
+  async function processEach(handle) {
+    const service = await setUp();
+    const store = postgresStore({ pool: service.pool, table: 'sendonce.sendonce_dedup' });
+    await using dedup = createDeduplicator({ store, namespace: 'billing' });
+    const messages = [...'abc'].map((id) => ({ value: id, headers: { 'idempotency-key': id } }));
+    async function handleBatch(fresh) {
+      for (const { value } of fresh) await handle(value, service);
+    }
+    return await dedup.processBatch(messages, handleBatch, { isolate: 'message' });
+  }
+
+  it('blames the store', async () => {
+    const failure = { reason: 'store', error: { code: 'STORE_UNAVAILABLE', cause: { code: '53100' } } };
+    expect(await processEach((id, { add }) => add(id, '1'))).toMatchObject([failure, failure, failure]);
+  });
+
+  it('blames a message for its own error, although an earlier one has gone on after the full disk', async () => {
+    const outcomes = await processEach(async (id, { transaction, add }) => {
+      if (id === 'a') await transaction((tx) => add(id, '1', tx)).catch(ignore);
+      if (id === 'b') throw new TypeError('The amount is missing.');
+    });
+    expect(outcomes).toMatchObject([{ status: 'processed' }, { reason: 'handler' }, { status: 'processed' }]);
+  });
 });

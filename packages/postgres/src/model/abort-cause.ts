@@ -21,11 +21,16 @@ export class AbortCause {
 
   /** Records that a statement has failed. `autosave` is the value of that option, or `null` if the option does not apply to the statement. */
   noteFailure(error: unknown, autosave: boolean | null): void {
+    this.noteSpace(error);
     if (sqlState(error) === transactionAborted) this.explain(error);
-    else {
-      this.fullDisk = fullDiskOutage(error);
+    else
       this.#hint ??= `an earlier statement has failed (${describeSqlError(error)}). ${remedy}${autosaveAdvice(error, autosave)}`;
-    }
+  }
+
+  /** Records whether an error shows a full disk. Postgres's refusal after an earlier error says nothing about that. */
+  noteSpace(error: unknown): void {
+    const state = sqlState(error);
+    if (state !== null && state !== transactionAborted) this.fullDisk = fullDiskOutage(error);
   }
 
   noteRollback(): void {

@@ -112,6 +112,7 @@ function submit(
   const text = given.text ?? given.cursor?.text;
   const sql = typeof text === 'string' ? text : '';
   const cursor = (given.cursor ?? given) as Cursor;
+  noteErrors(given, session);
   bindListeners(given, cursor.state === undefined ? null : watchCursor(session, cursor, sql));
   const submitted = session
     .runOpaque(connection, sql, () => toServer(given, callback))
@@ -121,6 +122,16 @@ function submit(
     });
   closeAfter(submitted, cursor);
   return given;
+}
+
+/** Lets the session see the errors of a query object, which `pg` passes to that object alone. */
+function noteErrors(query: Submittable, session: HandlerSession): void {
+  const { handleError } = query;
+  if (typeof handleError !== 'function') return;
+  query.handleError = (...args) => {
+    session.noteOpaqueError(args[0]);
+    return handleError.apply(query, args);
+  };
 }
 
 /**

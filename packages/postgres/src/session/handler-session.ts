@@ -201,6 +201,11 @@ export class HandlerSession implements RunnerSession {
     return this.#enqueue(request, true, () => this.#runner.send(request, null, send));
   }
 
+  /** Records the error of a request from {@link runOpaque} whose promise does not reject with it. */
+  noteOpaqueError(error: unknown): void {
+    this.#host.abortCause.noteSpace(error);
+  }
+
   /**
    * Returns the connection to whose transaction the caller's `publish` or `cancel` belongs, if that names no transaction and was
    * given a client on the connection `publisher`. `topic` is that of the events, or `null` for a `cancel`.
