@@ -1,5 +1,8 @@
 /** Each pattern's first group is kept: a URL's user name, a parameter's name, an authentication scheme, a parser's complaint. */
 const credentials = [
+  // The errors of `JSON.parse` quote up to 20 characters of the text, which is enough for a card number. The quote may have been escaped or
+  // partly redacted since. This pattern comes first, because the others could remove its end.
+  /(Unexpected token '.{1,10}?', )(?:\.{3})?\\*".{0,200}?(?= is not valid JSON)/gs,
   // A base64 password may have a slash that nobody encoded. Digits before the slash are taken for a port, and what follows for a path.
   // A leading bracket starts an IPv6 address.
   /(:\/\/(?!\[)[^\s:/@]{0,200}:)(?:[^\s/]{1,500}|(?!\d{1,5}\/)[^\s@]{1,500})(?=@)/g,
@@ -8,8 +11,6 @@ const credentials = [
   // A value of exactly *** is left alone, so that masking twice does not remove the punctuation after it, or what `inOneLine` put there.
   /((?:password|passwd|pwd|secret|token|api[_-]?key|signature)(?:=|"\s?:\s?))(?!\*{3}[)\]}>"'.:]{0,20}(?:[\s&;,…]|\\u\{|$))(?:"[^"]{0,500}"|'[^']{0,500}'|[^\s&;,]+)/gi,
   /(\bBearer )[\w.~+/=-]{16,}/g,
-  // The errors of `JSON.parse` quote up to 20 characters of the text, which is enough for a card number. They may have been escaped since.
-  /(Unexpected token '.{1,10}?', )(?:\.{3})?".{0,200}?"(?:\.{3})?(?= is not valid JSON)/gs,
 ];
 
 /**
