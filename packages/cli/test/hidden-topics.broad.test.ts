@@ -83,7 +83,8 @@ test.each([
   expect(await asOperator(args)).toMatchObject({ code, out: expect.stringContaining(scope) });
 });
 
-test('status does not report lag 0 where Kafka has said that a topic is hidden', async () => {
-  const { groups } = JSON.parse((await asOperator('status --json')).out);
-  expect(groups).toContainEqual(expect.objectContaining({ group: 'team-blocked-consumer', lag: null, ageMs: null }));
+test.each(protocols)('without --group, status keeps the lag of a %s group’s visible topics', async (protocol) => {
+  const { groups, unknown } = JSON.parse((await asOperator('status --json')).out);
+  expect(groups).toContainEqual(expect.objectContaining({ group: `team-mixed-${protocol}`, lag: 0 }));
+  expect(unknown).toEqual([]);
 });

@@ -14,7 +14,9 @@ export interface Group {
   readonly members: number | null;
   /** Those that its members subscribe to. If that is unknown or it has none, also those in which it has committed. */
   readonly topics: readonly string[];
-  /** Set if a member is known to read a topic that this user may not describe. It lists the names of those that Kafka reveals. */
+  /** With the consumer group protocol, Kafka refuses to describe the members if this user may not describe one of their topics. */
+  readonly isRefusedForTopic?: boolean;
+  /** Set by `withHiddenTopics` if a member reads such a topic. It lists the names of those that Kafka reveals. */
   readonly hiddenTopics?: readonly string[];
   readonly commits: Offsets;
   /** Both by `topic-partition`. */
@@ -52,6 +54,7 @@ export async function readGroups(
  * exist, but refuses them when they are asked for by name.
  */
 export async function withHiddenTopics(cluster: Cluster, group: Group, listed: ReadonlySet<string>): Promise<Group> {
+  if (group.isRefusedForTopic) return { ...group, hiddenTopics: [] };
   const unlisted = group.topics.filter((name) => !listed.has(name));
   if (unlisted.length === 0) return group;
   const refused = (await cluster.topics(unlisted)).filter(({ partitions }) => isTopicRefused(partitions));
@@ -86,8 +89,7 @@ async function describe(cluster: Cluster, group: Listed): Promise<Group> {
     id: group.id,
     members: subscriptions?.length ?? null,
     topics: [...new Set([...(areKnown ? [] : topics), ...(subscriptions ?? []).flat()])].sort(),
-    // With the consumer group protocol, Kafka refuses to describe the members if one of their topics is hidden.
-    ...(isTopicRefused(described) && { hiddenTopics: [] }),
+    isRefusedForTopic: isTopicRefused(described),
     commits: offsets,
     metadata,
     blockages: new Map(blockages),
