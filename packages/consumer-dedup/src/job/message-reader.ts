@@ -102,7 +102,7 @@ export class MessageReader {
     if (businessKey !== null) return { businessKey, formerKey };
     if (!usesPosition) {
       throw new KeyError(
-        "the message has no key for deduplication, or a blank one, in the header idempotency-key or wherever the `key` option points; check that option, or set it in the producer, or use onMissingKey: 'use-position'",
+        `the message has no key for deduplication, or a blank one, ${hasOwnKey ? 'where the `key` option points; check that option, or' : 'in the header idempotency-key;'} set it in the producer, or use onMissingKey: 'use-position'`,
         'MISSING_KEY',
       );
     }
