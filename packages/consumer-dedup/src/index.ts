@@ -117,5 +117,6 @@ export type {
   StoreWarner,
   TransactionSettings,
   TransactionStore,
+  Upkeep,
 } from './model/store.ts';
 export type { DeduplicatorOptions } from './options.ts';

@@ -58,21 +58,24 @@ interface Chain {
   storedTo: bigint;
 }
 
+/** Sends a checkpoint's request as upkeep, which the deduplicator's `close` waits for. */
+export type RunCheckpoint = (request: () => Promise<void>) => Promise<void>;
+
 /** Stores the checkpoints of one deduplicator's partitions. Checkpoints that are requested together share a transaction. */
 export class Checkpoints {
   readonly #store: TransactionStore<unknown>;
   readonly #namespace: string;
-  readonly #track: (work: Promise<void>) => Promise<void>;
+  readonly #run: RunCheckpoint;
   readonly #request = batched<Checkpoint>((requested) => this.#storeAll(requested));
 
   static areSupported(store: TransactionStore<unknown>, { commitOffsets, retentionMs }: Settings): boolean {
     return commitOffsets && retentionMs >= shortestRetentionMs && store.checkpoint !== undefined;
   }
 
-  constructor(store: TransactionStore<unknown>, namespace: string, track: (work: Promise<void>) => Promise<void>) {
+  constructor(store: TransactionStore<unknown>, namespace: string, run: RunCheckpoint) {
     this.#store = store;
     this.#namespace = namespace;
-    this.#track = track;
+    this.#run = run;
   }
 
   /** Returns `at.checkpoint`, or `null` if there is none or another deduplicator created it, whose database or namespace may differ. */
@@ -81,7 +84,7 @@ export class Checkpoints {
   }
 
   store(checkpoint: Checkpoint): Promise<void> {
-    return this.#track(this.#request(checkpoint));
+    return this.#run(() => this.#request(checkpoint));
   }
 
   async #storeAll(requested: readonly Checkpoint[]): Promise<void> {

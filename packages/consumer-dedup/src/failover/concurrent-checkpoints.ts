@@ -20,6 +20,7 @@ import type { CheckpointResult, CommitCount, ConcurrentCheckpoint } from '../mod
 import { isCommittable } from '../model/outcome.ts';
 import type { CommittedKey, NextOffset, StoredOffset, TransactionStore } from '../model/store.ts';
 import { batched } from './batched.ts';
+import type { RunCheckpoint } from './checkpoints.ts';
 import { CommitCounter, countRowOf, reaches } from './commit-counter.ts';
 import { KeyOrder } from './key-order.ts';
 
@@ -46,12 +47,7 @@ export class ConcurrentCheckpoints {
   readonly aliasesOf: AliasesOf<Keyed>;
   readonly send: (request: Request) => Promise<void>;
 
-  constructor(
-    store: TransactionStore<unknown>,
-    namespace: string,
-    aliasesOf: AliasesOf<Keyed>,
-    track: (work: Promise<void>) => Promise<void>,
-  ) {
+  constructor(store: TransactionStore<unknown>, namespace: string, aliasesOf: AliasesOf<Keyed>, run: RunCheckpoint) {
     const send = batched<Request>((requests) => {
       const topics = [...new Set(requests.flatMap((request) => request.topics))];
       return store.checkpointKeys!(
@@ -65,7 +61,7 @@ export class ConcurrentCheckpoints {
       );
     });
     this.aliasesOf = aliasesOf;
-    this.send = (request) => track(send(request));
+    this.send = (request) => run(() => send(request));
   }
 
   /** Returns `at.concurrent`, or `null` if there is none or another deduplicator created it, whose database or namespace may differ. */

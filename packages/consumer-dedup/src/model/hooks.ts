@@ -140,8 +140,8 @@ export interface DedupHooks {
   /** Called each time a message fails in a KafkaJS adapter and blocks its partition. */
   onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
   /**
-   * Wraps store requests that belong to no message, such as opening the store or removing expired keys, for example to keep them out of a
-   * message's trace. The hook must call `start` before it returns, and the request runs in the async context of that call.
+   * Wraps store requests that belong to no single message, such as checkpoints or removing expired keys, for example to keep them out of
+   * traces. The hook must call `start` before it returns, and the request runs in the async context of that call.
    */
   aroundUpkeep?: ((start: () => void) => void) | undefined;
 }
@@ -194,7 +194,7 @@ export function observed<T>(
   return response;
 }
 
-/** Runs a store request that belongs to no message inside the `aroundUpkeep` hook. */
+/** Runs a store request that belongs to no single message inside the `aroundUpkeep` hook. */
 export function asUpkeep<T>({ hooks }: { readonly hooks: DedupHooks }, request: () => T): T {
   return runWrapped((start) => hooks.aroundUpkeep?.(start), request);
 }

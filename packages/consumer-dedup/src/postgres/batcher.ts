@@ -1,4 +1,5 @@
-import { afterMicrotasks, outsideCallers } from '@sendonce/kafka-protocol/common';
+import { afterMicrotasks } from '@sendonce/kafka-protocol/common';
+import type { SharedRequests } from '../model/shared-requests.ts';
 
 const maxItems = 128;
 
@@ -14,6 +15,7 @@ interface Waiting<Item, Result> {
 export class Batcher<Item, Result> {
   readonly #send: (items: readonly Item[]) => Promise<readonly Result[]>;
   readonly #mayBeOfOneItem: (error: unknown) => boolean;
+  readonly #shared: SharedRequests;
   readonly #waiting: Waiting<Item, Result>[] = [];
   #isSending = false;
 
@@ -23,15 +25,17 @@ export class Batcher<Item, Result> {
   constructor(
     send: (items: readonly Item[]) => Promise<readonly Result[]>,
     mayBeOfOneItem: (error: unknown) => boolean,
+    shared: SharedRequests,
   ) {
     this.#send = send;
     this.#mayBeOfOneItem = mayBeOfOneItem;
+    this.#shared = shared;
   }
 
   add(item: Item): Promise<Result> {
     return new Promise((resolve, reject) => {
       this.#waiting.push({ item, resolve, reject });
-      if (!this.#isSending) void outsideCallers(() => this.#drain());
+      if (!this.#isSending) void this.#shared.run(() => this.#drain());
     });
   }
 

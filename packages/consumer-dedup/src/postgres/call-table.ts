@@ -23,6 +23,7 @@ import {
 } from '../model/calls.ts';
 import { StoreSetupError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
+import type { SharedRequests } from '../model/shared-requests.ts';
 import { Batcher } from './batcher.ts';
 import { type CallStatements, callStatementsFor, staleView, useIndexes } from './call-statements.ts';
 import { explain, rethrowExplained } from './errors.ts';
@@ -43,6 +44,7 @@ const allowScans: Statement = { sql: 'SET LOCAL enable_seqscan TO DEFAULT', isFr
 interface Dependencies {
   readonly database: SqlDatabase<unknown>;
   readonly names: TableNames;
+  readonly shared: SharedRequests;
   /** Returns the schema version that the last inspection of the tables found. */
   knownVersion(): number;
   /** Inspects the tables again, and resolves to their schema version. */
@@ -74,13 +76,16 @@ const isSqlError = (error: unknown): boolean => sqlState(error) !== null;
 export class CallTable implements CallStore {
   readonly #deps: Dependencies;
   readonly #sql: CallStatements;
-  readonly #checks = new Batcher<string, boolean>((all) => this.#checkAll(all), isSqlError);
-  readonly #lookUps = new Batcher<CallView, LookUpResult>((all) => this.#lookUpAll(all), isSqlError);
-  readonly #writes = new Batcher<Write, readonly WrittenRow[] | null>((all) => this.#writeAll(all), isSqlError);
+  readonly #checks: Batcher<string, boolean>;
+  readonly #lookUps: Batcher<CallView, LookUpResult>;
+  readonly #writes: Batcher<Write, readonly WrittenRow[] | null>;
 
   constructor(deps: Dependencies) {
     this.#deps = deps;
     this.#sql = callStatementsFor(deps.names);
+    this.#checks = new Batcher((all) => this.#checkAll(all), isSqlError, deps.shared);
+    this.#lookUps = new Batcher((all) => this.#lookUpAll(all), isSqlError, deps.shared);
+    this.#writes = new Batcher((all) => this.#writeAll(all), isSqlError, deps.shared);
   }
 
   async hasRecords(namespace: string): Promise<boolean> {

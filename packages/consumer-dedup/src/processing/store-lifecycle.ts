@@ -112,6 +112,8 @@ export class StoreLifecycle {
     const { retentionMs, storeTimeoutMs } = this.#settings;
     const store = this.#store;
     if (store.kind === 'lease') store.warnThrough?.((code, message) => warn(this.#settings, code, message));
+    if (this.#settings.hooks.aroundUpkeep !== undefined)
+      store.upkeepThrough?.((request) => asUpkeep(this.#settings, request));
     const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
     const warnings = await withTimeout(opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
       (cause: unknown) => {

@@ -1,4 +1,5 @@
 import { afterMicrotasks, captureContext, outsideCallers } from '@sendonce/kafka-protocol/common';
+import type { SharedRequests } from '../model/shared-requests.ts';
 
 // A script call costs Node and Redis several times as much as one more key in it. So the claims and marks that concurrent handlers make in
 // one tick share a call, which runs them in the order in which they were made. The call is sent as soon as the pending promise callbacks
@@ -12,12 +13,14 @@ const membersPerCallMax = 64;
 /** Collects the members of the next call. */
 export class Gathering<Member> {
   readonly #send: (members: readonly Member[]) => void;
+  readonly #shared: SharedRequests;
   #members: Member[] = [];
   #inFirstContext = outsideCallers;
 
   /** `send` must not throw. */
-  constructor(send: (members: readonly Member[]) => void) {
+  constructor(send: (members: readonly Member[]) => void, shared: SharedRequests) {
     this.#send = send;
+    this.#shared = shared;
   }
 
   add(member: Member): void {
@@ -32,7 +35,7 @@ export class Gathering<Member> {
   readonly flush = (): void => {
     const members = this.#members;
     if (members.length === 0) return;
-    const inContext = members.length === 1 ? this.#inFirstContext : outsideCallers;
+    const inContext = members.length === 1 ? this.#inFirstContext : this.#shared.run;
     this.#members = [];
     this.#inFirstContext = outsideCallers;
     inContext(() => this.#send(members));

@@ -1,4 +1,5 @@
 import { StoreSetupError } from '../model/errors.ts';
+import type { SharedRequests } from '../model/shared-requests.ts';
 import type { DoneAnswer, HeldAnswer, LeasedAnswer } from '../model/store.ts';
 import { type RedisArgument, type RedisClient, runScript } from './client.ts';
 import { isReply } from './client-errors.ts';
@@ -63,12 +64,13 @@ export class OwnLeases {
   readonly #client: RedisClient;
   readonly #clock: ServerClock;
   readonly #placement: Placement;
-  readonly #gathering = new Gathering<Member>((members) => this.#send(members));
+  readonly #gathering: Gathering<Member>;
 
-  constructor(client: RedisClient, clock: ServerClock, placement: Placement) {
+  constructor(client: RedisClient, clock: ServerClock, placement: Placement, shared: SharedRequests) {
     this.#client = client;
     this.#clock = clock;
     this.#placement = placement;
+    this.#gathering = new Gathering((members) => this.#send(members), shared);
   }
 
   claim(request: Claim): Promise<Response[]> {
