@@ -97,7 +97,8 @@ const withPostgres: Record<string, Feature> = {
   checkpoints: {
     partitions: 1,
     consumer: { commitIntervalMs: 600_000 },
-    after: (_, consumer) => consumer.commit(),
+    // The consumer's only checkpoint is then the one before it leaves.
+    after: (_, consumer) => consumer.close(),
   },
   'a pool of two connections': { poolSize: 2, before: charge },
   calls: { before: charge },
