@@ -1,7 +1,9 @@
 import { context, ROOT_CONTEXT } from '@opentelemetry/api';
 import type { ProducerRecord, RecordHeaders } from '@sendonce/producer-core';
+import type { Clock } from './clock.ts';
 import { type GaugeReading, unknownValue } from './metrics/metrics.ts';
 import type { HeaderPropagation } from './propagation.ts';
+import { type RelayedRow, withRelayedRow } from './relayed-row.ts';
 import { own } from './semconv.ts';
 import { withoutTracing } from './suppression.ts';
 
@@ -22,7 +24,7 @@ export interface ObservedRelay {
 /** The hooks of `@sendonce/outbox`, declared here so that it need not be installed. */
 export interface OutboxTelemetry {
   onAdd(record: ProducerRecord): RecordHeaders | undefined;
-  aroundSend(record: ProducerRecord, send: () => unknown): void;
+  aroundSend(record: ProducerRecord, send: () => unknown, row?: RelayedRow): void;
   aroundRelay(start: () => void, relay: ObservedRelay): void;
   onRelayClosed(relay: ObservedRelay): void;
 }
@@ -30,6 +32,7 @@ export interface OutboxTelemetry {
 export interface OutboxPorts {
   readonly propagation: HeaderPropagation;
   readonly propagate: boolean;
+  readonly clock: Clock;
   readonly refresh: () => void;
   readonly isEnabled: () => boolean;
 }
@@ -40,7 +43,7 @@ export class OutboxObserver {
   /** By table. A table stays after its last relay has closed, since an exporter would keep showing its last values. */
   readonly #relays = new Map<string, Set<ObservedRelay>>();
 
-  constructor({ propagation, propagate, refresh, isEnabled }: OutboxPorts) {
+  constructor({ propagation, propagate, clock, refresh, isEnabled }: OutboxPorts) {
     this.hooks = {
       onAdd({ headers }) {
         if (!propagate || !isEnabled()) return undefined;
@@ -49,8 +52,9 @@ export class OutboxObserver {
         if (propagation.extract(headers) !== null) return undefined;
         return propagation.inject(headers, context.active()) ?? undefined;
       },
-      aroundSend({ headers }, send) {
-        context.with(isEnabled() ? propagation.extractInto(ROOT_CONTEXT, headers) : ROOT_CONTEXT, send);
+      aroundSend({ headers }, send, row) {
+        const received = isEnabled() ? propagation.extractInto(ROOT_CONTEXT, headers) : ROOT_CONTEXT;
+        context.with(row === undefined ? received : withRelayedRow(received, row, clock), send);
       },
       aroundRelay: (start, relay) => {
         refresh();

@@ -65,6 +65,7 @@ export const own = {
   transactionOutcome: 'sendonce.transaction.outcome',
   link: 'sendonce.link',
   assignmentChange: 'sendonce.assignment.change',
+  outboxLate: 'sendonce.outbox.late',
   outboxTable: 'sendonce.outbox.table',
   callName: 'sendonce.call.name',
   callRecorded: 'sendonce.call.recorded',

@@ -132,6 +132,7 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
   const outboxes = new OutboxObserver({
     propagation,
     propagate: options.propagate,
+    clock,
     refresh,
     isEnabled: () => isEnabled,
   });

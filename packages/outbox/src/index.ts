@@ -5,7 +5,7 @@ export type { OutboxClient } from '@sendonce/postgres';
 export type { OutboxRecord } from './model/delay.ts';
 export { type AddOptions, deriveIdempotencyKey } from './model/derived-key.ts';
 export type { BlockedTopic, RelayHealth, RelayState } from './model/health.ts';
-export type { OutboxHooks, RelayInfo } from './model/hooks.ts';
+export type { OutboxHooks, RelayedRow, RelayInfo } from './model/hooks.ts';
 export type { FailedRow, OutboxSchema, OutboxStats, RowSelector } from './model/rows.ts';
 export type { OutboxOptions, RelayOptions } from './options.ts';
 export { createOutbox, type Outbox, outboxSchemaSql } from './outbox.ts';

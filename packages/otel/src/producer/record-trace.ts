@@ -2,6 +2,7 @@ import type { Attributes, Context, Span } from '@opentelemetry/api';
 import type { BatchInfo, RecordHeaders, RecordMetadata, RecordWatch } from '@sendonce/producer-core';
 import { errorTypeOf } from '../error-type.ts';
 import { markFailed } from '../failed-span.ts';
+import { rowAttributes } from '../relayed-row.ts';
 import type { BatchFacts } from './batch-facts.ts';
 import { factAttributes, outcomeAttributes } from './delivery-attributes.ts';
 
@@ -63,7 +64,11 @@ export class RecordTrace implements RecordWatch {
     this.#span = null;
     if (span.isRecording()) {
       span.setAttributes(
-        this.#owner.named({ ...factAttributes(this.facts), ...outcomeAttributes(error, metadata, this.facts) }),
+        this.#owner.named({
+          ...factAttributes(this.facts),
+          ...outcomeAttributes(error, metadata, this.facts),
+          ...rowAttributes(this.context),
+        }),
       );
       if (error !== null) markFailed(span, errorTypeOf(error, this.facts?.lastErrorType));
     }

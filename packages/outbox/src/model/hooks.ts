@@ -7,6 +7,14 @@ export interface RelayInfo {
   health(): RelayHealth;
 }
 
+/** What a relay knows about the row that it sends. */
+export interface RelayedRow {
+  /** How long ago the row was committed, or a delayed event was moved to the outbox. The database's clock need not agree with the relay's. */
+  readonly ageMs: number;
+  /** Whether this relay has failed to send the row before. */
+  readonly isResent: boolean;
+}
+
 /** Hooks for tracing and metrics, which `@sendonce/otel` implements. An error that a hook throws is ignored. */
 export interface OutboxHooks {
   /**
@@ -16,7 +24,7 @@ export interface OutboxHooks {
   /**
    * Wraps the relay's send of a record. The hook must call `send` before it returns, in the trace context that the record's headers carry.
    */
-  aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>) => void) | undefined;
+  aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>, row?: RelayedRow) => void) | undefined;
   /** Wraps the start of a relay. The hook must call `start` before it returns. The relay's own queries run in the context of that call. */
   aroundRelay?: ((start: () => void, relay: RelayInfo) => void) | undefined;
   /** Called when a relay has closed. */

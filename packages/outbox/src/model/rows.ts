@@ -19,6 +19,8 @@ export interface StoredRow {
   /** The record's key in base64, or `null` if it has none. */
   readonly key: string | null;
   readonly bytes: number;
+  /** How long before the read the row was committed. */
+  readonly ageMs: number;
   /** Decodes the row into a record. @throws {ConfigError} if the row was not written by `add` and is invalid. */
   record(): ProducerRecord;
 }

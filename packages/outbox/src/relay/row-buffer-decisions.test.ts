@@ -16,7 +16,15 @@ function setUp() {
   const buffer = new RowBuffer({ maxBufferedRows: 32, maxBufferedBytes: 3_200 });
   let lastId = 0;
   const rowsOf = (keys: string, bytes = 1, topic = 't'): StoredRow[] =>
-    [...keys].map((key) => ({ id: ++lastId, stamp: '', topic, key, bytes, record: () => ({ topic, value: null }) }));
+    [...keys].map((key) => ({
+      id: ++lastId,
+      stamp: '',
+      topic,
+      key,
+      bytes,
+      ageMs: 0,
+      record: () => ({ topic, value: null }),
+    }));
   const read = (keys: string, bytes = 1, topic = 't', nowMs = 0): boolean =>
     buffer.received('oldest', buffer.request('oldest')!, rowsOf(keys, bytes, topic), lastId, nowMs);
   /** Begins the longest run that the buffer allows. */

@@ -47,6 +47,7 @@ class Model {
     const row = {
       id: ++this.#lastId,
       stamp: '',
+      ageMs: 0,
       topic,
       key,
       bytes: 1 + this.below(maxRowBytes),
@@ -163,7 +164,15 @@ it.each([
   const send = (id: number, nowMs: number): Lane | undefined => {
     buffer.reviewTopics(nowMs);
     const request = buffer.request('oldest')!;
-    const row = { id, stamp: '', topic: 't', key: `k${id}`, bytes: 1, record: () => ({ topic: 't', value: null }) };
+    const row = {
+      id,
+      stamp: '',
+      topic: 't',
+      key: `k${id}`,
+      bytes: 1,
+      ageMs: 0,
+      record: () => ({ topic: 't', value: null }),
+    };
     buffer.received('oldest', request, request.exceptTopics.includes('t') ? [] : [row], id, nowMs);
     return buffer.next(buffer.topics.get('t')!, nowMs);
   };

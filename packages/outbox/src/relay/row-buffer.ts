@@ -119,6 +119,11 @@ export class RowBuffer {
     return [...this.#slow.keys()].filter((lane) => this.#shareOf(lane) <= keyShare / 2);
   }
 
+  /** Returns how long ago a buffered row was committed. */
+  ageOf(row: StoredRow, nowMs: number): number {
+    return row.ageMs + nowMs - this.#rows.get(row)!;
+  }
+
   /** Returns the next read for `target`, or `null` if the buffer has no room. */
   request(target: ReadTarget): ReadRequest | null {
     const { maxBufferedRows, maxBufferedBytes } = this.#limits;

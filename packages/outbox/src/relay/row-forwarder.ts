@@ -21,6 +21,7 @@ import type { OutboxHooks } from '../model/hooks.ts';
 import type { ReadRequest, StoredRow } from '../model/rows.ts';
 import type { OutboxTable, Position } from '../postgres/table.ts';
 import { DueMoves } from './due-moves.ts';
+import { FailedSends } from './failed-sends.ts';
 import type { Lease } from './lease.ts';
 import { Pace } from './pace.ts';
 import { type BufferLimits, type ReadTarget, RowBuffer } from './row-buffer.ts';
@@ -70,6 +71,7 @@ export class RowForwarder {
   readonly #options: ForwarderOptions;
   readonly #listener: ForwarderListener;
   readonly #pace: Pace;
+  readonly #failedSends: FailedSends;
   #settled = new SettledIds();
   #settledAtMs = Number.NEGATIVE_INFINITY;
   #writeAtMs = Number.NEGATIVE_INFINITY;
@@ -92,6 +94,7 @@ export class RowForwarder {
     this.#options = options;
     this.#listener = listener;
     this.#pace = new Pace(options.pollIntervalMs);
+    this.#failedSends = new FailedSends(options.maxBufferedRows);
   }
 
   /** Writes the results of earlier sends to the table, then reads rows and sends them. Resolves to the pause before the next step. */
@@ -233,7 +236,7 @@ export class RowForwarder {
     const { buffer } = this;
     for (let lane = buffer.next(topic, nowMs); lane !== undefined; lane = buffer.next(topic, nowMs)) {
       const sent = lane;
-      this.#sendRun(sent).then(
+      this.#sendRun(sent, nowMs).then(
         () => this.#sent(sent, null),
         (error: unknown) =>
           this.#sent(sent, error instanceof Error ? error : new Error('The send failed.', { cause: error })),
@@ -242,19 +245,19 @@ export class RowForwarder {
   }
 
   /** Sends a key's first queued row, and as many of its following rows as the producer can keep in the same batch (rule O3). */
-  #sendRun(lane: Lane): Promise<unknown> {
+  #sendRun(lane: Lane, nowMs: number): Promise<unknown> {
     const { buffer } = this;
     const { signal } = this.#waiting;
     const sends: Promise<unknown>[] = [];
     try {
-      const first = lane.rows[0]!.record();
-      if (buffer.nextInRun(lane) === undefined) return this.#send(first, { signal });
+      const first = lane.rows[0]!;
+      if (buffer.nextInRun(lane) === undefined) return this.#send(first, first.record(), { signal }, nowMs);
       const run = new RecordRun(signal);
-      sends.push(this.#send(first, run.options));
+      sends.push(this.#send(first, first.record(), run.options, nowMs));
       for (let row = buffer.nextInRun(lane); row !== undefined; row = buffer.nextInRun(lane)) {
         const record = row.record();
         if (!run.accepts(record)) break;
-        const sending = this.#send(record, run.options);
+        const sending = this.#send(row, record, run.options, nowMs);
         if (run.length === sends.length) {
           sending.catch(() => {});
           break;
@@ -269,16 +272,19 @@ export class RowForwarder {
     return Promise.all(sends);
   }
 
-  #send(record: ProducerRecord, options: SendOptions): Promise<RecordMetadata> {
+  #send(row: StoredRow, record: ProducerRecord, options: SendOptions, nowMs: number): Promise<RecordMetadata> {
     const { producer, hooks } = this.#options;
     const send = (): Promise<RecordMetadata> => producer.send(withFixedKey(record), options);
     if (hooks.aroundSend === undefined) return send();
     let sending: Promise<RecordMetadata>;
-    const wrap = (start: () => void): void =>
-      hooks.aroundSend!(record, () => {
+    const relayed = { ageMs: this.buffer.ageOf(row, nowMs), isResent: this.#failedSends.has(row) };
+    const wrap = (start: () => void): unknown => {
+      const sendOnce = (): Promise<RecordMetadata> => {
         start();
         return sending;
-      });
+      };
+      return hooks.aroundSend!(record, sendOnce, relayed);
+    };
     return runWrapped(wrap, () => {
       sending = send();
       return sending;
@@ -290,6 +296,7 @@ export class RowForwarder {
     const { runtime } = this.#options;
     try {
       const nowMs = runtime.monotonicMs();
+      this.#failedSends.note(lane.rows, lane.sendingRows, error !== null);
       if (error === null) {
         this.published += lane.sendingRows;
         buffer.acknowledged(lane, nowMs);
